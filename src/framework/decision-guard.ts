@@ -1,3 +1,4 @@
+import { backoffMs } from '../base/backoff.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { type Proposal, violationOf } from '../reconcile/decision-checks.ts';
 import type { TakenCommands } from './command-queue.ts';
@@ -14,7 +15,7 @@ export interface DecisionGuard {
 
 /** The pause after a decision that was refused. */
 const REFUSED_FIRST_MS = 1_000;
-const REFUSED_LAST_MS = 60_000;
+const REFUSED_MAX_MS = 60_000;
 /** Of the record, and of what was observed, no more is logged. */
 const INPUT_CHARS_MAX = 200_000;
 
@@ -35,8 +36,8 @@ export function createDecisionGuard(options: {
         refusals = 0;
         return false;
       }
-      const waitMs = Math.min(REFUSED_LAST_MS, REFUSED_FIRST_MS * 2 ** Math.min(refusals, 16));
       refusals += 1;
+      const waitMs = backoffMs(refusals, REFUSED_FIRST_MS, REFUSED_MAX_MS);
       const input = isRepeated ? {} : inputOf(proposal);
       log.error('a decision was refused because it breaks an invariant', { violation, waitMs, ...input });
       const message = `the scheduler changes nothing, because its decision would break an invariant (${violation})`;

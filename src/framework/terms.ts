@@ -1,3 +1,4 @@
+import { backoffMs } from '../base/backoff.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import {
@@ -37,7 +38,7 @@ export interface TermsOptions {
 
 /** After a term that failed, before the next election: doubles up to the longest. */
 const PAUSE_FIRST_MS = 1_000;
-const PAUSE_LAST_MS = 30_000;
+const PAUSE_MAX_MS = 30_000;
 /** A term of this length has not failed. */
 const STEADY_MS = 60_000;
 /**
@@ -71,7 +72,7 @@ export async function actInTerms(options: TermsOptions, signal: AbortSignal): Pr
     if (end.kind === 'rival' && nowMs - (rivalSinceMs ?? nowMs) >= RIVAL_MS) throw end.error;
     failures = end.kind === 'over' || nowMs - startMs >= STEADY_MS ? 0 : failures + 1;
     log.warn('does not lead any more', { reason: end.reason });
-    if (failures > 0) await clock.sleep(pauseMsAfter(failures), signal);
+    if (failures > 0) await clock.sleep(backoffMs(failures, PAUSE_FIRST_MS, PAUSE_MAX_MS), signal);
   }
   return 'stopped';
 }
@@ -143,8 +144,4 @@ async function resign({ clock, log }: TermsOptions, term: LeadershipTerm): Promi
   } catch (error) {
     log.warn('leadership was not given up; it ends with the session', { error: describeError(error) });
   }
-}
-
-function pauseMsAfter(failures: number): number {
-  return Math.min(PAUSE_LAST_MS, PAUSE_FIRST_MS * 2 ** Math.min(failures - 1, 16));
 }

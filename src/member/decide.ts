@@ -1,3 +1,4 @@
+import { backoffMs } from '../base/backoff.ts';
 import type { ProcessExit } from '../base/ports.ts';
 import type { EtcdStatus } from '../etcd/port.ts';
 import { compareUint64 } from '../protocol/identifiers.ts';
@@ -255,7 +256,7 @@ export function phaseOf(view: MemberView, volumeProblem: boolean): SupervisorPha
 
 /** The first restart follows at once, then these pauses double. */
 const RESTART_FIRST_MS = 250;
-const RESTART_LAST_MS = 30_000;
+const RESTART_MAX_MS = 30_000;
 /** An etcd that has served this long is healthy: its next end counts as the first. */
 const SOUND_MS = 60_000;
 
@@ -280,7 +281,7 @@ export function judgeExit(seen: {
   if (seen.exit.code === 0 || seen.saidRemoved) return { kind: 'removed' };
   if (seen.stopping) return { kind: 'down' };
   const failures = seen.servedMs >= SOUND_MS ? 0 : seen.failures;
-  const afterMs = failures === 0 ? 0 : Math.min(RESTART_LAST_MS, RESTART_FIRST_MS * 2 ** (failures - 1));
+  const afterMs = backoffMs(failures, RESTART_FIRST_MS, RESTART_MAX_MS);
   return { kind: 'restart', afterMs, failures: failures + 1 };
 }
 

@@ -1,3 +1,4 @@
+import { backoffMs } from '../base/backoff.ts';
 import type { Clock, HttpTransport, Logger, Random } from '../base/ports.ts';
 import type { MasterHeaders } from './credentials.ts';
 import { isFinal, MesosError } from './errors.ts';
@@ -12,9 +13,9 @@ import { Subscription } from './subscription.ts';
 import type { Call, FrameworkInfo, MasterInfo, SchedulerEvent } from './wire.ts';
 
 /** The longest wait before the first retry, milliseconds. It is short because most failures are short. */
-export const RETRY_MS_FIRST = 200;
+export const RETRY_FIRST_MS = 200;
 /** The longest wait between two attempts, milliseconds. */
-export const RETRY_MS_MAX = 10_000;
+export const RETRY_MAX_MS = 10_000;
 /** After a subscription has lasted this long (milliseconds), the waits start again with the shortest. */
 export const STEADY_MS = 30_000;
 /**
@@ -229,11 +230,11 @@ export class SchedulerConnection {
 
 /**
  * Milliseconds to wait after this number of failures in a row. The maximum doubles with each failure up to {@link
- * RETRY_MS_MAX}; the wait is a random time between half the maximum and the maximum, so that several schedulers do
+ * RETRY_MAX_MS}; the wait is a random time between half the maximum and the maximum, so that several schedulers do
  * not return at the same moment.
  */
 function retryMsAfter(failures: number, random: Random): number {
-  const ceilingMs = Math.min(RETRY_MS_FIRST * 2 ** (failures - 1), RETRY_MS_MAX);
+  const ceilingMs = backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
   return Math.round(ceilingMs * (0.5 + random.next() / 2));
 }
 

@@ -1,3 +1,4 @@
+import { backoffMs } from '../base/backoff.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
@@ -134,7 +135,7 @@ export function relaunchWaitMs(pass: Pass, seat: DraftSeat, hasQuorum: boolean):
 
 /** The first two launches follow at once, then 1 s doubling to the longest. */
 function relaunchDelayMs(quickEnds: number, longestMs: number): number {
-  return quickEnds < 2 ? 0 : Math.min(longestMs, 1000 * 2 ** Math.min(quickEnds - 2, 20));
+  return backoffMs(quickEnds - 1, 1000, longestMs);
 }
 
 /** The slots that a cluster of this size has. */

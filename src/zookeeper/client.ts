@@ -20,7 +20,7 @@ export interface ZooKeeperOptions {
 }
 
 /** Milliseconds between two rounds in which no server worked. */
-const PAUSE_MS_MAX = 1_000;
+const PAUSE_MAX_MS = 1_000;
 /** A connection that lasted this long, milliseconds, has worked: others are lost as soon as they are made. */
 const STEADY_MS = 1_000;
 /** Milliseconds that the end of a session may take. */
@@ -147,7 +147,7 @@ async function tryInTurn(
     failures = hasWorked ? 0 : failures + 1;
     if (failures === 0 || failures % servers.length > 0) continue;
     if (failures === servers.length) onOutOfReach();
-    const pauseMs = Math.min(PAUSE_MS_MAX, options.sessionTimeoutMs / 8);
+    const pauseMs = Math.min(PAUSE_MAX_MS, options.sessionTimeoutMs / 8);
     await options.clock.sleep(pauseMs * (0.5 + options.random.next() / 2), signal);
   }
 }

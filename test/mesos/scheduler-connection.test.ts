@@ -7,8 +7,8 @@ import { createFixedMasterSource, type MasterSource } from '../../src/mesos/mast
 import {
   type ConnectionEvent,
   REFUSED_MS_MAX,
-  RETRY_MS_FIRST,
-  RETRY_MS_MAX,
+  RETRY_FIRST_MS,
+  RETRY_MAX_MS,
   SchedulerConnection,
   type SchedulerConnectionOptions,
   STEADY_MS,
@@ -169,7 +169,7 @@ describe('subscribing', () => {
     await world.clock.settle();
     expect(bodyOf(world, 0)).toEqual({ type: 'SUBSCRIBE', subscribe: { framework_info: INFO } });
     master.streams[0]?.end();
-    await world.clock.advance(RETRY_MS_FIRST);
+    await world.clock.advance(RETRY_FIRST_MS);
     expect(bodyOf(world, 1)).toEqual({
       type: 'SUBSCRIBE',
       framework_id: { value: 'F-0000' },
@@ -219,7 +219,7 @@ describe('subscribing', () => {
       mayBeRegistered: true,
       findRegistration: () => Promise.reject(new MesosError('no-master', 'none answers')),
     });
-    await world.clock.advance(RETRY_MS_MAX);
+    await world.clock.advance(RETRY_MAX_MS);
     expect(world.network.requests).toEqual([]);
     expect(new Set(world.kinds())).toEqual(new Set(['no-master']));
     await world.stop();
@@ -347,7 +347,7 @@ describe('calls', () => {
     await world.clock.settle();
     const call = world.connection.call({ type: 'SUPPRESS' });
     await expect(call).rejects.toMatchObject({ message: expect.stringContaining(body) });
-    await world.clock.advance(RETRY_MS_FIRST);
+    await world.clock.advance(RETRY_FIRST_MS);
     expect(world.kinds()).toEqual(['subscribed', 'connection-lost', 'subscribed']);
     await world.stop();
   });
@@ -414,7 +414,7 @@ describe('calls', () => {
       );
       await world.clock.settle();
       await expect(world.connection.call(call)).rejects.toThrow();
-      await world.clock.advance(RETRY_MS_FIRST);
+      await world.clock.advance(RETRY_FIRST_MS);
       expect(world.kinds()).toEqual(['subscribed', ...kinds]);
       await world.stop();
     },
@@ -437,7 +437,7 @@ describe('calls', () => {
     await expect(world.connection.call({ type: 'SUPPRESS' })).rejects.toMatchObject({
       code: 'connection-lost',
     });
-    await world.clock.advance(RETRY_MS_FIRST);
+    await world.clock.advance(RETRY_FIRST_MS);
     expect(world.kinds()).toEqual(['subscribed', 'connection-lost', 'subscribed']);
     await world.connection.call({ type: 'SUPPRESS' });
     expect(world.network.requests.at(-1)).toMatchObject({
@@ -460,7 +460,7 @@ describe('calls', () => {
       );
       await world.clock.settle();
       const torn = world.connection.call({ type: 'TEARDOWN' });
-      await world.clock.advance(RETRY_MS_FIRST);
+      await world.clock.advance(RETRY_FIRST_MS);
       await torn;
       expect(world.end()).toMatchObject({ error: { code: 'framework-removed' } });
       expect(master.streams).toHaveLength(1);
@@ -563,12 +563,12 @@ describe('retrying', () => {
     const retries: number[] = [];
     for (let tries = 0; tries < 12; tries += 1) {
       random.value = tries % 2 === 0 ? 0 : 0.999_999;
-      await world.clock.runUntil(() => world.events.length > tries, RETRY_MS_MAX);
+      await world.clock.runUntil(() => world.events.length > tries, RETRY_MAX_MS);
       const event = world.events[tries];
       retries.push(event?.kind === 'disconnected' ? event.retryMs : -1);
     }
     for (const [index, retryMs] of retries.entries()) {
-      const ceilingMs = Math.min(RETRY_MS_FIRST * 2 ** index, RETRY_MS_MAX);
+      const ceilingMs = Math.min(RETRY_FIRST_MS * 2 ** index, RETRY_MAX_MS);
       expect(retryMs).toBe(Math.round(index % 2 === 0 ? ceilingMs / 2 : ceilingMs));
     }
     await world.stop();
@@ -578,7 +578,7 @@ describe('retrying', () => {
     const master = createMaster();
     const world = start((network) => network.serve(M1, master.handler), {}, 'm1');
     const retryMsAfterHolding = async (heldMs: number): Promise<number> => {
-      await world.clock.runUntil(() => world.events.at(-1)?.kind === 'subscribed', RETRY_MS_MAX);
+      await world.clock.runUntil(() => world.events.at(-1)?.kind === 'subscribed', RETRY_MAX_MS);
       await world.clock.advance(heldMs);
       master.streams.at(-1)?.fail();
       await world.clock.settle();
@@ -638,7 +638,7 @@ describe('finding the leader', () => {
     await world.clock.settle();
     await world.connection.call({ type: 'SUPPRESS' });
     master.streams[0]?.fail();
-    await world.clock.advance(RETRY_MS_FIRST);
+    await world.clock.advance(RETRY_FIRST_MS);
     expect(world.network.requests.map((request) => request.url)).toEqual([
       `${M1}/api/v1/scheduler`,
       `${M2}/master/api/v1/scheduler`,
@@ -668,7 +668,7 @@ describe('finding the leader', () => {
     expect(new Set(world.kinds().slice(1))).toEqual(new Set(['connection-lost', 'no-master']));
     expect(world.network.requests.length).toBeGreaterThan(4);
     elected = true;
-    await world.clock.advance(RETRY_MS_MAX);
+    await world.clock.advance(RETRY_MAX_MS);
     expect(world.kinds().at(-1)).toBe('subscribed');
     expect(bodyOf(world, -1)).toMatchObject({ framework_id: { value: 'F-0000' } });
     await world.stop();
@@ -733,7 +733,7 @@ describe('a rejected subscription', () => {
     await world.clock.settle();
     expect(world.kinds()).toEqual([code]);
     expect(lastError(world).message).toContain('Later.');
-    await world.clock.advance(RETRY_MS_FIRST);
+    await world.clock.advance(RETRY_FIRST_MS);
     expect(world.network.requests).toHaveLength(2);
     await world.stop();
   });
@@ -790,7 +790,7 @@ describe('a rejected subscription', () => {
         return streamAnswer(stream);
       }),
     );
-    await world.clock.advance(RETRY_MS_FIRST);
+    await world.clock.advance(RETRY_FIRST_MS);
     expect(world.kinds()).toEqual(['event', 'no-master', 'subscribed']);
     await world.stop();
   });
@@ -813,7 +813,7 @@ describe('a rejected subscription', () => {
     const world = start((network) => network.serve(M1, master.handler));
     await world.clock.settle();
     master.streams[0]?.send({ type: 'ERROR', error: { message: 'Something else' } });
-    await world.clock.advance(RETRY_MS_FIRST);
+    await world.clock.advance(RETRY_FIRST_MS);
     expect(world.kinds()).toEqual(['subscribed', 'event', 'connection-lost', 'subscribed']);
     await world.stop();
   });
@@ -853,7 +853,7 @@ describe('a server that is not a Mesos master', () => {
     await world.clock.settle();
     expect(world.kinds()).toEqual(['not-mesos']);
     expect(lastError(world).message).toContain(M1);
-    await world.clock.advance(RETRY_MS_FIRST);
+    await world.clock.advance(RETRY_FIRST_MS);
     expect(world.kinds()).toEqual(['not-mesos', 'not-mesos']);
     await world.stop();
   });
@@ -930,13 +930,13 @@ describe('credentials', () => {
     expect(world.end()).toBeNull();
     expect(lastError(world)).toMatchObject({ code: 'refused-unauthenticated' });
     isRefusing = false;
-    await world.clock.advance(RETRY_MS_MAX);
+    await world.clock.advance(RETRY_MAX_MS);
     expect(world.kinds().at(-1)).toBe('subscribed');
     isRefusing = true;
     master.streams[1]?.end();
-    await world.clock.advance(REFUSED_MS_MAX - RETRY_MS_MAX);
+    await world.clock.advance(REFUSED_MS_MAX - RETRY_MAX_MS);
     expect(world.end()).toBeNull();
-    await world.clock.advance(3 * RETRY_MS_MAX);
+    await world.clock.advance(3 * RETRY_MAX_MS);
     expect(world.end()).toMatchObject({ error: { code: 'refused-unauthenticated' } });
   });
 
@@ -950,7 +950,7 @@ describe('credentials', () => {
     await world.clock.advance(60_000);
     expect([world.end(), lastError(world).code]).toEqual([null, 'login-failed']);
     isAway = false;
-    await world.clock.advance(RETRY_MS_MAX);
+    await world.clock.advance(RETRY_MAX_MS);
     expect(world.kinds().at(-1)).toBe('subscribed');
     await world.stop();
   });

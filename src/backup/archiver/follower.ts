@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { startDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -41,8 +42,8 @@ export interface FollowerStatus {
 /** gRPC's code for errors without one of their own. */
 const UNKNOWN = 2;
 /** Between two members; doubles up to the maximum. */
-const PAUSE_MS_MIN = 50;
-const PAUSE_MS_MAX = 5_000;
+const PAUSE_FIRST_MS = 50;
+const PAUSE_MAX_MS = 5_000;
 /** Time that a member has to answer a request. */
 const ANSWER_MS_MAX = 5_000;
 
@@ -82,7 +83,7 @@ export class Follower {
   /** Runs until `signal` aborts. Rejects only because of a bug. */
   async run(signal: AbortSignal): Promise<void> {
     const { members, clock, logger } = this.#options;
-    let pauseMs = PAUSE_MS_MIN;
+    let failures = 1;
     for (let turn = 0; !signal.aborted; turn += 1) {
       const before = this.#next;
       this.#watch = new AbortController();
@@ -97,8 +98,8 @@ export class Follower {
         this.#problem = describeError(error);
         logger.debug('a member is not followed any more', { problem: this.#problem });
       }
-      pauseMs = this.#next > before ? PAUSE_MS_MIN : Math.min(PAUSE_MS_MAX, pauseMs * 2);
-      await clock.sleep(pauseMs, signal);
+      failures = this.#next > before ? 1 : failures + 1;
+      await clock.sleep(backoffMs(failures, PAUSE_FIRST_MS, PAUSE_MAX_MS), signal);
     }
   }
 

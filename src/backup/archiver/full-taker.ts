@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
@@ -46,8 +47,8 @@ export interface FullTakerStatus {
 }
 
 /** Between two attempts; doubles up to the maximum, since each may transfer all data. */
-const RETRY_MS_MIN = 100;
-const RETRY_MS_MAX = 5 * 60_000;
+const RETRY_FIRST_MS = 100;
+const RETRY_MAX_MS = 5 * 60_000;
 /** Between two looks at the wall clock, which may jump. */
 const LOOK_MS_MAX = 60_000;
 /** Of a reason in a full backup. */
@@ -148,7 +149,7 @@ export class FullTaker {
   /** Runs until `signal` aborts. Rejects only because of a bug. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, onTaken } = this.#options;
-    for (let pauseMs = RETRY_MS_MIN; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted; ) {
       this.#wake = new AbortController();
       const reason = this.#dueReason();
       if (reason === null) {
@@ -158,15 +159,16 @@ export class FullTaker {
       try {
         await this.#takeOne(reason, signal);
         onTaken(signal);
-        if (this.#needs.length === 0) pauseMs = RETRY_MS_MIN;
+        if (this.#needs.length === 0) failures = 0;
         // The member may lag behind. A need that arose meanwhile is treated the same.
         else throw new ArchiveError('missing', 'the full backup lacks revisions that are needed');
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof CodedError)) throw error;
+        failures += 1;
+        const pauseMs = backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
         // A new request ends the pause.
         await clock.sleep(pauseMs, AbortSignal.any([signal, this.#wake.signal]));
-        pauseMs = Math.min(RETRY_MS_MAX, pauseMs * 2);
       }
     }
   }

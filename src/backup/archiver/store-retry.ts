@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
@@ -12,8 +13,8 @@ export interface StoreRetryOptions {
 }
 
 /** Between two attempts; doubles up to the maximum. */
-const RETRY_MS_MIN = 100;
-const RETRY_MS_MAX = 10_000;
+const RETRY_FIRST_MS = 100;
+const RETRY_MAX_MS = 10_000;
 
 /** Repeats what fails because the archive's store is away. */
 export class StoreRetry {
@@ -36,7 +37,8 @@ export class StoreRetry {
   async persist<T>(what: string, work: () => Promise<T>): Promise<T | null> {
     const { shutdown, silenceMsMax, clock, logger } = this.#options;
     const { stopping, closed, ended } = shutdown;
-    for (let pauseMs = RETRY_MS_MIN; !closed.aborted; pauseMs = Math.min(RETRY_MS_MAX, pauseMs * 2)) {
+    for (let tries = 1; !closed.aborted; tries += 1) {
+      const pauseMs = backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS);
       const answered = new AbortController();
       const over = AbortSignal.any([answered.signal, ended]);
       void afterSilence(clock, silenceMsMax, over, (problem) => this.#noteProblem(problem));

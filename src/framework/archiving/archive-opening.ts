@@ -10,6 +10,7 @@ import {
 } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
+import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { ArchiveRecord, ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -137,8 +138,8 @@ function epochOf({ epoch }: ClusterRecord): { readonly epoch: number; readonly c
 }
 
 /** Between two tries while the store is away: doubles up to the longest. */
-const LOOK_MS_MIN = 1_000;
-const LOOK_MS_MAX = 30_000;
+const RETRY_FIRST_MS = 1_000;
+const RETRY_MAX_MS = 30_000;
 
 /**
  * An archive proves that this is not a first start: its cluster has existed, and a new one would be empty. Waits until
@@ -155,7 +156,7 @@ export async function assertNothingArchived(
   signal: AbortSignal,
 ): Promise<void> {
   const { access, clock, log, onProblem } = of;
-  for (let pauseMs = LOOK_MS_MIN; ; pauseMs = Math.min(LOOK_MS_MAX, pauseMs * 2)) {
+  for (let tries = 1; ; tries += 1) {
     signal.throwIfAborted();
     try {
       const archive = await archiveIn(await access.open(signal), signal);
@@ -174,7 +175,7 @@ export async function assertNothingArchived(
         error: describeError(error),
       });
     }
-    await clock.sleep(pauseMs, signal);
+    await clock.sleep(backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
   }
 }
 

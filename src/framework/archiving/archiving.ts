@@ -4,6 +4,7 @@ import { afterSilence } from '../../backup/archiver/store-retry.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Full } from '../../backup/log/full.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
+import { backoffMs } from '../../base/backoff.ts';
 import { orAborted, withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
@@ -74,8 +75,8 @@ export const NO_ARCHIVING: Archiving = {
 };
 
 /** Between two tries to archive: doubles up to the longest. */
-const PAUSE_MS_MIN = 1_000;
-const PAUSE_MS_MAX = 60_000;
+const PAUSE_FIRST_MS = 1_000;
+const PAUSE_MAX_MS = 60_000;
 /** After an archiver that ran for so long, the next one starts after the shortest pause. */
 const STEADY_MS = 5 * 60_000;
 /** How long an archiver that was stopped may write what it has, before it is not waited for any more. */
@@ -144,7 +145,7 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
 
   return {
     run: async (signal) => {
-      let pauseMs = PAUSE_MS_MIN;
+      let failures = 0;
       while (!signal.aborted) {
         const startMs = clock.monotonicMs();
         try {
@@ -152,9 +153,8 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
         } catch (error) {
           if (signal.aborted || !mayTryAgain(error)) return;
         }
-        if (clock.monotonicMs() - startMs >= STEADY_MS) pauseMs = PAUSE_MS_MIN;
-        await clock.sleep(pauseMs, signal);
-        pauseMs = Math.min(PAUSE_MS_MAX, pauseMs * 2);
+        failures = clock.monotonicMs() - startMs >= STEADY_MS ? 1 : failures + 1;
+        await clock.sleep(backoffMs(failures, PAUSE_FIRST_MS, PAUSE_MAX_MS), signal);
       }
     },
     claimed: (record) => claims.claimed(record),

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import { keepNewest } from '../../base/newest-entries.ts';
@@ -67,7 +68,7 @@ const DATABASE_MS = 70_000;
 /** An order whose effect does not show may be sent again after this time. */
 const SETTLE_MS = 1_000;
 const RETRY_FIRST_MS = 250;
-const RETRY_LAST_MS = 10_000;
+const RETRY_MAX_MS = 10_000;
 /** What etcd rejects only for the moment is tried again soon: there is no other way to find out. */
 const RETRY_GATE_MS = 100;
 const GATES: ReadonlySet<Receipt['problem']> = new Set<Receipt['problem']>([
@@ -185,7 +186,7 @@ interface Ending {
 function waitMsAfter({ outcome, problem }: Ending, failures: number): number {
   if (outcome === 'done') return SETTLE_MS;
   if (GATES.has(problem)) return RETRY_GATE_MS;
-  return Math.min(RETRY_LAST_MS, RETRY_FIRST_MS * 2 ** Math.min(failures - 1, 16));
+  return backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
 }
 
 /** A change of the cluster is the same order, whichever member gets it. */

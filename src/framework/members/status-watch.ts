@@ -33,7 +33,7 @@ const RETRY_FIRST_MS = 100;
 const EAGER_MS = 10_000;
 /** The longest pause before the first status of a task, and after it. */
 const RETRY_AWAITED_MS = 1_000;
-const RETRY_LAST_MS = 5_000;
+const RETRY_MAX_MS = 5_000;
 
 interface Watch {
   readonly target: WatchTarget;
@@ -143,7 +143,7 @@ const ANSWERS_APART_MS = 20;
 function nextRetryMs(watch: Watch, retryMs: number, nowMs: number): number {
   const eager = nowMs - (watch.failingSinceMs ?? nowMs) < EAGER_MS;
   if (eager || watch.retry.signal.aborted) return RETRY_FIRST_MS;
-  return Math.min(retryMs * 1.5, watch.status === null ? RETRY_AWAITED_MS : RETRY_LAST_MS);
+  return Math.min(retryMs * 1.5, watch.status === null ? RETRY_AWAITED_MS : RETRY_MAX_MS);
 }
 
 function isEnded(watch: Watch): boolean {

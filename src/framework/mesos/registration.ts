@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import type { Logger } from '../../base/ports.ts';
 import { isHidden } from '../../mesos/errors.ts';
 import { createOperatorClient, type OperatorClientOptions } from '../../mesos/operator-client.ts';
@@ -65,7 +66,7 @@ export function recentRemovals(removedAtMs: readonly number[], nowMs: number): r
 }
 
 export function pauseAfter(count: number): number {
-  return count === 1 ? PAUSE_FIRST_MS : Math.min(PAUSE_MAX_MS, PAUSE_AGAIN_MS * 2 ** Math.min(count - 2, 6));
+  return count === 1 ? PAUSE_FIRST_MS : backoffMs(count - 1, PAUSE_AGAIN_MS, PAUSE_MAX_MS);
 }
 
 /** For people. */

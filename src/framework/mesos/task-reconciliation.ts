@@ -25,7 +25,7 @@ export const NOT_RECONCILED: ReconciliationState = {
 export const ASK_ALL_MS = 600_000;
 const ASK_OPEN_FIRST_MS = 1_000;
 /** The timeouts of absent tasks count only recent answers, so this is far below them. */
-const ASK_OPEN_LAST_MS = 5_000;
+const ASK_OPEN_MAX_MS = 5_000;
 /** A launch without any status for this long is open. */
 const SILENT_LAUNCH_MS = 10_000;
 
@@ -62,7 +62,7 @@ export function nextReconciliation(
     };
   }
   if (nowMs < before.nextOpenMs) return { state: before, calls: [], wakeMs: before.nextOpenMs - nowMs };
-  const openWaitMs = Math.min(ASK_OPEN_LAST_MS, before.openWaitMs * 2);
+  const openWaitMs = Math.min(ASK_OPEN_MAX_MS, before.openWaitMs * 2);
   const state = { ...before, nextOpenMs: nowMs + openWaitMs, openWaitMs };
   return { state, calls: [reconcileCall(open)], wakeMs: openWaitMs };
 }

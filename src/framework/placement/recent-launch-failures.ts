@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { remember } from '../../base/newest-entries.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -23,7 +24,7 @@ export interface LaunchFailures {
 const SHUN_MS = 1_800_000;
 /** After one failure the agent may be tried at once, with other ports. After two it gets a pause, which then doubles. */
 const PAUSE_FIRST_MS = 10_000;
-const PAUSE_LAST_MS = 600_000;
+const PAUSE_MAX_MS = 600_000;
 
 interface FailedSeat {
   readonly seat: Seat;
@@ -52,8 +53,7 @@ export function createRecentLaunchFailures(): RecentLaunchFailures {
 
 function summaryOf(failed: readonly FailedSeat[], nowMs: number): LaunchFailures {
   const newest = failed.reduce((one, other) => (other.sinceMs > one.sinceMs ? other : one));
-  const pauseMs =
-    failed.length < 2 ? 0 : Math.min(PAUSE_LAST_MS, PAUSE_FIRST_MS * 2 ** Math.min(failed.length - 2, 10));
+  const pauseMs = backoffMs(failed.length - 1, PAUSE_FIRST_MS, PAUSE_MAX_MS);
   return {
     ports: new Set(failed.flatMap(({ seat }) => Object.values(seat.ports))),
     pauseMs: Math.max(0, newest.sinceMs + pauseMs - nowMs),

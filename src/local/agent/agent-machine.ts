@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import type { Ids } from '../../base/ports.ts';
 import type { ContainerEvent } from '../containers/container-runtime.ts';
 import type { Instant } from '../messages/instant.ts';
@@ -16,7 +17,7 @@ import {
   shutDownFrameworks,
   updateFramework,
 } from './agent-tasks.ts';
-import { UPDATE_RETRY_MS_MAX } from './update-queue.ts';
+import { UPDATE_RETRY_FIRST_MS, UPDATE_RETRY_MAX_MS } from './update-queue.ts';
 
 /**
  * An agent of the local Mesos as a machine without I/O: every input returns what has to be done, in order. Its driver
@@ -174,8 +175,8 @@ function sendDue(agent: Agent): void {
   }
   for (const operation of agent.operations.values()) {
     if (nowMs < operation.dueMs) continue;
-    operation.dueMs = nowMs + operation.retryMs;
-    operation.retryMs = Math.min(UPDATE_RETRY_MS_MAX, operation.retryMs * 2);
+    operation.timesSent += 1;
+    operation.dueMs = nowMs + backoffMs(operation.timesSent, UPDATE_RETRY_FIRST_MS, UPDATE_RETRY_MAX_MS);
     sendToMaster(agent, { kind: 'operation-update', operation: operation.outcome });
   }
 }

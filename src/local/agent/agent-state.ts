@@ -5,7 +5,7 @@ import type { Instant } from '../messages/instant.ts';
 import type { AgentDescription, AgentOperation, AgentToMaster } from '../messages/messages.ts';
 import { mergeResources, type Resources } from '../resources/resources.ts';
 import type { AgentCheckpoint, AgentDrain, CheckpointedExecutor } from './agent-checkpoint.ts';
-import { createUpdateQueue, UPDATE_RETRY_MS_MIN, type UpdateQueue } from './update-queue.ts';
+import { createUpdateQueue, type UpdateQueue } from './update-queue.ts';
 
 export type AgentOutput =
   /** Must be durable before the outputs after it are carried out. */
@@ -77,7 +77,7 @@ export interface PendingOperation {
   readonly outcome: AgentOperation;
   /** When the outcome is sent again. */
   dueMs: number;
-  retryMs: number;
+  timesSent: number;
 }
 
 /** @param id of a task or an executor */
@@ -150,5 +150,5 @@ export function createAgent(
 }
 
 export function pendingOperation(outcome: AgentOperation): PendingOperation {
-  return { outcome, dueMs: 0, retryMs: UPDATE_RETRY_MS_MIN };
+  return { outcome, dueMs: 0, timesSent: 0 };
 }

@@ -1,8 +1,9 @@
+import { backoffMs } from '../../base/backoff.ts';
 import type { TaskStatus } from '../../mesos/wire.ts';
 
 /** Until an update that was not acknowledged is sent again. Doubles each time. */
-export const UPDATE_RETRY_MS_MIN = 10_000;
-export const UPDATE_RETRY_MS_MAX = 600_000;
+export const UPDATE_RETRY_FIRST_MS = 10_000;
+export const UPDATE_RETRY_MAX_MS = 600_000;
 /** Beyond this, the newest update of a task replaces the one before if both have the same state. */
 export const UPDATES_MAX = 1000;
 
@@ -24,10 +25,10 @@ export interface UpdateQueue {
 export function createUpdateQueue(initial: readonly TaskStatus[]): UpdateQueue {
   const pending = [...initial];
   let dueMs = Number.NEGATIVE_INFINITY;
-  let retryMs = UPDATE_RETRY_MS_MIN;
+  let timesSent = 0;
   const restart = (): void => {
     dueMs = Number.NEGATIVE_INFINITY;
-    retryMs = UPDATE_RETRY_MS_MIN;
+    timesSent = 0;
   };
 
   return {
@@ -41,8 +42,8 @@ export function createUpdateQueue(initial: readonly TaskStatus[]): UpdateQueue {
     takeDue: (nowMs) => {
       const oldest = pending[0];
       if (oldest === undefined || nowMs < dueMs) return null;
-      dueMs = nowMs + retryMs;
-      retryMs = Math.min(UPDATE_RETRY_MS_MAX, retryMs * 2);
+      timesSent += 1;
+      dueMs = nowMs + backoffMs(timesSent, UPDATE_RETRY_FIRST_MS, UPDATE_RETRY_MAX_MS);
       return oldest;
     },
     dueMs: () => (pending.length === 0 ? null : dueMs),

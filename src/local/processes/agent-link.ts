@@ -1,5 +1,6 @@
 import { request } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger, Random } from '../../base/ports.ts';
 import { createJsonLineReader, toJsonLine } from '../messages/json-lines.ts';
@@ -14,8 +15,8 @@ export const LINK_PATH = '/local/agent-link';
 export const LINK_PROTOCOL = 'etcd-mesos-local-agent';
 
 /** Between two tries to connect. Doubles with every failure; half of it is random. */
-const RETRY_MS_MIN = 20;
-const RETRY_MS_MAX = 500;
+const RETRY_FIRST_MS = 20;
+const RETRY_MAX_MS = 500;
 const CONNECT_MS_MAX = 3000;
 
 export interface AgentLinkOptions {
@@ -55,14 +56,14 @@ export function openAgentLink(options: AgentLinkOptions): AgentLink {
   void keepConnected();
 
   async function keepConnected(): Promise<void> {
-    let retryMs = RETRY_MS_MIN;
+    let failures = 0;
     while (!closed.signal.aborted) {
       const here = AbortSignal.any([closed.signal, moved.signal]);
       const master = masterUrl;
       if (master !== null) {
         try {
           socket = await connectToMaster(master, clock, here);
-          retryMs = RETRY_MS_MIN;
+          failures = 0;
           logger.info('master link up', { master });
           await readMessages(socket);
           logger.warn('master link down', { master });
@@ -70,9 +71,10 @@ export function openAgentLink(options: AgentLinkOptions): AgentLink {
           if (!isAborted(here)) logger.debug('master link failed', { master, error });
         }
       }
-      if (isAborted(here)) retryMs = RETRY_MS_MIN;
+      if (isAborted(here)) failures = 0;
+      failures += 1;
+      const retryMs = backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
       await clock.sleep(retryMs * (0.5 + options.random.next() / 2), here);
-      retryMs = Math.min(retryMs * 2, RETRY_MS_MAX);
     }
   }
 

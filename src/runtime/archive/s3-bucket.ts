@@ -22,8 +22,8 @@ import { codeOf, storeError } from './s3-errors.ts';
 
 /** Repetitions of a request, over some ten seconds. */
 const RETRIES = 5;
-const RETRY_MS_MIN = 100;
-const RETRY_MS_MAX = 5_000;
+const RETRY_FIRST_MS = 100;
+const RETRY_MAX_MS = 5_000;
 
 /** The objects of a bucket whose keys begin with a prefix. Methods reject with an {@link ArchiveStoreError}. */
 export class S3Bucket {
@@ -62,8 +62,8 @@ export class S3Bucket {
     try {
       return await pRetry(send, {
         retries: RETRIES,
-        minTimeout: RETRY_MS_MIN,
-        maxTimeout: RETRY_MS_MAX,
+        minTimeout: RETRY_FIRST_MS,
+        maxTimeout: RETRY_MAX_MS,
         randomize: true,
         signal,
         shouldRetry: async ({ error }) => await shouldRetry(error),

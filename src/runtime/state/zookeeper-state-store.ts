@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { DeadlineError, orAborted, startDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import {
@@ -34,7 +35,8 @@ const PARALLEL_READS = 32;
 const DEADLINE_MS = 15_000;
 const RETRIES_MAX = 5;
 /** Before the first retry. It doubles each time. */
-const RETRY_MS_FIRST = 50;
+const RETRY_FIRST_MS = 50;
+const RETRY_MAX_MS = 10_000;
 /** The record's node has one child with this prefix and a UUID. A node that is created again gets another child. */
 const LIFE_PREFIX = 'life-';
 
@@ -245,7 +247,7 @@ async function inSession<T>(
         return await orAborted(signal, zooKeeper.session({ signal }).then(work));
       } catch (error) {
         if (tries >= RETRIES_MAX || signal.aborted || !canRetry(error)) throw error;
-        await clock.sleep(RETRY_MS_FIRST * 2 ** tries, signal);
+        await clock.sleep(backoffMs(tries + 1, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
       }
     }
   } catch (error) {

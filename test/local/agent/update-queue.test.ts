@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   createUpdateQueue,
-  UPDATE_RETRY_MS_MAX,
+  UPDATE_RETRY_MAX_MS,
   UPDATES_MAX,
 } from '../../../src/local/agent/update-queue.ts';
 import type { TaskState, TaskStatus } from '../../../src/mesos/wire.ts';
@@ -38,7 +38,7 @@ describe('updates of a task', () => {
       nowMs = dueMs;
     }
     expect(gaps).toEqual([10, 20, 40, 80, 160, 320, 600, 600, 600]);
-    expect(gaps.at(-1)).toBe(UPDATE_RETRY_MS_MAX / 1000);
+    expect(gaps.at(-1)).toBe(UPDATE_RETRY_MAX_MS / 1000);
     queue.acknowledge('a');
     expect(queue.takeDue(5_000_000)?.uuid).toBe('b');
     expect(queue.dueMs()).toBe(5_010_000);
