@@ -8,7 +8,7 @@ import { type PublishedMember, type PublishedView, publishedViewSchema } from '.
 import { parseEtcdVersion } from '../src/protocol/etcd-versions.ts';
 import { type MemberStatus, memberStatusSchema } from '../src/protocol/member-status.ts';
 import { findEtcdProgram } from '../src/runtime/artifact/etcd-program.ts';
-import { startLocalCluster } from '../src/runtime/trial/local-cluster.ts';
+import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
 import { freePorts } from '../test/wait.ts';
 import { createHandCluster, until, untilHealthy } from './by-hand.ts';
 import { type Benchmark, type BenchResult, type Comparison, summarise } from './harness.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalCluster, LocalClusterOptions } from '../src/local/cluster/local-cluster.ts';
-import { startLocalCluster } from '../src/runtime/trial/local-cluster.ts';
+import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
 import { createApacheMesos, type Isolation } from './real-mesos/apache-mesos.ts';
 
 /** The folder of each Apache Mesos, which contains `sbin/`, `libexec/mesos` and `lib/`. */

@@ -1,6 +1,6 @@
 import { describeError } from '../base/errors.ts';
 import { type Clock, StateStoreError } from '../base/ports.ts';
-import type { PassParts } from './pass.ts';
+import type { PassParts } from './run-pass.ts';
 import { SchedulerError } from './scheduler-error.ts';
 
 export interface LoopParts extends Pick<PassParts, 'config' | 'clock' | 'log' | 'mesos' | 'monitor'> {

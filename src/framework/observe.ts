@@ -14,7 +14,7 @@ import { createRevisionHistory } from './members/revision-history.ts';
 import type { StatusWatch } from './members/status-watch.ts';
 import type { MesosDriver } from './mesos/driver.ts';
 import type { Ownership } from './mesos/labels.ts';
-import { maintenanceAhead } from './mesos/maintenance.ts';
+import { maintenanceAhead } from './mesos/maintenance-windows.ts';
 import type { MesosView } from './mesos/mesos-view.ts';
 import { agentsGoneOf, taskEvidenceOf, unansweredTasks } from './mesos/recorded-tasks.ts';
 import { type AgentOffer, agentOffersOf, offeredTraits } from './placement/agent-offers.ts';

@@ -1,7 +1,7 @@
 import { type EtcdStart, etcdArguments } from '../etcd/arguments.ts';
 import { clientUrlOf, type Launch, peerUrlOf } from '../protocol/launch.ts';
-import type { Work } from './decide.ts';
 import type { StartPlan } from './etcd-process.ts';
+import type { Work } from './member-decisions.ts';
 import type { MemberVolume } from './volume.ts';
 
 /**

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts';
 import { describeError } from '../base/errors.ts';
 import { type Clock, ProcessError, type Processes, type RunningProcess } from '../base/ports.ts';
 import { createLastWords, saysRemoved, saysServesPeers } from '../etcd/log-line.ts';
-import { type ExitDecision, judgeExit } from './decide.ts';
+import { type ExitDecision, judgeExit } from './member-decisions.ts';
 
 export interface StartPlan {
   readonly command: string;

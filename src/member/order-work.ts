@@ -5,7 +5,7 @@ import { type EtcdClient, EtcdError } from '../etcd/port.ts';
 import { type MemberStatus, NOTHING_DONE, type SpaceDone } from '../protocol/member-status.ts';
 import type { Order, OrderProblem, Receipt } from '../protocol/orders.ts';
 import { CLUSTER_ORDER_MS_MAX, changeCluster, VotersError } from './cluster-orders.ts';
-import { REFUSAL_OF, type Work, workFor } from './decide.ts';
+import { REFUSAL_OF, type Work, workFor } from './member-decisions.ts';
 import type { MemberEtcd } from './member-etcd.ts';
 import { compareFences, receiptOf } from './order-check.ts';
 import { type SpaceOrder, spaceOrderMsMax, withDone, workOnSpace } from './space-orders.ts';

@@ -2,7 +2,7 @@ import type { KeyObject } from 'node:crypto';
 import { PROTOCOL_VERSION } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { Receipt, SignedOrder } from '../protocol/orders.ts';
-import { phaseOf } from './decide.ts';
+import { phaseOf } from './member-decisions.ts';
 import { MemberEtcd, type MemberEtcdOptions, VOLUME_RETRY_MS } from './member-etcd.ts';
 import { createOrderQueue } from './order-queue.ts';
 import { OrderWork } from './order-work.ts';

@@ -2,7 +2,7 @@ import { describeError } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { createWorkQueue } from '../base/work-queue.ts';
 import type { LogPosition } from '../protocol/member-status.ts';
-import { type DataProblem, type DataState, isBehind, judgeData, raiseFloor } from './decide.ts';
+import { type DataProblem, type DataState, isBehind, judgeData, raiseFloor } from './member-decisions.ts';
 import {
   type Fence,
   type MemberVolume,

@@ -9,7 +9,7 @@ import { keepMembersRunning } from './cluster/running-members.ts';
 import { applySize } from './cluster/scaling.ts';
 import { continueUninstall, explainRequest } from './cluster/uninstall.ts';
 import type { Action, Decision, Want } from './decision.ts';
-import { objectionByAuthentication } from './members/authentication.ts';
+import { objectionByAuthentication } from './members/etcd-authentication.ts';
 import { recordEvidence } from './members/evidence.ts';
 import { healthOf, type Membership, memberStatesOf, membershipOf } from './members/membership.ts';
 import { updateNameTasks } from './members/name-tasks.ts';

@@ -10,7 +10,7 @@ import { restoreBySplice } from '../../src/backup/restore/splice-restore.ts';
 import type { WorkFile } from '../../src/backup/restore/work-directory.ts';
 import type { Ledger } from '../../src/drills/ledger.ts';
 import { createKvClient } from '../../src/etcd/client.ts';
-import { createWorkDirectory } from '../../src/runtime/machine/work-directory.ts';
+import { createWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { lookUp } from '../backup/backend-content.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { never } from '../backup/sample-log.ts';

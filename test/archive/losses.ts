@@ -3,7 +3,7 @@ import { listFulls, revisionOf } from '../../src/backup/log/full.ts';
 import { verifyNewest } from '../../src/backup/upkeep/scheduled-verification.ts';
 import { watchDefectsOf } from '../../src/protocol/etcd-versions.ts';
 import type { Schedule } from '../../src/protocol/options/schedule.ts';
-import { withWorkDirectory } from '../../src/runtime/machine/work-directory.ts';
+import { withWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { contentOf, never } from '../backup/sample-log.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
 import { clock, until } from '../wait.ts';

@@ -14,10 +14,14 @@ import { listFulls } from '../../src/backup/log/full.ts';
 import type { RestoreTarget } from '../../src/backup/restore/restore-target.ts';
 import { verifyNewest } from '../../src/backup/upkeep/scheduled-verification.ts';
 import { openLocalFile } from '../../src/runtime/machine/local-file.ts';
-import { withWorkDirectory } from '../../src/runtime/machine/work-directory.ts';
-import { type RestoreOutcome, type RestoreRequest, restoreTo } from '../../src/runtime/restore/restore.ts';
+import { withWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { findEtcdPrograms } from '../../src/runtime/restore/restore-programs.ts';
-import { startNewestWithin } from '../../src/runtime/restore/start-check.ts';
+import {
+  type RestoreOutcome,
+  type RestoreRequest,
+  restoreTo,
+} from '../../src/runtime/restore/run-restore.ts';
+import { startNewestWithin } from '../../src/runtime/restore/run-start-check.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { never } from '../backup/sample-log.ts';
 import { restoreProgram } from '../real-etcd/binaries.ts';

@@ -8,7 +8,7 @@ import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
-import { startLocalCluster } from '../../src/runtime/trial/local-cluster.ts';
+import { startLocalCluster } from '../../src/runtime/trial/start-local-cluster.ts';
 import { never } from '../backup/sample-log.ts';
 import { readRecord } from '../e2e/etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler, stateOf } from '../e2e/scheduler-process.ts';

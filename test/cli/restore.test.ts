@@ -11,7 +11,7 @@ import { progressOn } from '../../src/cli/backup/progress.ts';
 import { renderRestore } from '../../src/cli/backup/restore-table.ts';
 import { plain } from '../../src/cli/common/colours.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
-import { createWorkDirectory } from '../../src/runtime/machine/work-directory.ts';
+import { createWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { moveSnapshot } from '../../src/runtime/restore/move-snapshot.ts';
 import { createFakeMember } from '../backup/fake-member.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect } from 'vitest';
-import { createWorkDirectory } from '../../src/runtime/machine/work-directory.ts';
+import { createWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { createMemoryWorkDirectory } from '../backup/memory-work-directory.ts';
 import { workDirectoryContract } from './work-directory.ts';
 

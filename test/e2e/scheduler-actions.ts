@@ -1,7 +1,7 @@
 import { isNameTaskId } from '../../src/protocol/identifiers.ts';
 import type { SignedOrder } from '../../src/protocol/orders.ts';
-import type { Intent } from '../../src/protocol/record/changes.ts';
 import type { ClusterRecord, Epoch } from '../../src/protocol/record/cluster-record.ts';
+import type { Intent } from '../../src/protocol/record/open-changes.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 

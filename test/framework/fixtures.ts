@@ -1,8 +1,8 @@
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import { placementRulesOf } from '../../src/framework/placement/placement-rules.ts';
 import type { Offer, Range, ReservationInfo, Resource } from '../../src/mesos/wire.ts';
-import type { Disruption } from '../../src/protocol/record/changes.ts';
 import { type ClusterRecord, newRecord } from '../../src/protocol/record/cluster-record.ts';
+import type { Disruption } from '../../src/protocol/record/open-changes.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 
 /** Values that the framework's tests are made of. */

@@ -7,7 +7,7 @@ import { createEtcdClient } from '../../src/etcd/client.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { ArchiveSurvey } from '../../src/runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
-import { createWorkDirectory } from '../../src/runtime/machine/work-directory.ts';
+import { createWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { expectSame, restoreTo } from '../archive/checks.ts';
 import { observe } from '../archive/workload.ts';
 import { never } from '../backup/sample-log.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Disruption } from '../../src/protocol/record/changes.ts';
+import type { Disruption } from '../../src/protocol/record/open-changes.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { objectionToDisturb, openDisruption } from '../../src/reconcile/cluster/disruption.ts';
 import { readMembership } from '../../src/reconcile/members/membership.ts';

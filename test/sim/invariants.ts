@@ -1,7 +1,7 @@
 import type { Clock } from '../../src/base/ports.ts';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
-import type { Intent } from '../../src/protocol/record/changes.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
+import type { Intent } from '../../src/protocol/record/open-changes.ts';
 import type { Acknowledgement } from './ledger.ts';
 import type { EtcdObserver, EtcdProcess, ModelEtcd } from './model-etcd.ts';
 import {

@@ -1,4 +1,4 @@
-import type { Intent } from '../../src/protocol/record/changes.ts';
+import type { Intent } from '../../src/protocol/record/open-changes.ts';
 import type { Membership } from '../../src/reconcile/members/membership.ts';
 import type { Draft, DraftSeat, Pass } from '../../src/reconcile/pass.ts';
 
@@ -34,7 +34,7 @@ export interface Modules {
   'src/framework/record-keeper.ts': typeof import('../../src/framework/record-keeper.ts');
   'src/framework/take-over.ts': typeof import('../../src/framework/take-over.ts');
   'src/member/cluster-orders.ts': { promote(): Promise<void> };
-  'src/member/decide.ts': typeof import('../../src/member/decide.ts');
+  'src/member/member-decisions.ts': typeof import('../../src/member/member-decisions.ts');
   'src/member/order-check.ts': typeof import('../../src/member/order-check.ts');
   'src/member/supervisor.ts': typeof import('../../src/member/supervisor.ts');
   'src/protocol/orders.ts': typeof import('../../src/protocol/orders.ts');

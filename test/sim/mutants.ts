@@ -73,7 +73,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'start-removed-data',
     about: 'a member that was removed is started again on its data',
     replace: {
-      'src/member/decide.ts': {
+      'src/member/member-decisions.ts': {
         judgeExit: (original) => (seen) =>
           original({ ...seen, exit: { ...seen.exit, code: 1 }, saidRemoved: false }),
       },
@@ -95,7 +95,7 @@ export const MUTANTS: readonly Mutant[] = [
           }
         },
       },
-      'src/member/decide.ts': {
+      'src/member/member-decisions.ts': {
         workFor: (original) => (view, order) => {
           const { identity } = view;
           const isAgain = order.kind === 'prepare' && identity?.started && identity.attempt === order.attempt;
@@ -297,7 +297,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'floor-ignored',
     about: 'a member is started on data that is older than what it has reported',
     replace: {
-      'src/member/decide.ts': {
+      'src/member/member-decisions.ts': {
         workFor: (original) => (view, order) =>
           original(view, order.kind === 'start' ? { ...order, args: { ...order.args, floor: null } } : order),
         judgeLook: (original) => (view, look) => original({ ...view, floor: null }, look),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { SignedOrder } from '../../src/protocol/orders.ts';
-import type { SpaceRecord } from '../../src/protocol/record/changes.ts';
+import type { SpaceRecord } from '../../src/protocol/record/open-changes.ts';
 import type { EtcdProcess } from './model-etcd.ts';
 import { createSpaceCheck } from './space-check.ts';
 

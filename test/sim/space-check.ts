@@ -1,5 +1,5 @@
 import { orderSchema, type SignedOrder } from '../../src/protocol/orders.ts';
-import type { SpaceRecord } from '../../src/protocol/record/changes.ts';
+import type { SpaceRecord } from '../../src/protocol/record/open-changes.ts';
 import type { EtcdProcess } from './model-etcd.ts';
 import { inUseOf } from './model-store.ts';
 

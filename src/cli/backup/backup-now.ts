@@ -5,7 +5,7 @@ import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answer
 import { isArchiveWarning, type PublishedView } from '../../protocol/api/view.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { formatBytes, printLine } from '../common/output.ts';
-import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-connection.ts';
+import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags } from '../operations/operation.ts';
 import { archiveLine, archiveLines } from '../status/archive-lines.ts';
 

@@ -6,7 +6,7 @@ import type {
   Problem,
   Verification,
 } from '../../runtime/archive/archive-place.ts';
-import type { StartCheck } from '../../runtime/restore/start-check.ts';
+import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import type { Paint } from '../common/colours.ts';
 import { countOf, formatBytes } from '../common/output.ts';
 

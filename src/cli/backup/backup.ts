@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { describeError } from '../../base/errors.ts';
 import type { Finding, Problem, Verification } from '../../runtime/archive/archive-place.ts';
-import type { StartCheck } from '../../runtime/restore/start-check.ts';
+import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import { paintFor } from '../common/colours.ts';
 import { parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
@@ -85,7 +85,7 @@ async function verify(flags: VerifyFlags): Promise<void> {
   const [archive, { verifyWithin, renderFinding, renderVerdict }, paint] = await open(flags);
   const [{ findEtcdPrograms }, { startNewestWithin }, { interruptible }] = await Promise.all([
     import('../../runtime/restore/restore-programs.ts'),
-    import('../../runtime/restore/start-check.ts'),
+    import('../../runtime/restore/run-start-check.ts'),
     import('../../runtime/restore/interruptible.ts'),
   ]);
   const progress = progressOn(process.stderr, { isWanted: flags.json !== true });

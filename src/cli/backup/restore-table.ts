@@ -1,6 +1,6 @@
 import { printableAll } from '../../base/printable-text.ts';
 import type { Synthesis } from '../../runtime/archive/archive-place.ts';
-import { disagreementText, type RestoreOutcome, timeText } from '../../runtime/restore/restore.ts';
+import { disagreementText, type RestoreOutcome, timeText } from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
 import { countOf, formatBytes } from '../common/output.ts';
 

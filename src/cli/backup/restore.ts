@@ -1,5 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { DataDirectoryOutput, RestoreOutcome, RestoreRequest } from '../../runtime/restore/restore.ts';
+import type {
+  DataDirectoryOutput,
+  RestoreOutcome,
+  RestoreRequest,
+} from '../../runtime/restore/run-restore.ts';
 import { paintFor } from '../common/colours.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
@@ -110,7 +114,7 @@ input, 7 if there is no suitable etcdutl.`,
 async function restore(flags: Flags, output: RestoreRequest['output']): Promise<RestoreOutcome> {
   const [{ openArchiveToRead }, { restoreTo, parseTarget }, { interruptible }] = await Promise.all([
     import('../../runtime/archive/archive-place.ts'),
-    import('../../runtime/restore/restore.ts'),
+    import('../../runtime/restore/run-restore.ts'),
     import('../../runtime/restore/interruptible.ts'),
   ]);
   const target = parseTarget(flags.to);

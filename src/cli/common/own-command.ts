@@ -1,6 +1,6 @@
 import { realpathSync } from 'node:fs';
 import path from 'node:path';
-import { DEFAULT_URL } from './scheduler-connection.ts';
+import { DEFAULT_URL } from './scheduler-flags.ts';
 
 /** A command line that runs a command of this program for a scheduler, and works in this directory. */
 export function commandLineFor(scheduler: string, command: string): string {

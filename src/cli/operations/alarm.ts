@@ -1,11 +1,6 @@
 import { Argument, type Command } from 'commander';
 import { alarmsAnswerSchema } from '../../protocol/api/answers.ts';
-import {
-  addQueryOptions,
-  connect,
-  type QueryFlags,
-  tokenFileOption,
-} from '../common/scheduler-connection.ts';
+import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
 import { operate } from './operation.ts';
 
 /** `etcd-mesos alarm`: while an alarm of etcd is active, etcd rejects writes (NOSPACE) or all requests (CORRUPT). */

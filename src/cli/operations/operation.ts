@@ -2,12 +2,7 @@ import { type Command, Option } from 'commander';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { printLine } from '../common/output.ts';
-import {
-  connect,
-  type QueryFlags,
-  schedulerOption,
-  tokenFileOption,
-} from '../common/scheduler-connection.ts';
+import { connect, type QueryFlags, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
 import { createObstacleWatch } from './obstacles.ts';
 
 /** The flags of a command that changes something. */

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { type PublishedView, publishedPlanSchema } from '../../protocol/api/view.ts';
 import { prettyJson } from '../common/output.ts';
-import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-connection.ts';
+import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 import { planTree } from './plan-tree.ts';
 

@@ -2,12 +2,7 @@ import type { Command } from 'commander';
 import { printableAll } from '../../base/printable-text.ts';
 import { commandReceiptSchema, type PodInstance, podStatusSchema } from '../../protocol/api/answers.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
-import {
-  addQueryOptions,
-  connect,
-  type QueryFlags,
-  schedulerOption,
-} from '../common/scheduler-connection.ts';
+import { addQueryOptions, connect, type QueryFlags, schedulerOption } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 
 const MEMBER = 'The member, such as etcd-0';

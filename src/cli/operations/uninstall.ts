@@ -6,7 +6,7 @@ import {
   connect,
   schedulerOption,
   tokenFileOption,
-} from '../common/scheduler-connection.ts';
+} from '../common/scheduler-flags.ts';
 import { addWaitOptions } from './operation.ts';
 
 interface Flags extends ConnectionFlags {

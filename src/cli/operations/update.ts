@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { addQueryOptions, type QueryFlags } from '../common/scheduler-connection.ts';
+import { addQueryOptions, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions } from './operation.ts';
 import { commandPlan, FORCE, type PlanFlags, showPlan } from './plan.ts';
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { prettyJson, printLine } from '../common/output.ts';
-import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-connection.ts';
+import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
 /** `etcd-mesos endpoints [kind]`. */
 export function register(command: Command): void {

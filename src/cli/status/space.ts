@@ -2,12 +2,7 @@ import type { Command } from 'commander';
 import { printableAll } from '../../base/printable-text.ts';
 import { type SpaceAnswer, spaceAnswerSchema } from '../../protocol/api/answers.ts';
 import { alignColumns, formatBytes } from '../common/output.ts';
-import {
-  addQueryOptions,
-  connect,
-  type QueryFlags,
-  tokenFileOption,
-} from '../common/scheduler-connection.ts';
+import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
 
 /** `etcd-mesos space`. */
 export function register(command: Command): void {

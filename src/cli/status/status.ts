@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { paintFor } from '../common/colours.ts';
 import { prettyJson } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
-import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-connection.ts';
+import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
 /** `etcd-mesos status`. */
 export function register(command: Command): void {

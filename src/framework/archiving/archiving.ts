@@ -11,7 +11,7 @@ import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { clientUrlOf } from '../../protocol/launch.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { hidesStatus } from '../../reconcile/members/authentication.ts';
+import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
 import type { ArchiveSight } from '../../reconcile/observation.ts';
 import { votersToRead } from '../members/voters-to-read.ts';
 import type { ArchiveAccess } from './archive-access.ts';

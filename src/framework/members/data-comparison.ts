@@ -8,7 +8,7 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { Decision } from '../../reconcile/decision.ts';
 import { judgeHashes } from '../../reconcile/members/hashes.ts';
 import type { Observation } from '../../reconcile/observation.ts';
-import type { OrderSender } from './orders.ts';
+import type { OrderSender } from './order-sender.ts';
 
 /**
  * Compares the data of the members regularly: in nearly every version of etcd, members can differ without etcd noticing

@@ -2,7 +2,7 @@ import { type PrefixReport, protocolOf } from '../../protocol/orders.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Decision } from '../../reconcile/decision.ts';
-import type { OrderSender } from './orders.ts';
+import type { OrderSender } from './order-sender.ts';
 import { votersToRead } from './voters-to-read.ts';
 
 /** The member that measured, and its report, or the reason why there is none. */

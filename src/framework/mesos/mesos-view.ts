@@ -15,7 +15,7 @@ import {
   withOfferedWindows,
   withoutInverseOffer,
   withoutInverseOffers,
-} from './maintenance.ts';
+} from './maintenance-windows.ts';
 import { evidenceOf, mergeEvidence } from './task-evidence.ts';
 
 /** Everything that the master has said, as one value. Each event makes the next view. Pure. */

@@ -1,7 +1,7 @@
 import type { OfferSummary } from '../../protocol/api/offer-report.ts';
 import type { Blocked, Decision } from '../../reconcile/decision.ts';
 import type { SchedulerConfig } from '../config.ts';
-import type { OrderProblemView } from '../members/orders.ts';
+import type { OrderProblemView } from '../members/order-sender.ts';
 import type { Ownership } from '../mesos/labels.ts';
 import type { Match } from '../placement/match-offers.ts';
 import { needOf } from '../placement/new-seat.ts';

@@ -10,8 +10,8 @@ import type { MesosDriver } from '../mesos/driver.ts';
 import type { Ownership } from '../mesos/labels.ts';
 import type { LaunchedTask } from '../placement/match-offers.ts';
 import { createOfferJournal } from '../placement/offer-journal.ts';
+import { changesInPass, type PassBefore } from './activities.ts';
 import { type BlockedInput, explainBlocked } from './blocked.ts';
-import { changesInPass, type PassBefore } from './changes.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 /** Records what the scheduler does and why, for operators: activity, counters, explanations. Decides nothing. */

@@ -2,8 +2,8 @@ import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts'
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { clientUrlOf, peerUrlOf, urlOf } from '../../protocol/launch.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
-import type { Disruption, Intent, SpaceRecord } from '../../protocol/record/changes.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Disruption, Intent, SpaceRecord } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { plansOf } from './plans.ts';

@@ -1,6 +1,6 @@
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
-import type { Target } from '../../protocol/record/changes.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Target } from '../../protocol/record/open-changes.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
 import { type Pass, slotsOf, startPass } from '../../reconcile/pass.ts';
 import { objectionToTarget } from '../../reconcile/updates/update-objections.ts';

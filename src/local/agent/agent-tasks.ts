@@ -6,7 +6,7 @@ import {
   parentContainer,
 } from '../containers/container-runtime.ts';
 import type { AgentTask, MasterToAgent } from '../messages/messages.ts';
-import { isTerminal } from '../messages/task-states.ts';
+import { isTerminal } from '../messages/terminal-states.ts';
 import type { AgentDrain } from './agent-checkpoint.ts';
 import { type Agent, keyOf, sendToMaster, type Task } from './agent-state.ts';
 import { killGraceMs } from './kill-grace.ts';

@@ -8,11 +8,11 @@ import {
   type RecoveredContainer,
 } from '../containers/process-container-runtime.ts';
 import type { AgentDescription } from '../messages/messages.ts';
-import { isTerminal } from '../messages/task-states.ts';
+import { isTerminal } from '../messages/terminal-states.ts';
 import { claimDirectory, readStoredAgent, type StoredAgent, storeAgent } from './agent-files.ts';
 import { openAgentLink } from './agent-link.ts';
-import { createAlarm } from './alarm.ts';
 import type { LeaderWatch } from './leadership.ts';
+import { createAlarm } from './wake-timer.ts';
 
 export interface AgentProcessOptions extends Omit<ProcessContainerRuntimeOptions, 'onEvent'> {
   readonly description: AgentDescription;

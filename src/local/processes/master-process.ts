@@ -4,11 +4,11 @@ import type { Authorizer } from '../master/access/acls.ts';
 import type { MasterAuthentication } from '../master/access/authentication.ts';
 import { createMasterMachine } from '../master/master-machine.ts';
 import type { MasterInput } from '../master/state/master-io.ts';
-import { createAlarm } from './alarm.ts';
 import type { MasterElection } from './leadership.ts';
 import { LocalMesosError } from './local-error.ts';
 import { createMasterServer } from './master-server.ts';
 import type { RegistryStore } from './registry-file.ts';
+import { createAlarm } from './wake-timer.ts';
 
 export interface MasterProcessOptions {
   /** A loopback address, 127.x.y.z. Default 127.0.0.1. */

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { etcdId, operatorName, slotName, wallMs } from '../identifiers.ts';
-import { disruptionSchema, intentSchema, rolloutSchema, spaceSchema } from './changes.ts';
+import { disruptionSchema, intentSchema, rolloutSchema, spaceSchema } from './open-changes.ts';
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 
 export const RECORD_SCHEMA_VERSION = 4 as const;

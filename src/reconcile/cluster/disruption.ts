@@ -1,6 +1,6 @@
 import { DEFRAGMENT_MS_MAX } from '../../protocol/orders.ts';
-import type { Disruption } from '../../protocol/record/changes.ts';
-import { whyMembersUnknown } from '../members/authentication.ts';
+import type { Disruption } from '../../protocol/record/open-changes.ts';
+import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { handOver, heirOf } from '../members/handover.ts';
 import { isDefragmented, isLevelWithLeader, type Membership, memberOf } from '../members/membership.ts';

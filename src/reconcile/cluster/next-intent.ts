@@ -1,6 +1,6 @@
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
-import type { Intent } from '../../protocol/record/changes.ts';
+import type { Intent } from '../../protocol/record/open-changes.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { block, type Draft, type DraftSeat, isSurplus, type Pass, seatsOf, slotsOf } from '../pass.ts';
 import { isReplacementPaused } from '../paused-plans.ts';

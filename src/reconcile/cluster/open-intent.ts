@@ -1,6 +1,6 @@
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
-import type { Intent } from '../../protocol/record/changes.ts';
+import type { Intent } from '../../protocol/record/open-changes.ts';
 import { handOver, heirOf } from '../members/handover.ts';
 import { isLevelWithLeader, type Membership, mayServeSoon } from '../members/membership.ts';
 import {

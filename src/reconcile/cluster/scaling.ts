@@ -1,9 +1,9 @@
 import { CLUSTER_SIZES } from '../../protocol/identifiers.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
-import type { Intent } from '../../protocol/record/changes.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Intent } from '../../protocol/record/open-changes.ts';
 import { consequencesOf, giveUp, takeBack } from '../losses.ts';
-import { objectionByAuthentication } from '../members/authentication.ts';
+import { objectionByAuthentication } from '../members/etcd-authentication.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import type { Spec } from '../observation.ts';

@@ -17,7 +17,7 @@ import {
   WAIT_HINT,
 } from '../command-answers.ts';
 import { giveUp } from '../losses.ts';
-import { objectionByAuthentication } from '../members/authentication.ts';
+import { objectionByAuthentication } from '../members/etcd-authentication.ts';
 import { candidatesOf } from '../members/handover.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';

@@ -10,7 +10,7 @@ import {
   refused,
   WAIT_HINT,
 } from '../command-answers.ts';
-import { objectionByAuthentication } from '../members/authentication.ts';
+import { objectionByAuthentication } from '../members/etcd-authentication.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';
 import { NO_SPACE_WORK, newRound } from '../space/space.ts';

@@ -7,7 +7,7 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { ClusterHealth, MemberList, MemberState } from '../decision.ts';
 import { FRESH_MS } from '../observation.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
-import { seatsHidingStatus } from './authentication.ts';
+import { seatsHidingStatus } from './etcd-authentication.ts';
 import { type HashVerdict, verdictOf } from './hashes.ts';
 
 /** A seat with the newest status of its etcd. */

@@ -3,7 +3,7 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { consequencesOf } from '../losses.ts';
 import { block, type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
-import { hidesStatus } from './authentication.ts';
+import { hidesStatus } from './etcd-authentication.ts';
 import { type Membership, memberOf } from './membership.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
-import type { SpaceRecord } from '../../protocol/record/changes.ts';
+import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { giveUp, PROVEN } from '../losses.ts';
 import { doVotersDiffer, hashesAt, verdictOf } from '../members/hashes.ts';
 import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';

@@ -1,6 +1,6 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { Probe } from '../../protocol/member-status.ts';
-import type { SpaceRecord } from '../../protocol/record/changes.ts';
+import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { objectionToDisturb, openDisruption } from '../cluster/disruption.ts';
 import { type Membership, memberOf, type Witness } from '../members/membership.ts';
 import {

@@ -1,5 +1,5 @@
 import { type EtcdVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
-import { objectionByAuthentication, whyMembersUnknown } from '../members/authentication.ts';
+import { objectionByAuthentication, whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { etcdOf, type Membership, witnessesOf } from '../members/membership.ts';
 import { block, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';

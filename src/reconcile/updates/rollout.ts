@@ -1,10 +1,10 @@
 import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
-import type { Rollout } from '../../protocol/record/changes.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { objectionToDisturb, obstacleToDisturb, openDisruption } from '../cluster/disruption.ts';
 import { giveUp, takeBack } from '../losses.ts';
-import { hidesStatus, objectionByAuthentication } from '../members/authentication.ts';
+import { hidesStatus, objectionByAuthentication } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { servesClients } from '../members/name-tasks.ts';

@@ -1,7 +1,7 @@
 import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
-import type { Target } from '../../protocol/record/changes.ts';
-import { objectionByAuthentication } from '../members/authentication.ts';
+import type { Target } from '../../protocol/record/open-changes.ts';
+import { objectionByAuthentication } from '../members/etcd-authentication.ts';
 import { clusterVersionOf, etcdOf } from '../members/membership.ts';
 import type { Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';

@@ -1,6 +1,6 @@
 import { describeArtifact, isSameArtifact } from '../../protocol/artifact-pin.ts';
-import type { Rollout, Target } from '../../protocol/record/changes.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Spec } from '../observation.ts';
 import { slotsOf } from '../pass.ts';

@@ -1,5 +1,5 @@
 import { describeArtifact, isSameArtifact, readPin, sha256Of } from '../../protocol/artifact-pin.ts';
-import type { Rollout } from '../../protocol/record/changes.ts';
+import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Pinned } from '../decision.ts';
 import { clusterVersionOf } from '../members/membership.ts';

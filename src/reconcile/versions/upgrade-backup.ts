@@ -1,6 +1,6 @@
 import { readPin } from '../../protocol/artifact-pin.ts';
-import type { Rollout, Target } from '../../protocol/record/changes.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
 import { etcdOf } from '../members/membership.ts';
 import { block, type Draft, type DraftSeat, type Pass } from '../pass.ts';
 import { changesMinor, goesUpMinor } from './etcd-upgrades.ts';

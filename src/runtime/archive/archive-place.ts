@@ -8,8 +8,8 @@ import { describeError, hintOf } from '../../base/errors.ts';
 import { s3EndpointOf } from '../../protocol/options/archive-options.ts';
 import { readCaFile } from '../http/ca-file.ts';
 import { createSystemClock } from '../machine/clock.ts';
+import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { readSecret } from '../machine/secret-file.ts';
-import { withWorkDirectory } from '../machine/work-directory.ts';
 import { StartError } from '../start-error.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 

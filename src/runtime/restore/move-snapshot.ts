@@ -2,7 +2,7 @@ import { link, open, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import type { WorkFile } from '../../backup/restore/work-directory.ts';
 import { hasCode } from '../../base/errors.ts';
-import { isThere, notWritable, syncNames } from '../machine/work-directory.ts';
+import { isThere, notWritable, syncNames } from '../machine/local-work-directory.ts';
 
 /** Errors of file systems without hard links: FAT, and some FUSE, NFS and CIFS mounts. */
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK'];

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
-import { withRestoreErrors } from '../machine/work-directory.ts';
+import { withRestoreErrors } from '../machine/local-work-directory.ts';
 import type { FileOwner, OutputPlace } from './output-place.ts';
 
 /**

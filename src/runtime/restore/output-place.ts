@@ -1,7 +1,7 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
-import { isThere, withRestoreErrors } from '../machine/work-directory.ts';
+import { isThere, withRestoreErrors } from '../machine/local-work-directory.ts';
 
 /** The numeric ids of the user and the group that own a file. */
 export interface FileOwner {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { chmod, chown, lstat, mkdir, open, readdir, realpath, rename, rmdir } from 'node:fs/promises';
 import path from 'node:path';
 import type { WorkDirectory, WorkFile } from '../../backup/restore/work-directory.ts';
-import { createWorkDirectory, syncNames, withRestoreErrors } from '../machine/work-directory.ts';
+import { createWorkDirectory, syncNames, withRestoreErrors } from '../machine/local-work-directory.ts';
 import { type ClaimedDirectory, claimDirectory } from './claimed-directory.ts';
 import { moveSnapshot } from './move-snapshot.ts';
 import { chooseOwner, findOwner } from './output-owner.ts';

@@ -20,8 +20,8 @@ import { createSystemIds } from '../machine/ids.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { createSockets } from '../machine/sockets.ts';
-import { thisProgram } from './local-cluster.ts';
 import { createLocalElection, createLocalLeaderWatch, type LocalElectionOptions } from './local-election.ts';
+import { thisProgram } from './start-local-cluster.ts';
 
 export interface LocalMasterOptions {
   readonly ip: string;

@@ -5,7 +5,7 @@ import { isPortFree } from '../../local/cluster/port-range.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { createSchedulerClient, type SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
-import { startLocalCluster } from './local-cluster.ts';
+import { startLocalCluster } from './start-local-cluster.ts';
 import { openTrialDirectory, type TrialDirectory } from './trial-directory.ts';
 import { startTrialScheduler, type TrialScheduler } from './trial-scheduler.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createDataComparison } from '../../../src/framework/members/data-comparison.ts';
-import type { OrderAction } from '../../../src/framework/members/orders.ts';
+import type { OrderAction } from '../../../src/framework/members/order-sender.ts';
 import type { MemberStatus } from '../../../src/protocol/member-status.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';

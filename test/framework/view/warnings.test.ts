@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { recordChanges } from '../../../src/framework/view/changes.ts';
+import { recordChanges } from '../../../src/framework/view/activities.ts';
 import { concentrationsOf, fullMembersOf } from '../../../src/framework/view/warnings.ts';
 import type { PublishedMember } from '../../../src/protocol/api/view.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';

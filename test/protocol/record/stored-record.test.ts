@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { etcdOptions } from '../../../src/protocol/launch.ts';
-import type { Rollout } from '../../../src/protocol/record/changes.ts';
 import { RECORD_SCHEMA_VERSION } from '../../../src/protocol/record/cluster-record.ts';
+import type { Rollout } from '../../../src/protocol/record/open-changes.ts';
 import { parseRecord, serializeRecord } from '../../../src/protocol/record/stored-record.ts';
 import { record, seat } from '../../framework/fixtures.ts';
 

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createWorkDirectory } from '../../../src/runtime/machine/work-directory.ts';
+import { createWorkDirectory } from '../../../src/runtime/machine/local-work-directory.ts';
 import { moveSnapshot } from '../../../src/runtime/restore/move-snapshot.ts';
 
 /** Simulates a file system without hard links. A real one would need root. */

@@ -1,5 +1,5 @@
 import type { Call } from '../../../mesos/wire.ts';
-import { isTerminal } from '../../messages/task-states.ts';
+import { isTerminal } from '../../messages/terminal-states.ts';
 import { registrationRefusal } from '../access/authorization.ts';
 import { acceptOffers, declineOffers } from '../offers/accept.ts';
 import { answerInverseOffers } from '../offers/inverse-offers.ts';

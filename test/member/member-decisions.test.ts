@@ -10,7 +10,7 @@ import {
   raiseFloor,
   type Work,
   workFor,
-} from '../../src/member/decide.ts';
+} from '../../src/member/member-decisions.ts';
 import type { StoredIdentity } from '../../src/member/volume.ts';
 import type { Order, OrderBody } from '../../src/protocol/orders.ts';
 

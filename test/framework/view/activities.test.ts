@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { recordChanges } from '../../../src/framework/view/changes.ts';
-import type { Disruption } from '../../../src/protocol/record/changes.ts';
+import { recordChanges } from '../../../src/framework/view/activities.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
+import type { Disruption } from '../../../src/protocol/record/open-changes.ts';
 import { disruption, record, seat } from '../fixtures.ts';
 
 const rests = record({ seats: [seat()] });

@@ -1,6 +1,6 @@
 import type { Activity, ViewWarning } from '../../protocol/api/view.ts';
-import type { Disruption } from '../../protocol/record/changes.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Disruption } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { describeDisruption, HANDOVER_MS_MAX } from '../../reconcile/cluster/disruption.ts';
 import type { ClusterHealth, Decision } from '../../reconcile/decision.ts';

@@ -3,7 +3,7 @@ import {
   createOrderSender,
   type OrderAction,
   type OrderResult,
-} from '../../../src/framework/members/orders.ts';
+} from '../../../src/framework/members/order-sender.ts';
 import type { OrderBody } from '../../../src/protocol/orders.ts';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';

@@ -2,7 +2,7 @@ import type { Archive } from '../../backup/log/archive.ts';
 import type { EtcdPrograms } from '../../backup/restore/private-etcd.ts';
 import type { RestoreOptions } from '../../backup/restore/restore-options.ts';
 import { type StartCheck, startNewest } from '../../backup/upkeep/start-check.ts';
-import { withWorkDirectory } from '../machine/work-directory.ts';
+import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { createEtcdHost } from './restore-programs.ts';
 
 export type { StartCheck } from '../../backup/upkeep/start-check.ts';

@@ -8,7 +8,7 @@ import type { Archiving } from './archiving/archiving.ts';
 import type { CommandQueue, TakenCommands } from './command-queue.ts';
 import { createDecisionGuard } from './decision-guard.ts';
 import type { DataComparison } from './members/data-comparison.ts';
-import type { OrderSender } from './members/orders.ts';
+import type { OrderSender } from './members/order-sender.ts';
 import type { StatusWatch, WatchTarget } from './members/status-watch.ts';
 import type { MesosDriver } from './mesos/driver.ts';
 import { createObserver, type Observed, type ObserverParts } from './observe.ts';
