@@ -33,25 +33,25 @@ import { NOT_RECONCILED, nextReconciliation } from './task-reconciliation.ts';
 export interface MesosDriverOptions {
   readonly ports: OperatorClientOptions & { readonly random: Random; readonly log: Logger };
   readonly frameworkInfo: FrameworkInfo;
-  /** The newest record, stored or not. */
+  /** Returns the latest cluster record, which may not have been stored yet. */
   readonly record: () => ClusterRecord;
-  /** `false`: when Mesos removes the framework, nothing is left to register for. */
+  /** Whether to register as a new framework if Mesos removes the current framework. */
   readonly mayRegisterAgain: () => boolean;
   readonly onEvent: (event: ConnectionEvent) => void;
   readonly onRemoved: (removal: Removal) => Promise<void>;
-  /** The view has changed, or a call has failed. */
+  /** Called when the Mesos view changes or a call to the master fails. */
   readonly onChange: () => void;
 }
 
-/** A KILL is sent again after this long if the task still runs. */
-const KILL_AGAIN_MS = 5_000;
-/** Between two looks whether the record was stored without a removed framework ID. */
-const FORGOTTEN_LOOK_MS = 20;
+/** How long to wait before resending KILL for a task that is still running. */
+const KILL_RETRY_MS = 5_000;
+/** How often to check whether the ID of a removed framework has been cleared from the cluster record. */
+const RECORD_POLL_MS = 20;
 
 /**
- * Everything that the scheduler says to the Mesos master and hears from it, as in the scheduler drivers of Mesos. Calls
- * are sent in the background. What comes of them shows in the view. The methods that return a number return the
- * milliseconds until they have to be called again.
+ * Handles the scheduler's communication with the Mesos master, like Mesos's own scheduler drivers. Calls are sent in
+ * the background, and their results appear in `view`. If a method returns a number, call the method again after that
+ * many milliseconds.
  */
 export class MesosDriver {
   readonly #options: MesosDriverOptions;
@@ -61,10 +61,10 @@ export class MesosDriver {
   #isRemoved = false;
   #interest = NO_INTEREST;
   #reconciliation = NOT_RECONCILED;
-  /** By task ID, monotonic. */
+  /** The monotonic launch time of each task, keyed by task ID. */
   readonly #launchedAtMs = new Map<string, number>();
   readonly #killedAtMs = new Map<string, number>();
-  /** Calls about offers have to arrive in the order in which they were decided. */
+  /** Serializes offer-related calls, which must reach the master in order. */
   #offerCalls: Promise<unknown> = Promise.resolve();
 
   constructor(options: MesosDriverOptions) {
@@ -75,17 +75,16 @@ export class MesosDriver {
     return this.#view;
   }
 
-  /** Whether Mesos was asked to make no offers. */
   get isSuppressed(): boolean {
     return this.#interest.suppressed;
   }
 
-  /** Whether Mesos has removed the framework for good: it does not register again. */
+  /** Whether Mesos has removed the framework and the scheduler will not register again. */
   get isRemoved(): boolean {
     return this.#isRemoved;
   }
 
-  /** Stays registered until `signal` aborts or the framework is removed for good. */
+  /** Keeps the framework registered until `signal` aborts or the framework is permanently removed. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
@@ -111,11 +110,11 @@ export class MesosDriver {
     this.#sendInOrder(call);
   }
 
-  /** @returns whether this is the first KILL of the task. */
+  /** @returns whether this is the first KILL sent for the task. */
   kill(action: Action & { kind: 'kill' }): boolean {
     const lastMs = this.#killedAtMs.get(action.task);
     const isFirst = lastMs === undefined;
-    if (!isFirst && this.#nowMs() - lastMs < KILL_AGAIN_MS) return false;
+    if (!isFirst && this.#nowMs() - lastMs < KILL_RETRY_MS) return false;
     remember(this.#killedAtMs, action.task, this.#nowMs());
     void this.#send(killCall(action));
     return isFirst;
@@ -139,7 +138,7 @@ export class MesosDriver {
     return next.wakeMs;
   }
 
-  /** Answers what Mesos asks before it takes an agent away for maintenance. */
+  /** Accepts or declines the inverse offers that Mesos sends ahead of agent maintenance. */
   answerInverseOffers(record: ClusterRecord, { mesos, wallMs }: Observation): number {
     const now = { record, tasks: mesos.tasks, wallMs, monotonicMs: this.#nowMs() };
     const next = answerInverseOffers(this.#view.maintenance, now);
@@ -160,7 +159,7 @@ export class MesosDriver {
     return next.wakeMs;
   }
 
-  /** Removes the framework from Mesos for good. If the call fails, the next pass has to repeat it. */
+  /** Permanently removes the framework from Mesos. If the call fails, the next scheduler pass must retry it. */
   async tearDown(): Promise<void> {
     if (await this.#send({ type: 'TEARDOWN' })) this.#noteRemoval();
   }
@@ -204,7 +203,7 @@ export class MesosDriver {
     onChange();
     await onRemoved(removal);
     while (record().framework.id !== null && !signal.aborted) {
-      await ports.clock.sleep(FORGOTTEN_LOOK_MS, signal);
+      await ports.clock.sleep(RECORD_POLL_MS, signal);
     }
     await ports.clock.sleep(removal.pauseMs, signal);
   }
@@ -213,7 +212,7 @@ export class MesosDriver {
     this.#offerCalls = this.#offerCalls.then(() => this.#send(call));
   }
 
-  /** Resolves with `false` where the call has failed. */
+  /** Resolves to `false` if the call fails. */
   async #send(call: Call): Promise<boolean> {
     try {
       await this.#connection?.call(call);
@@ -221,7 +220,7 @@ export class MesosDriver {
     } catch (error) {
       this.#options.ports.log.warn('call to mesos failed', { call: call.type, error: describeError(error) });
       if (call.type === 'ACCEPT') {
-        // Nobody knows whether these tasks were launched: the master is asked at once.
+        // The tasks may or may not have been launched, so reconcile them immediately.
         for (const task of launchedBy(call)) this.#launchedAtMs.delete(task);
         this.#reconciliation = NOT_RECONCILED;
       }
@@ -260,7 +259,7 @@ function killCall(action: Action & { kind: 'kill' }): Call {
   };
 }
 
-/** Ids of the tasks that an ACCEPT launches. */
+/** The IDs of the tasks that an ACCEPT call launches. */
 function launchedBy(call: Call & { type: 'ACCEPT' }): readonly string[] {
   return call.accept.operations.flatMap((operation) =>
     operation.type === 'LAUNCH' ? operation.launch.task_infos.map((task) => task.task_id.value) : [],

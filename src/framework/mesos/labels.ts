@@ -1,24 +1,24 @@
 import type { Label, Labels, Resource } from '../../mesos/wire.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 
-/** Labels of our reservations and tasks: by them a scheduler recognizes its own and can adopt them. */
+/** The label keys that let a scheduler recognize and adopt its own reservations and tasks. */
 const LABEL = {
   framework: 'etcd_mesos_framework',
   cluster: 'etcd_mesos_cluster',
   slot: 'etcd_mesos_slot',
   epoch: 'etcd_mesos_epoch',
   seat: 'etcd_mesos_seat',
-  /** The seat's id on reservations, under the name that other Mesos frameworks use too. */
+  /** Holds the seat ID on reservations. Other Mesos frameworks use the same key. */
   resource: 'resource_id',
-  /** Which port is which: `peer,client,supervisor`. */
+  /** The seat's ports, in the order `peer,client,supervisor`. */
   ports: 'etcd_mesos_ports',
-  /** The part of the reservation that belongs to the name task: `cpus,MB`. */
+  /** The resources reserved for the name task, formatted as `cpus,MB`. */
   nameShare: 'etcd_mesos_name_share',
-  /** `sandbox` on tasks that keep their data in the sandbox, so that nothing is reserved. */
+  /** Set to `sandbox` if the task keeps its data in the sandbox and has no reservation. */
   storage: 'etcd_mesos_storage',
 } as const;
 
-/** The seat that a reservation or a task belongs to, and its cluster. */
+/** Identifies the seat and the cluster that a reservation or task belongs to. */
 export interface Ownership {
   readonly framework: string;
   readonly cluster: string;
@@ -34,7 +34,7 @@ export function ownershipOf(
   return { ...owner, slot: seat.slot, seat: seat.id };
 }
 
-/** How the parts of a seat are used, where its resources alone do not show it. */
+/** The seat properties that are stored in labels because they cannot be derived from the seat's resources. */
 export type SeatLayout = Pick<Seat, 'ports' | 'nameShare' | 'storage'>;
 
 export function reservationLabels(owner: Ownership, layout: SeatLayout): Labels {
@@ -57,7 +57,7 @@ function layoutLabels({ ports, nameShare, storage }: SeatLayout): readonly Label
   ];
 }
 
-/** Reads the labels about a seat's parts. `null` where one is missing: reservations of older releases lack them. */
+/** Parses the layout labels. Reservations from older releases lack them, so `ports` and `nameShare` may be `null`. */
 export function readLayout(labels: Labels | undefined): {
   readonly ports: Seat['ports'] | null;
   readonly nameShare: Seat['nameShare'];
@@ -79,7 +79,7 @@ export function readLayout(labels: Labels | undefined): {
   };
 }
 
-/** `null` where the labels are not ours, or incomplete. */
+/** Returns `null` if the etcd-mesos ownership labels are missing or incomplete. */
 export function readLabels(labels: Labels | undefined): Ownership | null {
   const framework = labelValue(labels, LABEL.framework);
   const cluster = labelValue(labels, LABEL.cluster);
@@ -95,7 +95,7 @@ function labelValue(labels: Labels | undefined, key: string): string | undefined
   return labels?.labels.find((label) => label.key === key)?.value;
 }
 
-/** The owner by a resource's newest reservation; `null` where it is unreserved or not ours. */
+/** Returns the owner of the resource's topmost reservation, or `null` if etcd-mesos did not reserve it. */
 export function ownerOf(resource: Resource): Ownership | null {
   const top = resource.reservations?.at(-1);
   return top?.type === 'DYNAMIC' ? readLabels(top.labels) : null;

@@ -3,21 +3,21 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { TaskEvidence } from '../../reconcile/observation.ts';
 
 /**
- * The maintenance that operators have scheduled in Mesos. Offers and inverse offers show which agents it concerns and
- * when. Mesos expects an answer to inverse offers. Pure.
+ * Tracks the agent maintenance that operators have scheduled in Mesos. The maintenance windows are read from offers and
+ * inverse offers. Mesos expects a response to each inverse offer. Pure.
  */
 export interface Maintenance {
-  /** By agent ID, as the newest offer or inverse offer shows it. */
+  /** The maintenance window from each agent's latest offer or inverse offer, keyed by agent ID. */
   readonly windows: ReadonlyMap<string, Window>;
-  /** Inverse offers without an answer, by ID. */
+  /** The inverse offers that have not been accepted or declined yet, keyed by ID. */
   readonly open: ReadonlyMap<string, OpenInverseOffer>;
 }
 interface Window {
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly startMs: number;
-  /** `null`: the end is not scheduled. */
+  /** `null` if the window is open-ended. */
   readonly endMs: number | null;
-  /** Monotonic. */
+  /** When Mesos last reported the window, in monotonic time. */
   readonly heardAtMs: number;
 }
 interface OpenInverseOffer {
@@ -28,18 +28,18 @@ type Unavailability = NonNullable<Offer['unavailability']>;
 
 export const NO_MAINTENANCE: Maintenance = { windows: new Map(), open: new Map() };
 
-/** No member moves for maintenance that begins later than this: schedules change. */
+/** Members are moved only if the maintenance starts within this time, because schedules can change. */
 export const HORIZON_MS = 24 * 3_600_000;
 /**
- * Mesos repeats inverse offers as long as the agent has resources of ours. Maintenance that nothing has shown for so
- * long was cancelled: Mesos does not report that of an inverse offer with an answer.
+ * Maintenance is considered cancelled if Mesos has not reported it for this long. Mesos keeps resending inverse offers
+ * while we use the agent. However, Mesos does not report a cancellation unless an inverse offer is outstanding.
  */
-const FORGOTTEN_MS = 300_000;
-/** An inverse offer waits while members move away from the agent. After this time it is declined, and comes again. */
-const HELD_MS = 60_000;
-const ASK_AGAIN_S = 60;
-/** For inverse offers that are accepted, or whose maintenance is too far ahead. */
-const ASK_LATE_S = 3_600;
+const WINDOW_EXPIRY_MS = 300_000;
+/** How long to hold an inverse offer while members move off the agent. It is then declined, and Mesos resends it. */
+const HOLD_MS = 60_000;
+const REFUSE_SHORT_S = 60;
+/** The filter duration for an inverse offer that is accepted, or whose maintenance is still far in the future. */
+const REFUSE_LONG_S = 3_600;
 
 export function withInverseOffers(
   before: Maintenance,
@@ -56,51 +56,51 @@ export function withInverseOffers(
   return { windows, open };
 }
 
-/** Mesos rescinds an inverse offer when the maintenance is cancelled, and before it sends another. */
+/** Mesos rescinds an inverse offer when the maintenance is cancelled, and also before it sends a replacement. */
 export function withoutInverseOffer(before: Maintenance, id: string): Maintenance {
-  const question = before.open.get(id);
-  if (question === undefined) return before;
+  const inverseOffer = before.open.get(id);
+  if (inverseOffer === undefined) return before;
   const windows = new Map(before.windows);
   const open = new Map(before.open);
   open.delete(id);
-  windows.delete(question.agentId);
+  windows.delete(inverseOffer.agentId);
   return { windows, open };
 }
 
-/** An offer without a time of maintenance shows that none is scheduled for its agent. */
+/** If an offer has no `unavailability`, no maintenance is scheduled for its agent. */
 export function withOfferedWindows(
   before: Maintenance,
   offers: readonly Offer[],
   heardAtMs: number,
 ): Maintenance {
-  const news = offers.filter(
+  const relevant = offers.filter(
     ({ agent_id: agent, unavailability }) => unavailability !== undefined || before.windows.has(agent.value),
   );
-  if (news.length === 0) return before;
+  if (relevant.length === 0) return before;
   const windows = new Map(before.windows);
-  for (const { agent_id: agent, unavailability } of news) {
+  for (const { agent_id: agent, unavailability } of relevant) {
     if (unavailability === undefined) windows.delete(agent.value);
     else windows.set(agent.value, windowOf(unavailability, heardAtMs));
   }
   return { ...before, windows };
 }
 
-/** Inverse offers end with the subscription. Mesos repeats them in the next one. */
+/** Inverse offers become invalid when the subscription ends. Mesos resends them after we resubscribe. */
 export function withoutInverseOffers(before: Maintenance): Maintenance {
   return { ...before, open: new Map() };
 }
 
-/** By agent ID: the begin of maintenance that is near or has begun, in milliseconds since 1970. */
+/** Returns the start time (Unix milliseconds) of imminent or ongoing maintenance, keyed by agent ID. */
 export function maintenanceAhead(
   { windows, open }: Maintenance,
   now: { readonly wallMs: number; readonly monotonicMs: number },
 ): ReadonlyMap<string, number> {
-  const asked = new Set([...open.values()].map(({ agentId }) => agentId));
+  const pendingAgents = new Set([...open.values()].map(({ agentId }) => agentId));
   const ahead = new Map<string, number>();
   for (const [agentId, { startMs, endMs, heardAtMs }] of windows) {
     const isPast = endMs !== null && endMs <= now.wallMs;
-    const isForgotten = !asked.has(agentId) && now.monotonicMs - heardAtMs >= FORGOTTEN_MS;
-    if (!isPast && !isForgotten && startMs - now.wallMs <= HORIZON_MS) ahead.set(agentId, startMs);
+    const isExpired = !pendingAgents.has(agentId) && now.monotonicMs - heardAtMs >= WINDOW_EXPIRY_MS;
+    if (!isPast && !isExpired && startMs - now.wallMs <= HORIZON_MS) ahead.set(agentId, startMs);
   }
   return ahead;
 }
@@ -108,11 +108,11 @@ export function maintenanceAhead(
 export interface Answers {
   readonly state: Maintenance;
   readonly calls: readonly Call[];
-  /** Milliseconds until an answer is due. */
+  /** Milliseconds until the next held inverse offer must be declined. */
   readonly wakeMs: number;
 }
 
-/** Accepts inverse offers for agents without members or tasks of ours. The others wait until the members have moved. */
+/** Accepts inverse offers for agents that we do not use. Holds or declines the rest until our members have moved. */
 export function answerInverseOffers(
   before: Maintenance,
   input: {
@@ -127,11 +127,12 @@ export function answerInverseOffers(
   let wakeMs = Number.POSITIVE_INFINITY;
   for (const [id, { agentId, heardAtMs }] of before.open) {
     const startMs = before.windows.get(agentId)?.startMs ?? input.wallMs;
-    const farMs = startMs - input.wallMs - HORIZON_MS;
-    const leftMs = heardAtMs + HELD_MS - input.monotonicMs;
+    const beyondHorizonMs = startMs - input.wallMs - HORIZON_MS;
+    const leftMs = heardAtMs + HOLD_MS - input.monotonicMs;
     if (!isUsed(agentId, input)) accepted.push(id);
-    else if (farMs > 0) put(declined, Math.min(ASK_LATE_S, Math.ceil(farMs / 1000)), id);
-    else if (leftMs <= 0) put(declined, ASK_AGAIN_S, id);
+    else if (beyondHorizonMs > 0)
+      put(declined, Math.min(REFUSE_LONG_S, Math.ceil(beyondHorizonMs / 1000)), id);
+    else if (leftMs <= 0) put(declined, REFUSE_SHORT_S, id);
     else wakeMs = Math.min(wakeMs, leftMs);
   }
   const answered = new Set([...accepted, ...[...declined.values()].flat()]);
@@ -144,7 +145,7 @@ export function answerInverseOffers(
   if (accepted.length > 0) {
     calls.push({
       type: 'ACCEPT_INVERSE_OFFERS',
-      accept_inverse_offers: answer(accepted, ASK_LATE_S),
+      accept_inverse_offers: answer(accepted, REFUSE_LONG_S),
     });
   }
   return { state: { ...before, open }, calls, wakeMs };

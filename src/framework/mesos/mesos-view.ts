@@ -18,31 +18,31 @@ import {
 } from './maintenance-windows.ts';
 import { evidenceOf, mergeEvidence } from './task-evidence.ts';
 
-/** Everything that the master has said, as one value. Each event makes the next view. Pure. */
+/** An immutable summary of everything the Mesos master has reported. Each event produces a new view. */
 export interface MesosView {
   readonly subscribed: boolean;
   readonly frameworkId: string | null;
-  /** The framework ID that Mesos removed last; `null`: none. */
+  /** The ID of the most recently removed framework, or `null` if Mesos has not removed any. */
   readonly removedFrameworkId: string | null;
   readonly master: MasterInfo | null;
-  /** How many subscriptions there have been. */
+  /** The number of successful subscriptions so far. */
   readonly subscriptions: number;
-  /** When the newest subscription began, monotonic. */
+  /** When the latest subscription started, in monotonic time. */
   readonly subscribedAtMs: number;
-  /** Why there is no subscription, for people. */
+  /** A human-readable reason why the scheduler is not subscribed. */
   readonly problem: string | null;
-  /** By offer ID: those that are neither accepted nor declined. */
+  /** The outstanding offers, keyed by offer ID. */
   readonly offers: ReadonlyMap<string, Offer>;
   readonly tasks: ReadonlyMap<string, TaskEvidence>;
-  /** Tasks of which the master has sent a status in this subscription. */
+  /** The IDs of the tasks that were launched or received a status update during the current subscription. */
   readonly answered: ReadonlySet<string>;
-  /** Every agent that made an offer, the newest offer last. */
+  /** Every agent that has made an offer. The agent with the most recent offer is last. */
   readonly agents: ReadonlyMap<string, KnownAgent>;
   /** Agents that an operator has marked gone. */
   readonly markedGone: ReadonlySet<string>;
-  /** Status updates to acknowledge when what follows from them is stored, in the order of arrival. */
+  /** Unacknowledged status updates, in arrival order. Each is acknowledged after its effects have been stored. */
   readonly acks: readonly PendingAck[];
-  /** The newest status of each operation, by operation ID. */
+  /** The latest status of each operation, keyed by operation ID. */
   readonly operations: ReadonlyMap<string, OperationResult>;
   readonly maintenance: Maintenance;
   readonly counts: MesosCounts;
@@ -51,13 +51,13 @@ export interface MesosView {
 export interface KnownAgent {
   readonly id: string;
   readonly hostname: string;
-  /** Its IP, or its hostname where the offer has no IP: members use it as their address. */
+  /** The address that members on this agent use: the agent's IP, or its hostname if the offer has no IP. */
   readonly host: string;
-  /** `ip:port` of the agent process. Another agent ID at the same address means that the agent was rebuilt. */
+  /** The `ip:port` of the agent process. A new agent ID at the same address means that the agent was rebuilt. */
   readonly address: string;
 }
 
-/** Of a status update, which Mesos repeats until it is acknowledged. */
+/** An acknowledgement that still has to be sent. Mesos resends a status update until it is acknowledged. */
 export type PendingAck =
   | { readonly kind: 'task'; readonly taskId: string; readonly agentId: string; readonly uuid: string }
   | {
@@ -79,10 +79,10 @@ export interface MesosCounts {
   readonly taskUpdates: Readonly<Record<string, number>>;
 }
 
-/** The newest are kept: far more than a cluster ever waits for. */
+/** How many recent operations to keep. This is far more than a cluster ever has pending. */
 const OPERATIONS_MAX = 1_000;
 const AGENTS_MAX = 10_000;
-/** Reconciliation asks again for those that are in the record. */
+/** Evicting old tasks is safe because reconciliation refreshes every task in the cluster record. */
 const TASKS_MAX = 10_000;
 
 export const EMPTY_VIEW: MesosView = {
@@ -116,7 +116,7 @@ export function reduceView(view: MesosView, event: ConnectionEvent, now: ViewTim
         subscribedAtMs: now.monotonicMs,
         problem: null,
         offers: new Map(),
-        // Mesos sends updates again that were not acknowledged.
+        // Mesos resends unacknowledged updates.
         acks: [],
         answered: new Set(),
         maintenance: withoutInverseOffers(view.maintenance),
@@ -139,7 +139,7 @@ export interface ViewTime {
   readonly monotonicMs: number;
 }
 
-/** Mesos has removed the framework. The next one has no tasks. What is known of agents stays true. */
+/** Clears tasks and offers after Mesos has removed the framework. Agent information is still valid and is kept. */
 export function withoutFramework(view: MesosView, frameworkId: string | null, problem: string): MesosView {
   return {
     ...view,
@@ -164,8 +164,8 @@ function reduceEvent(view: MesosView, event: StreamEvent, now: ViewTime): MesosV
         maintenance: withOfferedWindows(view.maintenance, event.offers.offers, now.monotonicMs),
       };
     case 'INVERSE_OFFERS': {
-      const { inverse_offers: asked } = event.inverse_offers;
-      return { ...view, maintenance: withInverseOffers(view.maintenance, asked, now.monotonicMs) };
+      const { inverse_offers: inverseOffers } = event.inverse_offers;
+      return { ...view, maintenance: withInverseOffers(view.maintenance, inverseOffers, now.monotonicMs) };
     }
     case 'RESCIND_INVERSE_OFFER': {
       const { value } = event.rescind_inverse_offer.inverse_offer_id;
@@ -177,7 +177,7 @@ function reduceEvent(view: MesosView, event: StreamEvent, now: ViewTime): MesosV
       return withUpdate(view, event.update.status, now);
     case 'UPDATE_OPERATION_STATUS':
       return withOperation(view, event.update_operation_status.status);
-    // The connection reports the ERROR. The FAILURE of an agent proves nothing about its disk.
+    // ERROR is handled by the connection. FAILURE is ignored because a failed agent may still have its disk.
     case 'ERROR':
     case 'FAILURE':
     case 'MESSAGE':
@@ -226,7 +226,7 @@ export function withDeclined(view: MesosView, offerIds: readonly string[]): Meso
   return { ...withoutOffers(view, offerIds), counts: { ...view.counts, offersDeclined } };
 }
 
-/** The master does not have to be asked about tasks that are launched now. */
+/** Removes the accepted offers and marks the newly launched tasks as not needing reconciliation. */
 export function withAccepted(
   view: MesosView,
   offerIds: readonly string[],
@@ -237,7 +237,7 @@ export function withAccepted(
 
 function withUpdate(view: MesosView, status: ReceivedTaskStatus, now: ViewTime): MesosView {
   const taskId = status.task_id.value;
-  const heard = evidenceOf(status, now.wallMs);
+  const reported = evidenceOf(status, now.wallMs);
   const agentId = status.agent_id?.value;
   const uuid = status.uuid ?? '';
   const taskUpdates = {
@@ -246,7 +246,7 @@ function withUpdate(view: MesosView, status: ReceivedTaskStatus, now: ViewTime):
   };
   return {
     ...view,
-    ...(heard === null ? {} : withEvidence(view, taskId, heard)),
+    ...(reported === null ? {} : withEvidence(view, taskId, reported)),
     counts: { ...view.counts, taskUpdates },
     ...(status.state === 'TASK_GONE_BY_OPERATOR' && agentId !== undefined
       ? { markedGone: new Set(view.markedGone).add(agentId) }
@@ -260,10 +260,10 @@ function withUpdate(view: MesosView, status: ReceivedTaskStatus, now: ViewTime):
 function withEvidence(
   view: MesosView,
   taskId: string,
-  heard: TaskEvidence,
+  reported: TaskEvidence,
 ): Pick<MesosView, 'tasks' | 'answered'> {
   const tasks = new Map(view.tasks);
-  const evidence = mergeEvidence(tasks.get(taskId), heard);
+  const evidence = mergeEvidence(tasks.get(taskId), reported);
   tasks.delete(taskId);
   tasks.set(taskId, evidence);
   keepNewest(tasks, TASKS_MAX);
@@ -274,7 +274,7 @@ function withOperation(view: MesosView, status: OperationStatus): MesosView {
   const operationId = status.operation_id?.value;
   if (operationId === undefined) return view;
   const operations = new Map(view.operations);
-  // Of a call that arrived twice, the second time fails. That says nothing about the first.
+  // If Mesos receives a call twice, the duplicate fails. That failure must not overwrite the earlier success.
   const isDone = view.operations.get(operationId)?.state === 'OPERATION_FINISHED';
   const before = isDone && isFailedOperation(status.state) ? view.operations.get(operationId) : undefined;
   operations.delete(operationId);

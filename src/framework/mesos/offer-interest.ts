@@ -1,34 +1,34 @@
 import type { Call } from '../../mesos/wire.ts';
 
-/** Decides when to send REVIVE, SUPPRESS and DECLINE: offers come only while they are needed. Pure. */
+/** Decides when to send REVIVE, SUPPRESS and DECLINE, so that Mesos sends offers only when needed. Pure. */
 export interface InterestState {
   readonly subscription: number;
   readonly suppressed: boolean;
-  /** What was wanted at the last REVIVE. */
+  /** The keys in `wanted` at the time of the last REVIVE. */
   readonly keys: ReadonlySet<string>;
   readonly revivedAtMs: number;
-  /** Since when nothing has been wanted; `null` while something is. */
+  /** When the scheduler stopped needing offers, or `null` if it needs them now. */
   readonly idleSinceMs: number | null;
 }
 
 export interface InterestInput {
   readonly nowMs: number;
-  /** The number of the subscription. Each begins with offers and without filters. */
+  /** The sequence number of the subscription. A new subscription is not suppressed and has no filters. */
   readonly subscription: number;
-  /** Names of what is wanted and not in the present offers. */
+  /** One key for each resource request that the current offers do not satisfy. */
   readonly wanted: ReadonlySet<string>;
-  /** Offers that nothing was taken from. */
+  /** The IDs of the offers that were not used. */
   readonly unused: readonly string[];
-  /** Those of them that are not to be declined. */
+  /** The IDs of the unused offers to hold instead of declining. */
   readonly kept: ReadonlySet<string>;
-  /** Uniform in [0, 1). */
+  /** A random number, uniformly distributed in [0, 1). */
   readonly random: number;
 }
 
 export interface InterestResult {
   readonly state: InterestState;
   readonly calls: readonly Call[];
-  /** Offers that the calls decline. */
+  /** The IDs of the offers that `calls` declines. */
   readonly declined: readonly string[];
   readonly wakeMs: number;
 }
@@ -41,17 +41,17 @@ export const NO_INTEREST: InterestState = {
   idleSinceMs: null,
 };
 
-/** Filter of declined offers, while something is wanted. */
+/** The filter duration for declined offers while the scheduler still needs resources. */
 const REFUSE_WANTED_S = 5;
-/** While nothing is wanted; up to a quarter more. */
+/** The filter duration while the scheduler needs no resources. Up to 25% jitter is added. */
 const REFUSE_IDLE_S = 3600;
-/** Offers are kept for this long after nothing is wanted: the next step may need them. */
+/** How long to hold offers after the scheduler becomes idle, in case its next step needs them. */
 const IDLE_HOLD_MS = 1_000;
-/** After a subscription offers come for this long, so that unknown reservations are found. */
-const LOOK_AROUND_MS = 5_000;
-const REVIVE_APART_MS = 200;
-/** A REVIVE may be lost. */
-const REVIVE_AGAIN_MS = 30_000;
+/** How long to keep receiving offers after subscribing, in order to discover unknown reservations. */
+const DISCOVERY_MS = 5_000;
+const REVIVE_MIN_GAP_MS = 200;
+/** REVIVE is resent at this interval because the call can get lost. */
+const REVIVE_RETRY_MS = 30_000;
 
 export function nextInterest(before: InterestState, input: InterestInput): InterestResult {
   const state = before.subscription === input.subscription ? before : freshState(input);
@@ -65,29 +65,29 @@ function freshState(input: InterestInput): InterestState {
     suppressed: false,
     keys: input.wanted,
     revivedAtMs: input.nowMs,
-    idleSinceMs: input.nowMs + LOOK_AROUND_MS - IDLE_HOLD_MS,
+    idleSinceMs: input.nowMs + DISCOVERY_MS - IDLE_HOLD_MS,
   };
 }
 
 function whileWanted(state: InterestState, input: InterestInput, unused: readonly string[]): InterestResult {
   const { nowMs, wanted } = input;
-  const news = state.suppressed || [...wanted].some((key) => !state.keys.has(key));
+  const isNew = state.suppressed || [...wanted].some((key) => !state.keys.has(key));
   const sinceMs = nowMs - state.revivedAtMs;
-  const due = news ? sinceMs >= REVIVE_APART_MS : sinceMs >= REVIVE_AGAIN_MS;
+  const due = isNew ? sinceMs >= REVIVE_MIN_GAP_MS : sinceMs >= REVIVE_RETRY_MS;
   const calls: Call[] = unused.length === 0 ? [] : [declineCall(unused, REFUSE_WANTED_S)];
   if (due) calls.push({ type: 'REVIVE' });
   return {
     state: {
       ...state,
       suppressed: state.suppressed && !due,
-      // What stays wanted without a REVIVE is still news in the next pass.
+      // Do not record new keys until a REVIVE is sent. Otherwise, the next pass would skip the pending REVIVE.
       keys: due ? wanted : new Set([...state.keys].filter((key) => wanted.has(key))),
       revivedAtMs: due ? nowMs : state.revivedAtMs,
       idleSinceMs: null,
     },
     calls,
     declined: unused,
-    wakeMs: due ? REVIVE_AGAIN_MS : Math.max(1, (news ? REVIVE_APART_MS : REVIVE_AGAIN_MS) - sinceMs),
+    wakeMs: due ? REVIVE_RETRY_MS : Math.max(1, (isNew ? REVIVE_MIN_GAP_MS : REVIVE_RETRY_MS) - sinceMs),
   };
 }
 

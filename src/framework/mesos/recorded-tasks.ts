@@ -2,17 +2,17 @@ import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-recor
 import type { TaskEvidence } from '../../reconcile/observation.ts';
 import { isFailedOperation, type KnownAgent, type MesosView } from './mesos-view.ts';
 
-/** What Mesos shows about the seats and tasks of a record. Pure. */
+/** Looks up what Mesos has reported about the seats and tasks in the cluster record. Pure. */
 
-/** Agents whose disks are gone for good: an operator has marked them gone, or they were rebuilt at their address. */
+/** The agents that were marked gone or were rebuilt at the same address. Their disks are permanently lost. */
 export function agentsGoneOf(view: MesosView, record: ClusterRecord): ReadonlySet<string> {
   const gone = new Set(view.markedGone);
   const newest = new Map<string, KnownAgent>();
   for (const agent of view.agents.values()) newest.set(agent.address, agent);
   for (const seat of seatsOf(record)) {
     const address = view.agents.get(seat.agentId)?.address ?? seat.agentAddress;
-    const there = address === undefined ? undefined : newest.get(address);
-    if (there !== undefined && there.id !== seat.agentId) gone.add(seat.agentId);
+    const current = address === undefined ? undefined : newest.get(address);
+    if (current !== undefined && current.id !== seat.agentId) gone.add(seat.agentId);
   }
   return gone;
 }
@@ -22,7 +22,7 @@ export interface RecordedTask {
   readonly agentId: string;
 }
 
-/** The newest task of each seat, and its name task. */
+/** Returns the latest member task and the name task of each seat. */
 export function tasksOf(record: ClusterRecord): readonly RecordedTask[] {
   return seatsOf(record).flatMap(({ task, nameTask, agentId }) =>
     nameTask === null
@@ -34,14 +34,14 @@ export function tasksOf(record: ClusterRecord): readonly RecordedTask[] {
   );
 }
 
-/** Tasks of which the master has not sent a status in this subscription. */
+/** The recorded tasks whose status the master has not reported during the current subscription. */
 export function unansweredTasks(view: MesosView, record: ClusterRecord): readonly RecordedTask[] {
   return tasksOf(record).filter(({ task }) => !view.answered.has(task));
 }
 
 /**
- * What is known about tasks. Where Mesos could not reserve a seat or create its volume, it does not always report the
- * task: then it is `never-ran`.
+ * Returns the known state of each task. If the RESERVE or CREATE operation for a seat failed, the seat's task is marked
+ * `never-ran`, because Mesos does not always send a status update in that case.
  */
 export function taskEvidenceOf(
   view: MesosView,
@@ -71,7 +71,6 @@ export function taskEvidenceOf(
   return tasks;
 }
 
-/** IDs of the operations on a seat. */
 export const reserveId = (seatId: string): string => `${seatId}:reserve`;
 export const createId = (seatId: string): string => `${seatId}:create`;
 export const destroyId = (seatId: string, attempt: string): string => `${seatId}:destroy:${attempt}`;

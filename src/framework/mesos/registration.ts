@@ -6,9 +6,9 @@ import type { Labels } from '../../mesos/wire.ts';
 import { clusterLabel } from './labels.ts';
 
 /*
- * A master registers a framework before it answers. If the answer is lost, or the scheduler dies before it has stored
- * the ID in it, the next SUBSCRIBE without an ID would register another framework, which Mesos keeps for the whole
- * failover timeout. So the framework has the ID of its cluster as a label, by which the scheduler finds it.
+ * Labels the framework with the cluster ID, so that the scheduler can find an existing registration. The scheduler does
+ * not know its framework ID if the SUBSCRIBE response was lost, or if it crashed before storing the ID. Subscribing
+ * again without an ID would create a second framework and orphan the first for the entire failover timeout.
  */
 
 export function frameworkLabels(cluster: string): Labels {
@@ -16,8 +16,8 @@ export function frameworkLabels(cluster: string): Labels {
 }
 
 /**
- * The framework ID under which this cluster is registered already. `null` where it is not registered, and where the
- * master does not let us see frameworks. Rejects with a `MesosError` where no master answers.
+ * Returns the framework ID under which this cluster is already registered. Returns `null` if the cluster is not
+ * registered or we are not authorized to view frameworks. Rejects with a `MesosError` if no master responds.
  */
 export async function findRegistration(
   ports: OperatorClientOptions,
@@ -31,7 +31,7 @@ export async function findRegistration(
       info.labels?.labels.some(({ key, value }) => key === wanted.key && value === wanted.value),
     );
     const frameworkId = own?.framework_info.id?.value ?? null;
-    if (frameworkId !== null) log.info('the framework is registered already', { frameworkId });
+    if (frameworkId !== null) log.info('the framework is already registered', { frameworkId });
     return frameworkId;
   } catch (error) {
     if (isHidden(error)) return null;
@@ -40,38 +40,37 @@ export async function findRegistration(
 }
 
 /**
- * Mesos has removed the framework: by a TEARDOWN, or after the failover timeout. It never accepts the ID again, but
- * reservations and volumes belong to the role and stay. So the scheduler registers as a new framework, after a pause.
+ * Describes the removal of the framework by a TEARDOWN or the failover timeout. Mesos never accepts a removed ID again,
+ * so the scheduler registers as a new framework after a delay. Reservations and volumes belong to the role and survive.
  */
 export interface Removal {
   readonly frameworkId: string | null;
-  /** From the master. */
+  /** The master's error message. */
   readonly message: string;
-  /** Removals within {@link REMEMBERED_MS}, with this one. */
+  /** The number of removals within {@link REMOVAL_WINDOW_MS}, including this removal. */
   readonly count: number;
   /** Milliseconds until the scheduler registers again. */
   readonly pauseMs: number;
 }
 
-/** Meanwhile the agents end the old tasks, which still use the volumes. */
+/** Gives the agents time to kill the old tasks, which are still using the volumes. */
 const PAUSE_FIRST_MS = 1_000;
-/** Somebody who removes the framework again does it on purpose: the pause doubles each time, up to the longest. */
+/** Repeated removals are assumed to be intentional, so the delay doubles each time, up to the maximum. */
 const PAUSE_AGAIN_MS = 10_000;
 const PAUSE_MAX_MS = 600_000;
-const REMEMBERED_MS = 3_600_000;
+const REMOVAL_WINDOW_MS = 3_600_000;
 
-/** Removals that still count, the one at `nowMs` included. */
+/** Drops expired removal times and appends `nowMs`. */
 export function recentRemovals(removedAtMs: readonly number[], nowMs: number): readonly number[] {
-  return [...removedAtMs.filter((atMs) => nowMs - atMs < REMEMBERED_MS), nowMs];
+  return [...removedAtMs.filter((atMs) => nowMs - atMs < REMOVAL_WINDOW_MS), nowMs];
 }
 
 export function pauseAfter(count: number): number {
   return count === 1 ? PAUSE_FIRST_MS : backoffMs(count - 1, PAUSE_AGAIN_MS, PAUSE_MAX_MS);
 }
 
-/** For people. */
 export function describeRemoval({ frameworkId, pauseMs, count }: Removal): string {
   const again = count === 1 ? '' : `, ${count} times within an hour`;
   const seconds = Math.round(pauseMs / 1000);
-  return `Mesos has removed framework ${frameworkId ?? 'of ours'}${again}; it registers anew in ${seconds} s`;
+  return `Mesos has removed framework ${frameworkId ?? '(unknown ID)'}${again}; registering again in ${seconds} s`;
 }

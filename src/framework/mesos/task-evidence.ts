@@ -3,10 +3,10 @@ import type { TaskEvidence } from '../../reconcile/observation.ts';
 import { rowOf, SOURCES } from './task-states.ts';
 
 /**
- * What one status proves; `null`: nothing. A status without a known source counts as the master's.
- * @param heardAtMs when it arrived. Its own time is that of another clock.
+ * Interprets a status update, or returns `null` to ignore it. An unknown source is treated as `SOURCE_MASTER`.
+ * @param receivedAtMs the local arrival time. The update's own timestamp comes from another machine's clock.
  */
-export function evidenceOf(status: ReceivedTaskStatus, heardAtMs: number): TaskEvidence | null {
+export function evidenceOf(status: ReceivedTaskStatus, receivedAtMs: number): TaskEvidence | null {
   const source = SOURCES.find((one) => one === status.source) ?? 'SOURCE_MASTER';
   const reason = status.reason ?? '';
   const agentId = status.agent_id?.value ?? null;
@@ -21,10 +21,10 @@ export function evidenceOf(status: ReceivedTaskStatus, heardAtMs: number): TaskE
     case 'ended':
     case 'asserted':
     case 'never-ran': {
-      const message = withWords(status.message ?? '');
+      const message = explainExitCode(status.message ?? '');
       return {
         kind: 'over',
-        end: { standing, state: status.state, source, reason, message, atMs: heardAtMs },
+        end: { standing, state: status.state, source, reason, message, atMs: receivedAtMs },
         agentId,
       };
     }
@@ -32,29 +32,31 @@ export function evidenceOf(status: ReceivedTaskStatus, heardAtMs: number): TaskE
 }
 
 /** Exit codes of a member's task; see `docs/reference/exit-codes.md`. */
-const EXIT_WORDS: ReadonlyMap<string, string> = new Map([
-  ['2', 'its launch is not one that it understands'],
-  ['4', 'a port that was reserved for it is in use'],
-  ['7', 'etcd or setpriv is missing there, does not run, or is of a version that is refused'],
-  ['9', 'the archive that it was to run from is not the one that was meant'],
+const EXIT_REASONS: ReadonlyMap<string, string> = new Map([
+  ['2', 'the launch configuration is invalid'],
+  ['4', 'a reserved port is already in use'],
+  ['7', 'etcd or setpriv is missing on the agent, fails to run, or has an unsupported version'],
+  ['9', 'the downloaded tarball has the wrong checksum'],
 ]);
 
-/** The exit code is all that Mesos reports of a command. */
-function withWords(message: string): string {
-  const words = EXIT_WORDS.get(/^Command exited with status (\d+)$/.exec(message)?.[1] ?? '');
-  return words === undefined ? message : `${message}: ${words}; the task’s stderr says more`;
+/** Appends an explanation of the exit code, because Mesos reports only the number. */
+function explainExitCode(message: string): string {
+  const explanation = EXIT_REASONS.get(/^Command exited with status (\d+)$/.exec(message)?.[1] ?? '');
+  return explanation === undefined
+    ? message
+    : `${message}: ${explanation}; see the task’s stderr for details`;
 }
 
 /**
- * What is known after another status. A proven end stays. A task that has run may be reported as never launched: because
- * of a duplicate ID, or by a confused agent. Then it is neither `never-ran` nor `ended`.
+ * Merges a new status update into the known state of a task. A confirmed termination is final. A task that has already
+ * run never becomes `never-ran`, because such an update is caused by a duplicate task ID or an inconsistent agent.
  */
 export function mergeEvidence(before: TaskEvidence | undefined, next: TaskEvidence): TaskEvidence {
   if (before === undefined) return next;
   if (before.kind === 'over' && before.end.standing === 'ended') return before;
   if (next.kind === 'alive') return { ...next, healthy: next.healthy ?? healthOf(before) };
   if (next.kind === 'over' && next.end.standing === 'never-ran' && hasRun(before)) {
-    // These name the duplicate that was refused, not the task that runs under the same id.
+    // These updates refer to a rejected duplicate launch, not to the running task with the same ID.
     if (next.end.state === 'TASK_ERROR' || next.end.reason === 'REASON_INVALID_OFFERS') return before;
     return { ...next, end: { ...next.end, standing: 'asserted' } };
   }

@@ -5,12 +5,12 @@ import type { MesosView } from './mesos-view.ts';
 import { type RecordedTask, tasksOf } from './recorded-tasks.ts';
 
 /**
- * Decides when to send RECONCILE: for all tasks after every subscription and every ten minutes, and for open ones every
- * few seconds. A task is open if the master has not answered, or says that the task is away. Pure.
+ * Decides when to send RECONCILE. All tasks are reconciled after subscribing and then every ten minutes. "Open" tasks,
+ * which have no status yet or are reported as unreachable or lost, are reconciled every few seconds. Pure.
  */
 export interface ReconciliationState {
   readonly subscription: number;
-  /** Monotonic. */
+  /** When all tasks are next reconciled, in monotonic time. */
   readonly nextAllMs: number;
   readonly nextOpenMs: number;
   readonly openWaitMs: number;
@@ -24,9 +24,9 @@ export const NOT_RECONCILED: ReconciliationState = {
 
 export const ASK_ALL_MS = 600_000;
 const ASK_OPEN_FIRST_MS = 1_000;
-/** The timeouts of absent tasks count only recent answers, so this is far below them. */
+/** Must be much shorter than the timeouts for absent tasks, because those timeouts rely on a recent task status. */
 const ASK_OPEN_MAX_MS = 5_000;
-/** A launch without any status for this long is open. */
+/** A launched task is reconciled if no status update arrives within this time. */
 const SILENT_LAUNCH_MS = 10_000;
 
 export function nextReconciliation(
@@ -35,7 +35,7 @@ export function nextReconciliation(
     readonly view: MesosView;
     readonly record: ClusterRecord;
     readonly nowMs: number;
-    /** By task ID, monotonic. */
+    /** The monotonic launch time of each task, keyed by task ID. */
     readonly launchedAtMs: ReadonlyMap<string, number>;
   },
 ): { readonly state: ReconciliationState; readonly calls: readonly Call[]; readonly wakeMs: number } {
@@ -49,7 +49,7 @@ export function nextReconciliation(
       nextOpenMs: nowMs + ASK_OPEN_FIRST_MS,
       openWaitMs: ASK_OPEN_FIRST_MS,
     };
-    const known = tasks.filter((one) => !isOnItsWay(one, input));
+    const known = tasks.filter((one) => !isLaunchInFlight(one, input));
     const explicit = known.length === 0 ? [] : [reconcileCall(known)];
     return { state, calls: [reconcileCall([]), ...explicit], wakeMs: ASK_OPEN_FIRST_MS };
   }
@@ -67,8 +67,8 @@ export function nextReconciliation(
   return { state, calls: [reconcileCall(open)], wakeMs: openWaitMs };
 }
 
-/** A master that does not have the launch yet would answer that the task is gone. */
-function isOnItsWay(
+/** Whether the launch may still be in transit. If we reconciled now, the master could report the task as gone. */
+function isLaunchInFlight(
   { task }: RecordedTask,
   input: { view: MesosView; nowMs: number; launchedAtMs: ReadonlyMap<string, number> },
 ): boolean {
@@ -78,9 +78,9 @@ function isOnItsWay(
 }
 
 /**
- * Without an answer in this subscription, without any status since the launch, or away by the newest status. Mesos does
- * not always report that a task is back: a master that was restarted without its registry does not know the tasks of
- * agents that have not registered again yet.
+ * Whether the task needs frequent reconciliation, because it has no current status or is reported as absent. Absent
+ * tasks must be polled because Mesos does not always report their return. For example, a master that restarted without
+ * its registry does not know an agent's tasks until that agent re-registers.
  */
 function isOpen(
   { task }: RecordedTask,
@@ -88,13 +88,13 @@ function isOpen(
 ): boolean {
   if (!input.view.answered.has(task)) return true;
   const evidence = input.view.tasks.get(task);
-  if (evidence !== undefined) return isAway(evidence);
+  if (evidence !== undefined) return isAbsent(evidence);
   return input.nowMs - (input.launchedAtMs.get(task) ?? 0) >= SILENT_LAUNCH_MS;
 }
 
-function isAway(evidence: TaskEvidence): boolean {
+function isAbsent(evidence: TaskEvidence): boolean {
   if (evidence.kind !== 'over') return evidence.kind === 'unreachable';
-  // Only the answer for its tasks shows that a drained agent is gone for good.
+  // Reconciling a drained agent's tasks is the only way to learn that the agent is permanently gone.
   return evidence.end.standing === 'asserted' || evidence.end.reason === 'REASON_AGENT_DRAINING';
 }
 

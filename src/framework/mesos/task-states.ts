@@ -2,24 +2,24 @@ import type { TaskState } from '../../mesos/wire.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 
 /**
- * What a status proves about a task. Only the executor and the agent can know that a process has ended. A terminal state
- * that comes from the master itself is only `asserted`. `ignored`: nothing follows from the status.
+ * The conclusion that the scheduler draws from a status update. Only the executor and the agent can confirm that a
+ * process has exited, so a terminal state from the master is only `asserted`. An `ignored` update has no effect.
  */
 export type Standing = 'alive' | 'unreachable' | TaskEnd['standing'] | 'ignored';
 
 export const SOURCES = ['SOURCE_EXECUTOR', 'SOURCE_AGENT', 'SOURCE_MASTER'] as const;
 export type Source = (typeof SOURCES)[number];
 
-/** What a state means, from some sources and for one reason. */
+/** The meaning of one combination of task state, source and reason. */
 export interface TaskStateRow {
   readonly state: TaskState;
   readonly sources: readonly Source[];
-  /** `none`: the status has no reason. `any`: every reason without a row of its own, `none` too. */
+  /** `none` matches an update without a reason. `any` is the fallback if no other row matches. */
   readonly reason: Reason | 'none' | 'any';
   readonly standing: Standing;
-  /** What has happened. */
+  /** The cause of the status update, as shown on the reference page. */
   readonly when: string;
-  /** What the scheduler does. */
+  /** The scheduler's reaction, as shown on the reference page. */
   readonly does: string;
 }
 
@@ -29,193 +29,188 @@ const M = ['SOURCE_MASTER'] as const;
 const EA = ['SOURCE_EXECUTOR', 'SOURCE_AGENT'] as const;
 const ALL = SOURCES;
 
-const WAITS = 'waits for its supervisor, up to `--launch-timeout`';
-const NOTHING = 'nothing: it asks the supervisor itself how its member is';
-const TAKES_BACK = 'takes back what was only asserted of the task';
-const L1 = 'launches it again in place as soon as its reservation is offered (L1); on data it had, or L2';
-const NEW_TASK = 'launches it again under a new task id, if not here then elsewhere';
-const VOLUME_GONE = 'its volume counts as gone: L2 at once';
-const MAY_RETURN = 'waits: it comes back running, or L2 after `--unreachable-timeout`';
-const MARKED_GONE = 'an operator has marked its agent gone';
-const AGENT_SILENT = 'its agent has stopped answering; it may run and serve';
-const FORBIDDEN = `${NEW_TASK}; an operator must allow the principal or change the user`;
-const ONLY_ASSERTED = `${NEW_TASK}; of a task that has run it is only asserted`;
-const PATIENCE =
-  'asks again every few seconds; L1 if its place is offered whole; L2 after `--unreachable-timeout`; never by itself a ' +
-  'reason for a new epoch';
+const WAITS = 'waits up to `--launch-timeout` for the supervisor to start';
+const NOTHING = 'nothing, because it gets the member’s health directly from the supervisor';
+const MARK_ALIVE = 'discards any unconfirmed report that the task has terminated';
+const RELAUNCH =
+  'relaunches the task as soon as its reservation is offered, or replaces the member if its data is lost';
+const NEW_TASK = 'retries the launch with a new task ID, on another agent if necessary';
+const VOLUME_GONE = 'treats the volume as lost and replaces the member immediately';
+const MAY_RETURN = 'replaces the member unless the task returns within `--unreachable-timeout`';
+const MARKED_GONE = 'an operator has marked the agent gone';
+const AGENT_SILENT = 'the agent has stopped responding, but the task may still be serving clients';
+const FORBIDDEN = `${NEW_TASK}. To fix the error, authorize the principal or change the task user`;
+const ONLY_ASSERTED = `${NEW_TASK}. If the task has already run, the update is treated as *asserted* instead`;
+const RECONCILE =
+  'reconciles the task every few seconds and relaunches it if its entire reservation is offered. Otherwise, replaces ' +
+  'the member after `--unreachable-timeout`. This update alone never causes the cluster to be re-created';
 
-/** Every state of Mesos 1.12, from each source that can send it. The first row that fits counts. */
+/** Covers every task state in Mesos 1.12 and every source that can send it. The first matching row wins. */
 export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
   ...rowsOf('TASK_STAGING', [
-    [M, 'REASON_RECONCILIATION', 'alive', 'its launch is on its way to the executor', WAITS],
-    [ALL, 'any', 'alive', 'its launch is on its way to the executor', WAITS],
+    [M, 'REASON_RECONCILIATION', 'alive', 'the task has not reached the executor yet', WAITS],
+    [ALL, 'any', 'alive', 'the task has not reached the executor yet', WAITS],
   ]),
   ...rowsOf('TASK_STARTING', [
-    [E, 'none', 'alive', 'its executor has it', WAITS],
-    [M, 'REASON_RECONCILIATION', 'alive', 'asked for, it has not run yet', WAITS],
-    [ALL, 'any', 'alive', 'its executor has it', WAITS],
+    [E, 'none', 'alive', 'the executor has received the task', WAITS],
+    [M, 'REASON_RECONCILIATION', 'alive', 'the master reports that the task is starting', WAITS],
+    [ALL, 'any', 'alive', 'the executor has received the task', WAITS],
   ]),
   ...rowsOf('TASK_RUNNING', [
-    [E, 'none', 'alive', 'its process runs', NOTHING],
+    [E, 'none', 'alive', 'the process is running', NOTHING],
     [
       E,
       'REASON_TASK_HEALTH_CHECK_STATUS_UPDATED',
       'alive',
-      'its health check has succeeded again, or failed once more',
-      'shows it; Mesos kills no member for it, the check has no limit of failures',
+      'the task’s health check has failed or recovered',
+      'records the result. The health check has no failure limit, so Mesos never kills an unhealthy member',
     ],
     [
       E,
       'REASON_TASK_CHECK_STATUS_UPDATED',
       'alive',
-      'its check has found something else',
-      'nothing: no task of ours has a check',
+      'the result of the task’s general-purpose check has changed',
+      'nothing, because etcd-mesos tasks define no such check',
     ],
-    [M, 'REASON_RECONCILIATION', 'alive', 'asked for, it runs', TAKES_BACK],
-    [M, 'REASON_AGENT_REREGISTERED', 'alive', 'its unreachable agent is back', TAKES_BACK],
-    [ALL, 'any', 'alive', 'its process runs', NOTHING],
+    [M, 'REASON_RECONCILIATION', 'alive', 'the master reports that the task is running', MARK_ALIVE],
+    [M, 'REASON_AGENT_REREGISTERED', 'alive', 'the agent is reachable again', MARK_ALIVE],
+    [ALL, 'any', 'alive', 'the process is running', NOTHING],
   ]),
   ...rowsOf('TASK_KILLING', [
-    [E, 'none', 'alive', 'SIGTERM was sent', 'waits for the end'],
-    [E, 'REASON_AGENT_DRAINING', 'alive', 'an operator drains its agent', 'waits for the end'],
-    [M, 'REASON_RECONCILIATION', 'alive', 'asked for, it is being killed', 'waits for the end'],
-    [ALL, 'any', 'alive', 'SIGTERM was sent', 'waits for the end'],
+    [E, 'none', 'alive', 'SIGTERM was sent', 'waits for the task to exit'],
+    [E, 'REASON_AGENT_DRAINING', 'alive', 'the agent is being drained', 'waits for the task to exit'],
+    [M, 'REASON_RECONCILIATION', 'alive', 'the task is being killed', 'waits for the task to exit'],
+    [ALL, 'any', 'alive', 'SIGTERM was sent', 'waits for the task to exit'],
   ]),
   ...rowsOf('TASK_FINISHED', [
-    [E, 'none', 'ended', 'its process has exited with 0', L1],
-    [EA, 'any', 'ended', 'its process has exited with 0', L1],
-    [M, 'REASON_RECONCILIATION', 'asserted', 'asked for, it has ended', PATIENCE],
-    [M, 'any', 'asserted', 'the master has not seen it end', PATIENCE],
+    [E, 'none', 'ended', 'the process exited with code 0', RELAUNCH],
+    [EA, 'any', 'ended', 'the process exited with code 0', RELAUNCH],
+    [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
+    [M, 'any', 'asserted', 'the master reports an exit that it did not observe', RECONCILE],
   ]),
   ...rowsOf('TASK_FAILED', [
-    [E, 'none', 'ended', 'its process has exited with another code, or by a signal', L1],
+    [E, 'none', 'ended', 'the process exited with a non-zero code or was killed by a signal', RELAUNCH],
     [
       A,
       'REASON_CONTAINER_LAUNCH_FAILED',
       'ended',
-      'what it needs could not be fetched, or its container not be made',
-      `${L1}; with growing pauses, and elsewhere if it never ran here`,
+      'the agent could not fetch the task’s files or create its container',
+      `${RELAUNCH}. Retries with backoff, and tries another agent if the task has never run on this agent`,
     ],
     [
       A,
       'REASON_EXECUTOR_TERMINATED',
       'ended',
-      'its executor was killed; what that ran may run on',
-      `${L1}; the next supervisor ends whatever still holds its directory or ports before it writes`,
+      'the executor was killed, but its child processes may still be running',
+      `${RELAUNCH}. The new supervisor first kills any process that still uses the data directory or ports`,
     ],
     [
       A,
       'REASON_EXECUTOR_REGISTRATION_TIMEOUT',
       'ended',
-      'its executor did not register in time and was killed; the archive is fetched within that time',
-      `${L1}; give agents a longer \`--executor_registration_timeout\` (Mesos has a minute), or a nearer \`--artifact-uri\``,
+      'the executor did not register in time and was killed. Downloading the tarball counts toward this timeout',
+      `${RELAUNCH}. Raise the agents’ \`--executor_registration_timeout\` (default: 1 minute) or use a faster server for \`--artifact-uri\``,
     ],
     [
       A,
       'REASON_CONTAINER_LIMITATION_MEMORY',
       'ended',
-      'it used more memory than it has',
-      `${L1}; give members more memory`,
+      'the task exceeded its memory limit',
+      `${RELAUNCH}. To prevent this failure, give the members more memory`,
     ],
     [
       A,
       'REASON_CONTAINER_LIMITATION_DISK',
       'ended',
-      'it used more disk than it has',
-      `${L1}; give members more disk`,
+      'the task exceeded its disk limit',
+      `${RELAUNCH}. To prevent this failure, give the members more disk space`,
     ],
-    [A, 'REASON_CONTAINER_LIMITATION', 'ended', 'it used more than it has', L1],
-    [A, 'REASON_IO_SWITCHBOARD_EXITED', 'ended', 'a part of the agent that it needs ended', L1],
+    [A, 'REASON_CONTAINER_LIMITATION', 'ended', 'the task exceeded a resource limit', RELAUNCH],
+    [A, 'REASON_IO_SWITCHBOARD_EXITED', 'ended', 'the container’s I/O switchboard exited', RELAUNCH],
     [
       E,
       'REASON_MAX_COMPLETION_TIME_REACHED',
       'ended',
-      'it ran longer than it may',
-      `${L1}; no task of ours has such a limit`,
+      'the task exceeded its maximum run time',
+      `${RELAUNCH}. Note that etcd-mesos sets no maximum run time`,
     ],
-    [EA, 'any', 'ended', 'it has ended otherwise than by itself and with 0', L1],
-    [M, 'REASON_RECONCILIATION', 'asserted', 'asked for, it has ended', PATIENCE],
-    [M, 'any', 'asserted', 'the master has not seen it end', PATIENCE],
+    [EA, 'any', 'ended', 'the task terminated abnormally', RELAUNCH],
+    [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
+    [M, 'any', 'asserted', 'the master reports an exit that it did not observe', RECONCILE],
   ]),
   ...rowsOf('TASK_KILLED', [
-    [E, 'none', 'ended', 'it was told to end, and has ended', L1],
+    [E, 'none', 'ended', 'the task was killed on request', RELAUNCH],
     [
       E,
       'REASON_AGENT_DRAINING',
       'ended',
-      'an operator drains its agent; its volume is there, but not offered',
-      'waits `--volume-timeout` for its place to be offered, then L2: a place that is not offered is not "data gone"',
+      'the agent is being drained. The volume still exists, but Mesos does not offer it',
+      'replaces the member if its volume is not offered within `--volume-timeout`, but does not treat the data as lost',
     ],
-    [A, 'REASON_TASK_KILLED_DURING_LAUNCH', 'never-ran', 'killed before its executor had it', NEW_TASK],
-    [EA, 'any', 'ended', 'it was told to end, and has ended', L1],
-    [M, 'REASON_TASK_KILLED_DURING_LAUNCH', 'never-ran', 'killed before its agent had it', NEW_TASK],
+    [A, 'REASON_TASK_KILLED_DURING_LAUNCH', 'never-ran', 'killed before reaching the executor', NEW_TASK],
+    [EA, 'any', 'ended', 'the task was killed on request', RELAUNCH],
+    [M, 'REASON_TASK_KILLED_DURING_LAUNCH', 'never-ran', 'killed before reaching the agent', NEW_TASK],
     [
       M,
       'REASON_FRAMEWORK_REMOVED',
       'asserted',
-      'our framework was removed; sent before the task is killed',
-      'the stream ends with it: the next framework adopts what is left',
+      'the framework was removed. The master sends this update before the task is killed',
+      'loses its subscription, registers as a new framework and adopts the remaining reservations',
     ],
-    [M, 'REASON_RECONCILIATION', 'asserted', 'asked for, it has ended', PATIENCE],
-    [M, 'any', 'asserted', 'the master has not seen it end', PATIENCE],
+    [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
+    [M, 'any', 'asserted', 'the master reports an exit that it did not observe', RECONCILE],
   ]),
   ...rowsOf('TASK_ERROR', [
     [
       M,
       'REASON_TASK_INVALID',
       'never-ran',
-      'its launch was refused: more than offered, a duplicate id, a broken description',
-      `${NEW_TASK}; of a task that has run it is ignored: it names the duplicate`,
+      'the launch was rejected because of insufficient resources, a duplicate task ID or an invalid `TaskInfo`',
+      `${NEW_TASK}. If the task has already run, the update refers to a duplicate launch and is ignored`,
     ],
-    [M, 'REASON_TASK_GROUP_INVALID', 'never-ran', 'the launch of its group was refused', NEW_TASK],
-    [M, 'REASON_TASK_UNAUTHORIZED', 'never-ran', 'the master’s ACLs forbid it', FORBIDDEN],
-    [M, 'REASON_TASK_GROUP_UNAUTHORIZED', 'never-ran', 'the master’s ACLs forbid its group', FORBIDDEN],
-    [A, 'REASON_TASK_UNAUTHORIZED', 'never-ran', 'the agent’s ACLs forbid it', NEW_TASK],
-    [A, 'REASON_TASK_GROUP_UNAUTHORIZED', 'never-ran', 'the agent’s ACLs forbid its group', NEW_TASK],
-    [ALL, 'any', 'never-ran', 'its launch was refused', NEW_TASK],
+    [M, 'REASON_TASK_GROUP_INVALID', 'never-ran', 'the task group is invalid', NEW_TASK],
+    [M, 'REASON_TASK_UNAUTHORIZED', 'never-ran', 'the master’s ACLs deny the launch', FORBIDDEN],
+    [M, 'REASON_TASK_GROUP_UNAUTHORIZED', 'never-ran', 'the master’s ACLs deny the task group', FORBIDDEN],
+    [A, 'REASON_TASK_UNAUTHORIZED', 'never-ran', 'the agent’s ACLs deny the launch', NEW_TASK],
+    [A, 'REASON_TASK_GROUP_UNAUTHORIZED', 'never-ran', 'the agent’s ACLs deny the task group', NEW_TASK],
+    [ALL, 'any', 'never-ran', 'the launch was rejected', NEW_TASK],
   ]),
   ...rowsOf('TASK_DROPPED', [
-    [M, 'REASON_INVALID_OFFERS', 'never-ran', 'the offer that it was launched on was gone', NEW_TASK],
+    [M, 'REASON_INVALID_OFFERS', 'never-ran', 'the offer was no longer valid', NEW_TASK],
     [
       A,
       'REASON_RECONCILIATION',
       'never-ran',
-      'its agent came back and does not know it: the launch was lost',
+      'the agent has re-registered and never received the task',
       ONLY_ASSERTED,
     ],
-    [M, 'REASON_AGENT_DISCONNECTED', 'never-ran', 'its agent was away when it was launched', NEW_TASK],
-    [M, 'REASON_AGENT_REMOVED', 'never-ran', 'its agent was removed when it was launched', NEW_TASK],
-    [
-      A,
-      'REASON_RESOURCES_UNKNOWN',
-      'never-ran',
-      'it was launched on resources that its agent has no more',
-      NEW_TASK,
-    ],
-    [A, 'REASON_AGENT_RESTARTED', 'never-ran', 'its agent was restarted before it ran', NEW_TASK],
-    [A, 'REASON_EXECUTOR_TERMINATED', 'never-ran', 'the executor that was to run it had ended', NEW_TASK],
-    [A, 'REASON_AGENT_DRAINING', 'never-ran', 'an operator drains its agent', NEW_TASK],
-    [A, 'REASON_GC_ERROR', 'never-ran', 'the agent could not keep its directory', NEW_TASK],
-    [A, 'REASON_INVALID_OFFERS', 'never-ran', 'its launch did not fit the agent', NEW_TASK],
-    [ALL, 'any', 'never-ran', 'its launch was lost on the way', ONLY_ASSERTED],
+    [M, 'REASON_AGENT_DISCONNECTED', 'never-ran', 'the agent was disconnected at launch time', NEW_TASK],
+    [M, 'REASON_AGENT_REMOVED', 'never-ran', 'the agent was removed during the launch', NEW_TASK],
+    [A, 'REASON_RESOURCES_UNKNOWN', 'never-ran', 'the agent no longer has the resources', NEW_TASK],
+    [A, 'REASON_AGENT_RESTARTED', 'never-ran', 'the agent restarted before the task ran', NEW_TASK],
+    [A, 'REASON_EXECUTOR_TERMINATED', 'never-ran', 'the task’s executor had already exited', NEW_TASK],
+    [A, 'REASON_AGENT_DRAINING', 'never-ran', 'the agent is being drained', NEW_TASK],
+    [A, 'REASON_GC_ERROR', 'never-ran', 'a task directory was being garbage-collected', NEW_TASK],
+    [A, 'REASON_INVALID_OFFERS', 'never-ran', 'the offer no longer matched the agent', NEW_TASK],
+    [ALL, 'any', 'never-ran', 'the launch request was lost in transit', ONLY_ASSERTED],
   ]),
   ...rowsOf('TASK_UNREACHABLE', [
     [M, 'REASON_AGENT_REMOVED', 'unreachable', AGENT_SILENT, MAY_RETURN],
-    [M, 'REASON_RECONCILIATION', 'unreachable', 'asked for, its agent is still away', MAY_RETURN],
+    [M, 'REASON_RECONCILIATION', 'unreachable', 'the agent is still unreachable', MAY_RETURN],
     [ALL, 'any', 'unreachable', AGENT_SILENT, MAY_RETURN],
   ]),
   ...rowsOf('TASK_GONE', [
-    [M, 'REASON_RECONCILIATION', 'asserted', 'its agent is there and does not know it', PATIENCE],
+    [M, 'REASON_RECONCILIATION', 'asserted', 'the agent is registered but has no such task', RECONCILE],
     [
       A,
       'REASON_EXECUTOR_REREGISTRATION_TIMEOUT',
       'asserted',
-      'its executor did not come back to a restarted agent in time and was killed',
-      PATIENCE,
+      'the executor was killed because it did not re-register in time after an agent restart',
+      RECONCILE,
     ],
-    [A, 'REASON_CONTAINER_PREEMPTED', 'asserted', 'it was pushed aside for another', PATIENCE],
-    [A, 'REASON_CONTAINER_UPDATE_FAILED', 'asserted', 'its container was given up', PATIENCE],
-    [ALL, 'any', 'asserted', 'its agent is there and does not know it', PATIENCE],
+    [A, 'REASON_CONTAINER_PREEMPTED', 'asserted', 'the container was preempted', RECONCILE],
+    [A, 'REASON_CONTAINER_UPDATE_FAILED', 'asserted', 'the container could not be resized', RECONCILE],
+    [ALL, 'any', 'asserted', 'the agent is registered but has no such task', RECONCILE],
   ]),
   ...rowsOf('TASK_GONE_BY_OPERATOR', [
     [M, 'REASON_AGENT_REMOVED_BY_OPERATOR', 'asserted', MARKED_GONE, VOLUME_GONE],
@@ -223,10 +218,10 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       E,
       'REASON_AGENT_DRAINING',
       'asserted',
-      'an operator drains its agent for good; it may run until it has been killed',
+      'the agent is being drained and will be marked gone. The task may keep running until it is killed',
       VOLUME_GONE,
     ],
-    [M, 'REASON_RECONCILIATION', 'asserted', 'asked for: an operator has marked its agent gone', VOLUME_GONE],
+    [M, 'REASON_RECONCILIATION', 'asserted', MARKED_GONE, VOLUME_GONE],
     [ALL, 'any', 'asserted', MARKED_GONE, VOLUME_GONE],
   ]),
   ...rowsOf('TASK_LOST', [
@@ -234,14 +229,14 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       M,
       'REASON_AGENT_REMOVED',
       'asserted',
-      'its agent has unregistered, or another registered at its address',
-      `${PATIENCE}; an offer of another agent at that address without its volume says that it is gone: L2 at once`,
+      'the agent has unregistered, or a new agent has registered at the same address',
+      `${RECONCILE}. The member is replaced immediately if a new agent at that address does not offer the volume`,
     ],
-    [ALL, 'any', 'asserted', 'somebody has lost it; it may run', PATIENCE],
+    [ALL, 'any', 'asserted', 'Mesos has lost track of the task, which may still be running', RECONCILE],
   ]),
   ...rowsOf('TASK_UNKNOWN', [
-    [M, 'REASON_RECONCILIATION', 'asserted', 'nobody knows the task or its agent', PATIENCE],
-    [ALL, 'any', 'asserted', 'nobody knows the task or its agent', PATIENCE],
+    [M, 'REASON_RECONCILIATION', 'asserted', 'Mesos does not know the task or its agent', RECONCILE],
+    [ALL, 'any', 'asserted', 'Mesos does not know the task or its agent', RECONCILE],
   ]),
 ];
 
@@ -260,88 +255,90 @@ function rowsOf(
   });
 }
 
-/** `TASK_FAILED SOURCE_AGENT REASON_EXECUTOR_TERMINATED`: names a row of {@link TASK_STATE_ROWS}. */
+/** Returns a unique name for the row, such as `TASK_FAILED SOURCE_AGENT REASON_EXECUTOR_TERMINATED`. */
 export function nameOfRow({ state, sources, reason }: TaskStateRow): string {
   return `${state} ${sources.join('|')} ${reason}`;
 }
 
-/** `null` for a state that this version does not know. */
+/** Returns the matching row, or `null` if this version of etcd-mesos does not know the state. */
 export function rowOf(state: string, source: Source, reason: string): TaskStateRow | null {
   const own = reason === '' ? 'none' : reason;
   const rows = TASK_STATE_ROWS.filter((one) => one.state === state && one.sources.includes(source));
   return rows.find((one) => one.reason === own) ?? rows.find((one) => one.reason === 'any') ?? null;
 }
 
-/** Every reason of Mesos 1.12, and what it says. Where a state has no row for it, the state alone decides. */
+/** Describes every status reason in Mesos 1.12. If a reason has no row, only the task state is considered. */
 export const REASONS = {
-  REASON_COMMAND_EXECUTOR_FAILED: 'not sent by any Mesos that is supported',
-  REASON_CONTAINER_LAUNCH_FAILED: 'fetching or making the container failed',
-  REASON_CONTAINER_LIMITATION: 'a limit of the container was passed',
-  REASON_CONTAINER_LIMITATION_DISK: 'the disk limit was passed',
-  REASON_CONTAINER_LIMITATION_MEMORY: 'the memory limit was passed',
-  REASON_CONTAINER_PREEMPTED: 'pushed aside for others',
+  REASON_COMMAND_EXECUTOR_FAILED: 'not sent by any supported Mesos version',
+  REASON_CONTAINER_LAUNCH_FAILED: 'the agent could not fetch the task’s files or create its container',
+  REASON_CONTAINER_LIMITATION: 'the container exceeded a resource limit',
+  REASON_CONTAINER_LIMITATION_DISK: 'the container exceeded its disk limit',
+  REASON_CONTAINER_LIMITATION_MEMORY: 'the container exceeded its memory limit',
+  REASON_CONTAINER_PREEMPTED: 'the container was preempted by other workloads',
   REASON_CONTAINER_UPDATE_FAILED: 'the container’s resources could not be changed',
-  REASON_MAX_COMPLETION_TIME_REACHED: 'it ran longer than its description allows',
+  REASON_MAX_COMPLETION_TIME_REACHED: 'the task exceeded its maximum run time',
   REASON_EXECUTOR_REGISTRATION_TIMEOUT: 'the executor did not register in time',
-  REASON_EXECUTOR_REREGISTRATION_TIMEOUT: 'the executor did not come back to its agent in time',
-  REASON_EXECUTOR_TERMINATED: 'the executor has ended, or had ended before',
-  REASON_EXECUTOR_UNREGISTERED: 'not sent by any Mesos that is supported',
+  REASON_EXECUTOR_REREGISTRATION_TIMEOUT: 'the executor did not re-register with its agent in time',
+  REASON_EXECUTOR_TERMINATED: 'the executor has terminated',
+  REASON_EXECUTOR_UNREGISTERED: 'not sent by any supported Mesos version',
   REASON_FRAMEWORK_REMOVED: 'the framework was removed',
-  REASON_GC_ERROR: 'the agent could not keep a directory from being collected',
-  REASON_INVALID_FRAMEWORKID: 'not sent by any Mesos that is supported',
-  REASON_INVALID_OFFERS: 'the offers of a launch were not valid any more',
-  REASON_IO_SWITCHBOARD_EXITED: 'a helper process of the agent has ended',
-  REASON_MASTER_DISCONNECTED: 'made by the old scheduler driver, which is not used here',
-  REASON_RECONCILIATION: 'an answer to a question about the task; from an agent: a launch that it never got',
-  REASON_RESOURCES_UNKNOWN: 'the resources of a launch are not the agent’s',
-  REASON_AGENT_DISCONNECTED: 'the agent was away',
-  REASON_AGENT_DRAINING: 'an operator drains the agent',
+  REASON_GC_ERROR: 'the agent could not cancel the garbage collection of a directory',
+  REASON_INVALID_FRAMEWORKID: 'not sent by any supported Mesos version',
+  REASON_INVALID_OFFERS: 'the launch used offers that were no longer valid',
+  REASON_IO_SWITCHBOARD_EXITED: 'the agent’s I/O switchboard process for the container exited',
+  REASON_MASTER_DISCONNECTED: 'generated by the legacy scheduler driver, which etcd-mesos does not use',
+  REASON_RECONCILIATION: 'the master is responding to RECONCILE, or the agent never received the task',
+  REASON_RESOURCES_UNKNOWN: 'the launch used resources that the agent does not have',
+  REASON_AGENT_DISCONNECTED: 'the agent was disconnected',
+  REASON_AGENT_DRAINING: 'the agent is being drained',
   REASON_AGENT_REMOVED: 'the agent was removed or marked unreachable',
   REASON_AGENT_REMOVED_BY_OPERATOR: 'an operator has marked the agent gone',
-  REASON_AGENT_REREGISTERED: 'an agent that was unreachable is back',
+  REASON_AGENT_REREGISTERED: 'a previously unreachable agent has re-registered',
   REASON_AGENT_RESTARTED: 'the agent was restarted during the launch',
-  REASON_AGENT_UNKNOWN: 'not sent by any Mesos that is supported',
-  REASON_TASK_KILLED_DURING_LAUNCH: 'killed before it was delivered',
-  REASON_TASK_CHECK_STATUS_UPDATED: 'its check has another outcome',
-  REASON_TASK_HEALTH_CHECK_STATUS_UPDATED: 'its health check has an outcome to tell',
-  REASON_TASK_GROUP_INVALID: 'the description of its group was refused',
-  REASON_TASK_GROUP_UNAUTHORIZED: 'its group is not allowed',
-  REASON_TASK_INVALID: 'its description was refused',
-  REASON_TASK_UNAUTHORIZED: 'it is not allowed',
-  REASON_TASK_UNKNOWN: 'not sent by any Mesos that is supported',
+  REASON_AGENT_UNKNOWN: 'not sent by any supported Mesos version',
+  REASON_TASK_KILLED_DURING_LAUNCH: 'the task was killed before it reached the executor',
+  REASON_TASK_CHECK_STATUS_UPDATED: 'the result of the task’s general-purpose check has changed',
+  REASON_TASK_HEALTH_CHECK_STATUS_UPDATED: 'the task’s health check has a new result',
+  REASON_TASK_GROUP_INVALID: 'the task group definition is invalid',
+  REASON_TASK_GROUP_UNAUTHORIZED: 'the framework is not authorized to launch the task group',
+  REASON_TASK_INVALID: 'the task definition is invalid',
+  REASON_TASK_UNAUTHORIZED: 'the framework is not authorized to launch the task',
+  REASON_TASK_UNKNOWN: 'not sent by any supported Mesos version',
 } as const;
 export type Reason = keyof typeof REASONS;
 
-/** `docs/reference/task-states.md`. */
+/** Generates `docs/reference/task-states.md`. */
 export function renderTaskStates(): string {
   const source = (one: Source) => one.slice('SOURCE_'.length).toLowerCase();
   const reason = (one: TaskStateRow['reason']) =>
     one === 'none' ? '–' : one === 'any' ? 'any other' : `\`${one.slice('REASON_'.length)}\``;
   const used = new Set(TASK_STATE_ROWS.map((one) => one.reason));
   return [
-    '# What every task state and reason means',
+    '# Task states and reasons',
     '',
-    'What the scheduler concludes from a status of Mesos about one of its tasks, and what it does then. This page is',
-    'made from the sources by `npm run docs`.',
+    'This page shows how the scheduler reacts to each Mesos task status update. It is generated by `npm run docs`.',
+    'The scheduler first assigns each update to one of these categories:',
     '',
-    '| standing | what it means |',
+    '| category | meaning |',
     '| --- | --- |',
-    '| alive | it runs, or is about to |',
-    '| unreachable | nobody can see it; it may run and serve, and may come back |',
-    '| ended | executor or agent say that it is over: they can know |',
-    '| asserted | somebody says that it is over who cannot have seen it; it may run and serve |',
-    '| never-ran | it was not started, and will not be |',
-    '| ignored | nothing is concluded |',
+    '| alive | The task is running or starting. |',
+    '| unreachable | Mesos cannot reach the task. The task may still be serving clients, and may return. |',
+    '| ended | The executor or the agent has confirmed that the task terminated. |',
+    '| asserted | Mesos reports the task as terminated, but cannot confirm it. The task may still be running. |',
+    '| never-ran | The task did not start and never will. |',
+    '| ignored | The update has no effect. |',
     '',
-    'A proven end stays. What was only asserted, or said to have never run, is taken back when the task is seen alive.',
-    '*never-ran* of a task that has run is a confused agent (`TASK_DROPPED`: asserted) or names a refused duplicate',
-    '(`TASK_ERROR`: ignored). A missing source counts as the master. A state that is not here is newer than this',
-    'version: it is acknowledged, counted and ignored; a reason that is not here adds nothing: the state decides. L1,',
-    'L2: launched again in place; replaced elsewhere.',
+    '- *ended* is final. An *asserted* or *never-ran* update is discarded if the task is later reported alive.',
+    '- If a task has already run, `TASK_DROPPED` indicates an inconsistent agent and is treated as *asserted*.',
+    '- If a task has already run, `TASK_ERROR` refers to a rejected duplicate launch and is ignored.',
+    '- An update without a source is treated as coming from the master.',
+    '- An update with an unknown state, from a newer Mesos version, is acknowledged, counted and otherwise ignored.',
+    '- If the reason is unknown, only the state is considered.',
+    '- A *relaunched* task keeps its agent and volume. A *replaced* member gets a new reservation and volume.',
     '',
     '## States',
     '',
-    '| state | from | reason | standing | what has happened | what the scheduler does |',
+    '| state | source | reason | category | what happened | what the scheduler does |',
     '| --- | --- | --- | --- | --- | --- |',
     ...TASK_STATE_ROWS.map(
       (one) =>
@@ -350,11 +347,11 @@ export function renderTaskStates(): string {
     '',
     '## Reasons',
     '',
-    '| reason | what it says | what it adds |',
+    '| reason | meaning | handling |',
     '| --- | --- | --- |',
     ...Object.entries(REASONS).map(
-      ([name, says]) =>
-        `| ${name} | ${says} | ${used.has(name as Reason) ? 'see the states above' : 'nothing: the state decides'} |`,
+      ([name, meaning]) =>
+        `| ${name} | ${meaning} | ${used.has(name as Reason) ? 'see the states above' : 'depends only on the state'} |`,
     ),
     '',
   ].join('\n');

@@ -48,7 +48,7 @@ const ACCEPT: Call & { type: 'ACCEPT' } = {
 const KILL = { kind: 'kill', task: 'etcd-0__one', agentId: 'S1', graceMs: 1_000, reason: 'test' } as const;
 
 describe('the Mesos driver', () => {
-  it('repeats a KILL only after a while, and knows the first', async () => {
+  it('resends a KILL only after a delay, and reports whether a KILL is the first', async () => {
     const { clock, mesos, sent } = await subscribed();
     expect([mesos.kill(KILL), mesos.kill(KILL)]).toEqual([true, false]);
     await clock.advance(4_900);
@@ -60,7 +60,7 @@ describe('the Mesos driver', () => {
     expect(sent()).toEqual(['KILL', 'KILL']);
   });
 
-  it('does not have an offer any more that it has accepted, and sends calls about offers in order', async () => {
+  it('drops an accepted offer from the view, and sends offer calls in order', async () => {
     const { clock, master, mesos, sent } = await subscribed();
     master.say({ type: 'OFFERS', offers: { offers: [offer(), offer({ id: 'O2', agent: 'S2' })] } });
     await clock.runUntil(() => mesos.view.offers.size === 2, 1_000);
@@ -73,7 +73,7 @@ describe('the Mesos driver', () => {
     expect(sent()).toEqual(['ACCEPT', 'DECLINE']);
   });
 
-  it('asks about all tasks again when the master has refused a call that may have launched some', async () => {
+  it('reconciles all tasks after a failed call that may have launched tasks', async () => {
     const { clock, master, mesos, sent, changes } = await subscribed();
     mesos.reconcileTasks(record({ seats: [seat()] }));
     master.refuse('ACCEPT', 400);
@@ -86,7 +86,7 @@ describe('the Mesos driver', () => {
     expect(sent()).toEqual(['RECONCILE', 'RECONCILE', 'ACCEPT', 'RECONCILE', 'RECONCILE']);
   });
 
-  it('ends when the framework is removed and nothing is left to register for', async () => {
+  it('stops when the framework is removed and must not register again', async () => {
     const { clock, master, mesos, ended } = await subscribed({ mayRegisterAgain: false });
     master.remove(FRAMEWORK_ID);
     await clock.during(ended, 1_000);

@@ -26,26 +26,26 @@ const question = (inMs: number, id = 'I1', agent = 'S1'): InverseOffer => ({
 const asked = (inMs: number): Maintenance => withInverseOffers(NO_MAINTENANCE, [question(inMs)], 0);
 const agents = (state: Maintenance, monotonicMs = 0) => [...maintenanceAhead(state, at(monotonicMs)).keys()];
 
-describe('what is ahead', () => {
-  it('counts from a day before it begins to its end', () => {
+describe('scheduled maintenance', () => {
+  it('is reported from one day before it starts until it ends', () => {
     expect(agents(asked(60_000))).toEqual(['S1']);
     expect(agents(asked(-60_000))).toEqual(['S1']);
     expect(agents(asked(HORIZON_MS + 60_000))).toEqual([]);
     expect(agents(asked(-3_700_000))).toEqual([]);
   });
 
-  it('is cancelled by the question that is taken back, and by an offer that is silent of it', () => {
+  it('is cancelled by a rescinded inverse offer, or by an offer without unavailability', () => {
     expect(agents(withoutInverseOffer(asked(0), 'I1'))).toEqual([]);
     expect(agents(withOfferedWindows(asked(0), [offer({ agent: 'S1' })], 1))).toEqual([]);
     expect(agents(withOfferedWindows(asked(0), [offer({ agent: 'S2' })], 1))).toEqual(['S1']);
   });
 
-  it('is told by offers alone', () => {
+  it('is detected from regular offers alone', () => {
     const told = { ...offer({ agent: 'S2' }), unavailability: window(0) };
     expect(agents(withOfferedWindows(NO_MAINTENANCE, [told], 0))).toEqual(['S2']);
   });
 
-  it('is forgotten when Mesos does not ask again', () => {
+  it('expires if Mesos does not resend the inverse offer', () => {
     const declined = { ...asked(0), open: new Map() };
     expect(agents(declined, 299_000)).toEqual(['S1']);
     expect(agents(declined, 301_000)).toEqual([]);
@@ -60,7 +60,7 @@ describe('an inverse offer', () => {
     ...at(monotonicMs),
   });
 
-  it('is held while a member may move away, and declined when that takes longer', () => {
+  it('is held while a member moves off the agent, and declined if the move takes too long', () => {
     expect(answerInverseOffers(asked(0), input(0))).toMatchObject({ calls: [], wakeMs: 60_000 });
     const { calls, state } = answerInverseOffers(asked(0), input(60_000));
     expect(calls).toEqual([
@@ -76,7 +76,7 @@ describe('an inverse offer', () => {
     expect(agents(state, 60_000)).toEqual(['S1']);
   });
 
-  it('is accepted where nothing of ours is, or is any more', () => {
+  it('is accepted if the framework is not using the agent', () => {
     const { calls } = answerInverseOffers(asked(0), input(0, []));
     expect(calls).toMatchObject([
       { type: 'ACCEPT_INVERSE_OFFERS', accept_inverse_offers: { inverse_offer_ids: [{ value: 'I1' }] } },
@@ -89,7 +89,7 @@ describe('an inverse offer', () => {
     );
   });
 
-  it('of what is far ahead is declined until it is near', () => {
+  it('is declined while its maintenance is far in the future', () => {
     const { calls } = answerInverseOffers(asked(HORIZON_MS + 10_000), input(0));
     expect(calls).toMatchObject([{ decline_inverse_offers: { filters: { refuse_seconds: 10 } } }]);
   });

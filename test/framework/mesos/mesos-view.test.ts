@@ -54,7 +54,7 @@ const viewAfter = (...events: readonly ConnectionEvent[]): MesosView =>
   events.reduce((view, event) => reduceView(view, event, { wallMs: 1000, monotonicMs: 10 }), EMPTY_VIEW);
 
 describe('offers', () => {
-  it('are in hand until rescinded, and void when the stream ends', () => {
+  it('are held until they are rescinded or the stream closes', () => {
     const first = viewAfter(subscribed, offered(offer({ id: 'O1' }), offer({ id: 'O2', agent: 'S2' })));
     expect([...first.offers.keys()]).toEqual(['O1', 'O2']);
     const rescind: ConnectionEvent = {
@@ -66,32 +66,32 @@ describe('offers', () => {
   });
 });
 
-describe('agents gone', () => {
+describe('an agent', () => {
   const ours = record({ seats: [seat()] });
   const reborn = offer({ agent: 'S9', ip: '10.0.0.1' });
 
-  it('are those whose address another agent id has taken', () => {
+  it('is gone if another agent ID appears at its address', () => {
     expect([...agentsGoneOf(viewAfter(subscribed, offered(offer()), offered(reborn)), ours)]).toEqual(['S1']);
   });
-  it('are known from the record alone after a restart', () => {
+  it('is detected as gone after a scheduler restart, using its recorded address', () => {
     expect([...agentsGoneOf(viewAfter(subscribed, offered(reborn)), ours)]).toEqual(['S1']);
   });
-  it('are not those of another agent process at the same IP', () => {
+  it('is not gone if another agent uses the same IP with a different port', () => {
     const neighbour = offer({ agent: 'S9', ip: '10.0.0.1', port: 5052 });
     expect(agentsGoneOf(viewAfter(subscribed, offered(neighbour)), ours).size).toBe(0);
   });
-  it('are not the new agent, when an old id is still heard of first', () => {
+  it('is not gone if a previous agent at its address made an earlier offer', () => {
     const view = viewAfter(subscribed, offered(offer({ agent: 'S0' })), offered(offer()));
     expect(agentsGoneOf(view, ours).size).toBe(0);
   });
-  it('are those marked gone by an operator', () => {
+  it('is gone if an operator has marked it gone', () => {
     const view = viewAfter(
       subscribed,
       update('t', { state: 'TASK_GONE_BY_OPERATOR', source: 'SOURCE_MASTER' }),
     );
     expect([...agentsGoneOf(view, ours)]).toEqual(['S1']);
   });
-  it('are not those of a FAILURE alone', () => {
+  it('is not gone after only a FAILURE event', () => {
     const failure: ConnectionEvent = {
       kind: 'event',
       event: { type: 'FAILURE', failure: { agent_id: { value: 'S1' } } },
@@ -100,13 +100,13 @@ describe('agents gone', () => {
   });
 });
 
-describe('reconciled', () => {
+describe('reconciliation', () => {
   const isAnswered = (view: MesosView): boolean => unansweredTasks(view, ours).length === 0;
   const ours = record({
     seats: [seat()],
     leaving: [{ seat: seat({ id: 'old', task: 'etcd-0__old' }), reason: 'r', sinceMs: 0 }],
   });
-  it('is when every recorded task, leaving ones too, was answered for in this subscription', () => {
+  it('is complete once every recorded task has a status, including the tasks of leaving seats', () => {
     const one = viewAfter(subscribed, update('etcd-0__one', {}));
     expect(isAnswered(one)).toBe(false);
     const both = viewAfter(
@@ -116,7 +116,7 @@ describe('reconciled', () => {
     );
     expect(isAnswered(both)).toBe(true);
   });
-  it('is not after a new subscription, but what was said is kept', () => {
+  it('starts over after resubscribing, but keeps the known task states', () => {
     const view = viewAfter(
       subscribed,
       update('etcd-0__one', {}),
@@ -127,14 +127,14 @@ describe('reconciled', () => {
     expect(isAnswered(view)).toBe(false);
     expect(view.tasks.get('etcd-0__one')).toMatchObject({ kind: 'alive' });
   });
-  it('counts what was launched in this subscription as answered', () => {
+  it('is not needed for tasks launched during the current subscription', () => {
     const view = withAccepted(viewAfter(subscribed, update('etcd-0__old', {})), [], ['etcd-0__one']);
     expect(isAnswered(view)).toBe(true);
   });
 });
 
 describe('acknowledgements', () => {
-  it('are owed once for each uuid, for tasks and operations, until given', () => {
+  it('for tasks and operations are queued once per UUID until they are sent', () => {
     const view = viewAfter(
       subscribed,
       update('t', { uuid: 'a' }),
@@ -149,7 +149,7 @@ describe('acknowledgements', () => {
 });
 
 describe('a failed operation', () => {
-  it('is none where it was carried out before: the call has arrived twice', () => {
+  it('is ignored if it is a duplicate of an operation that succeeded', () => {
     const view = viewAfter(
       subscribed,
       operation('x', 'OPERATION_FINISHED'),
@@ -167,7 +167,7 @@ describe('a failed operation', () => {
     });
     expect(view.counts.operationsFailed).toBe(1);
   });
-  it('says nothing of a task that was launched on the seat later', () => {
+  it('does not affect a task that was launched on the seat later', () => {
     const later = record({ seats: [seat({ launches: 2 })] });
     const view = viewAfter(subscribed, operation('etcd-0-seat:reserve', 'OPERATION_ERROR'));
     expect(taskEvidenceOf(view, later, 5).has('etcd-0__one')).toBe(false);

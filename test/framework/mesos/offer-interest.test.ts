@@ -20,7 +20,7 @@ const at = (
   ...changes,
 });
 
-/** Feeds inputs one after another and lists what is called at each. */
+/** Applies the inputs in order and returns the Mesos calls that each input produces. */
 function calls(...inputs: readonly InterestInput[]): readonly string[] {
   let state: InterestState = NO_INTEREST;
   return inputs.map((input) => {
@@ -35,17 +35,17 @@ function calls(...inputs: readonly InterestInput[]): readonly string[] {
 }
 
 describe('offers', () => {
-  it('flow after a subscription without being asked for', () => {
+  it('need no REVIVE after subscribing', () => {
     expect(calls(at(0, ['a']), at(10, ['a']), at(29_000, ['a']))).toEqual(['', '', '']);
   });
-  it('are asked for again when they were in vain for long: a REVIVE may be lost', () => {
+  it('are revived again after a long wait, in case the REVIVE was lost', () => {
     expect(calls(at(0, ['a']), at(30_000, ['a']), at(30_001, ['a']))).toEqual(['', 'REVIVE', '']);
   });
-  it('are asked for at once when something new is wanted, or the same again', () => {
+  it('are revived immediately for a new or repeated resource request', () => {
     const inputs = [at(0, ['a']), at(1000, ['a', 'b']), at(2000, ['b']), at(3000, ['a', 'b'])];
     expect(calls(...inputs)).toEqual(['', 'REVIVE', '', 'REVIVE']);
   });
-  it('are not asked for twice within a moment, but then they are', () => {
+  it('are revived after a short delay if a REVIVE was just sent', () => {
     expect(calls(at(0, ['a']), at(1000, ['b']), at(1100, ['b', 'c']), at(1250, ['b', 'c']))).toEqual([
       '',
       'REVIVE',
@@ -53,7 +53,7 @@ describe('offers', () => {
       'REVIVE',
     ]);
   });
-  it('that do not fit are given back for seconds, and for an hour when nothing is wanted', () => {
+  it('are declined for seconds while resources are needed, and for an hour otherwise', () => {
     const unused = ['O1'];
     const inputs = [
       at(0, ['a'], { unused }),
@@ -63,7 +63,7 @@ describe('offers', () => {
     ];
     expect(calls(...inputs)).toEqual(['DECLINE 5', '', '', 'DECLINE 3600, SUPPRESS']);
   });
-  it('stop once, and flow again with the first want', () => {
+  it('are suppressed once, and revived as soon as resources are needed', () => {
     expect(calls(at(0, []), at(5_000, []), at(9_000, []), at(9_100, ['a']))).toEqual([
       '',
       'SUPPRESS',
@@ -71,7 +71,7 @@ describe('offers', () => {
       'REVIVE',
     ]);
   });
-  it('flow for some seconds after every subscription, so that lost reservations are seen', () => {
+  it('stay enabled for a few seconds after subscribing, to discover unknown reservations', () => {
     expect(calls(at(0, []), at(4_900, []), at(5_000, []), at(6_000, [], { subscription: 2 }))).toEqual([
       '',
       '',
@@ -79,7 +79,7 @@ describe('offers', () => {
       '',
     ]);
   });
-  it('that hold the place of a member are kept', () => {
+  it('are held if they contain a member’s seat', () => {
     const held = { unused: ['O1', 'O2'], kept: new Set(['O1']) };
     const next = nextInterest(NO_INTEREST, at(0, ['a'], held));
     expect(next.declined).toEqual(['O2']);

@@ -3,7 +3,7 @@ import { evidenceOf, mergeEvidence } from '../../../src/framework/mesos/task-evi
 import { rowOf, type Source, type Standing } from '../../../src/framework/mesos/task-states.ts';
 import { TASK_STATES, type TaskState, type TaskStatus } from '../../../src/mesos/wire.ts';
 
-/** Whole: every state, as said by executor, agent and master. */
+/** The expected result for every task state when it comes from the executor, the agent and the master. */
 const TABLE: Readonly<Record<TaskState, readonly [Standing, Standing, Standing]>> = {
   TASK_STAGING: ['alive', 'alive', 'alive'],
   TASK_STARTING: ['alive', 'alive', 'alive'],
@@ -42,20 +42,20 @@ const status = (state: TaskState, more: Partial<TaskStatus> = {}): TaskStatus =>
 describe('evidence', () => {
   it.each([
     ['Command exited with status 7', 'etcd or setpriv is missing'],
-    ['Command exited with status 9', 'the archive that it was to run from is not the one that was meant'],
-  ])('says what a member means by "%s"', (message, words) => {
+    ['Command exited with status 9', 'the downloaded tarball has the wrong checksum'],
+  ])('explains the exit code in "%s"', (message, words) => {
     const said = evidenceOf(status('TASK_FAILED', { message }), 1);
     expect(said?.kind === 'over' && said.end.message).toMatch(`${message}: ${words}`);
   });
 
-  it('leaves other words of Mesos as they are', () => {
+  it('leaves other Mesos messages unchanged', () => {
     for (const message of ['Command exited with status 1', 'Command terminated with signal Killed']) {
       const said = evidenceOf(status('TASK_FAILED', { message }), 1);
       expect(said).toMatchObject({ end: { message } });
     }
   });
 
-  it('keeps who said it and why, and when it was heard: the clock of an agent may be wrong', () => {
+  it('keeps the source and reason, and uses the arrival time instead of the agent’s clock', () => {
     const said = status('TASK_FAILED', {
       source: 'SOURCE_AGENT',
       reason: 'REASON_EXECUTOR_TERMINATED',
@@ -76,7 +76,7 @@ describe('evidence', () => {
     });
   });
 
-  it('takes a missing source for the master', () => {
+  it('treats a missing source as SOURCE_MASTER', () => {
     const { source: _, ...said } = status('TASK_KILLED');
     expect(evidenceOf(said, 77)).toMatchObject({
       end: { standing: 'asserted', source: 'SOURCE_MASTER' },
@@ -84,39 +84,39 @@ describe('evidence', () => {
   });
 });
 
-describe('what is believed after', () => {
+describe('the merged task state after', () => {
   const heard = (...states: readonly TaskStatus[]) =>
     states.flatMap((one) => evidenceOf(one, 0) ?? []).reduce((before, next) => mergeEvidence(before, next));
   const master = { source: 'SOURCE_MASTER' } as const;
 
   it.each<[string, readonly TaskStatus[], unknown]>([
     [
-      'a proven end and a denial by the master',
+      'a confirmed exit, then a conflicting update from the master',
       [status('TASK_FAILED'), status('TASK_GONE', master)],
       { end: { standing: 'ended', state: 'TASK_FAILED' } },
     ],
     [
-      'a proven end and a stale sign of life',
+      'a confirmed exit, then a stale update that the task is alive',
       [status('TASK_FAILED'), status('TASK_RUNNING', master)],
       { end: { standing: 'ended' } },
     ],
     [
-      'an assertion and proof',
+      'an unconfirmed exit, then a confirmed exit',
       [status('TASK_LOST', master), status('TASK_KILLED')],
       { end: { standing: 'ended', state: 'TASK_KILLED' } },
     ],
     [
-      'an assertion and a sign of life',
+      'an unconfirmed exit, then an update that the task is alive',
       [status('TASK_UNKNOWN', master), status('TASK_RUNNING')],
       { kind: 'alive' },
     ],
     [
-      'a partition and its end',
+      'a partition that heals',
       [status('TASK_UNREACHABLE', master), status('TASK_RUNNING', master)],
       { kind: 'alive' },
     ],
     [
-      'a running task whose id is refused as a duplicate',
+      'a running task whose duplicate launch is rejected',
       [status('TASK_RUNNING'), status('TASK_ERROR', master)],
       { kind: 'alive' },
     ],
@@ -126,7 +126,7 @@ describe('what is believed after', () => {
       { kind: 'alive' },
     ],
     [
-      'a running task that the agent denies to have been launched',
+      'a running task that the agent reports as never launched',
       [status('TASK_RUNNING'), status('TASK_DROPPED', { source: 'SOURCE_AGENT' })],
       { end: { standing: 'asserted', state: 'TASK_DROPPED' } },
     ],
@@ -141,7 +141,7 @@ describe('what is believed after', () => {
       { end: { standing: 'never-ran' } },
     ],
     [
-      'a health that the next update does not repeat',
+      'a health check result, then an update that omits it',
       [status('TASK_RUNNING', { healthy: true }), status('TASK_RUNNING', master)],
       { healthy: true },
     ],

@@ -26,7 +26,7 @@ function viewOf(said: { readonly state: TaskState; readonly byAgent?: boolean } 
   return { ...subscribed, answered: new Set([TASK]), tasks: new Map([[TASK, evidence]]) };
 }
 
-/** At which times, in milliseconds, the task is asked about by name after the first look at all. */
+/** Returns the times, in milliseconds, at which the task is reconciled after the initial full reconciliation. */
 function askedAt(view: MesosView, untilMs: number): readonly number[] {
   let state: ReconciliationState = NOT_RECONCILED;
   const times: number[] = [];
@@ -39,24 +39,24 @@ function askedAt(view: MesosView, untilMs: number): readonly number[] {
 }
 
 describe('a task', () => {
-  it('that nothing was said of is asked for again, with a patience that ends at five seconds', () => {
+  it('without a status is reconciled repeatedly, with a backoff of up to five seconds', () => {
     expect(askedAt(viewOf(null), 20_000)).toEqual([1_000, 3_000, 7_000, 12_000, 17_000]);
   });
 
   it.each<TaskState>(['TASK_UNREACHABLE', 'TASK_UNKNOWN', 'TASK_LOST', 'TASK_GONE'])(
-    'that is said to be away (%s) is asked for again: nobody says that it is back',
+    'in state %s is reconciled repeatedly, because Mesos may not report its return',
     (state) => {
       expect(askedAt(viewOf({ state }), 20_000)).toEqual([1_000, 3_000, 7_000, 12_000, 17_000]);
     },
   );
 
-  it('that runs, or whose end its agent has seen, is asked for with all others now and then', () => {
+  it('that is running or has a confirmed exit is checked only by the periodic reconciliation', () => {
     expect(askedAt(viewOf({ state: 'TASK_RUNNING' }), ASK_ALL_MS - 500)).toEqual([]);
     expect(askedAt(viewOf({ state: 'TASK_FAILED', byAgent: true }), ASK_ALL_MS - 500)).toEqual([]);
     expect(askedAt(viewOf({ state: 'TASK_RUNNING' }), ASK_ALL_MS)).toEqual([ASK_ALL_MS]);
   });
 
-  it('that was back is asked for soon when it goes away once more', () => {
+  it('is reconciled promptly if it recovers and then goes missing again', () => {
     let state: ReconciliationState = NOT_RECONCILED;
     const asks = (view: MesosView, nowMs: number): boolean => {
       const next = nextReconciliation(state, { view, record: ours, nowMs, launchedAtMs: new Map() });

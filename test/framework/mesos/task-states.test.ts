@@ -26,11 +26,11 @@ interface Scene {
   readonly agent: TestAgent;
   readonly scheduler: TestScheduler;
   readonly agentId: string;
-  /** Who heard what this is about; another than `scheduler` after a fail-over. */
+  /** The scheduler that receives the status update under test. Differs from `scheduler` after a failover. */
   heard: TestScheduler;
 }
 
-/** Two agents and a scheduler; what the task `t` is to run on is the first. */
+/** Sets up two agents and a scheduler. Task `t` will run on the first agent. */
 function scene(options: MachinesOptions = {}): Scene {
   const machines = createMachines([describeAgent(1), describeAgent(2)], options);
   const [agent] = machines.agents as [TestAgent];
@@ -72,8 +72,8 @@ const exits = (given: Scene, code: number, killed = false) => {
   given.scheduler.acknowledgeAll();
 };
 
-/** A scheduler that took over asks while the agent, whose update was not acknowledged, is out of sight. */
-function endUnheard(given: Scene, code: number, killed: boolean): void {
+/** Exits the task, pauses its agent before the update is acknowledged, and reconciles from a new scheduler. */
+function exitUnacknowledged(given: Scene, code: number, killed: boolean): void {
   run(given);
   given.agent.containerEvent({ kind: 'exited', code, signal: null, killed });
   given.agent.paused = true;
@@ -90,7 +90,7 @@ function launchBrokenGroup(given: Scene): void {
   ]);
 }
 
-/** How to provoke each row on the local Mesos; the scene's `heard` hears it. */
+/** For each table row, the steps that make the local Mesos send the matching status update to `heard`. */
 const DRIVEN: Readonly<Record<string, (given: Scene) => void>> = {
   'TASK_STAGING SOURCE_MASTER REASON_RECONCILIATION': (given) => {
     launch(given);
@@ -164,9 +164,9 @@ const DRIVEN: Readonly<Record<string, (given: Scene) => void>> = {
     kill(given);
     exits(given, 0, true);
   },
-  'TASK_FINISHED SOURCE_MASTER REASON_RECONCILIATION': (given) => endUnheard(given, 0, false),
-  'TASK_FAILED SOURCE_MASTER REASON_RECONCILIATION': (given) => endUnheard(given, 1, false),
-  'TASK_KILLED SOURCE_MASTER REASON_RECONCILIATION': (given) => endUnheard(given, 0, true),
+  'TASK_FINISHED SOURCE_MASTER REASON_RECONCILIATION': (given) => exitUnacknowledged(given, 0, false),
+  'TASK_FAILED SOURCE_MASTER REASON_RECONCILIATION': (given) => exitUnacknowledged(given, 1, false),
+  'TASK_KILLED SOURCE_MASTER REASON_RECONCILIATION': (given) => exitUnacknowledged(given, 0, true),
   'TASK_ERROR SOURCE_MASTER REASON_TASK_INVALID': (given) => {
     given.scheduler.launch(offerOf(given), 't', { resources: [scalar('cpus', 99)] });
   },
@@ -178,9 +178,9 @@ const DRIVEN: Readonly<Record<string, (given: Scene) => void>> = {
     given.agent.runContainer();
     given.machines.advance(1_500);
     const offer = given.scheduler.offers().findLast(({ hostname }) => hostname === 'agent-1');
-    // The agent has been told already, the master's next launch is on its way.
-    const told = { kind: 'drain', maxGraceMs: null, markGone: false } as const;
-    given.agent.handle({ kind: 'message', message: told });
+    // Simulate a launch that reaches the agent just after the drain request.
+    const drainMessage = { kind: 'drain', maxGraceMs: null, markGone: false } as const;
+    given.agent.handle({ kind: 'message', message: drainMessage });
     if (offer !== undefined) given.scheduler.launch(offer, 't');
   },
   'TASK_KILLING SOURCE_EXECUTOR REASON_AGENT_DRAINING': (given) => {
@@ -206,7 +206,7 @@ const DRIVEN: Readonly<Record<string, (given: Scene) => void>> = {
   'TASK_DROPPED SOURCE_AGENT REASON_RECONCILIATION': (given) => {
     given.agent.paused = true;
     launch(given);
-    // What was on its way is lost with the agent's process.
+    // The in-flight launch is lost when the agent crashes.
     given.agent.crash();
     given.agent.paused = false;
     given.agent.start();
@@ -237,13 +237,13 @@ const DRIVEN: Readonly<Record<string, (given: Scene) => void>> = {
   'TASK_UNKNOWN SOURCE_MASTER REASON_RECONCILIATION': (given) => reconcile(given.scheduler, 't'),
 };
 
-const REST = 'what is left for a state or reason that Mesos does not send together today';
+const REST = 'fallback for combinations of state and reason that Mesos does not currently send';
 const LIMITS = 'the local Mesos enforces no limits';
 const NOT_AGENTS = 'the local agent has no such helper process or time limit of its own';
 const ACLS = 'the local agents have no ACLs';
-const RACE = 'the local master decides and sends at once: there is no such moment';
+const RACE = 'this race cannot occur because the local master acts synchronously';
 
-/** What the local Mesos cannot be brought to send: such a status is put on the wire, for the reason given. */
+/** The rows that the local Mesos cannot produce, each with an explanation. These status updates are injected. */
 const INJECTED: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     TASK_STATE_ROWS.filter(({ reason }) => reason === 'any').map((row) => [nameOfRow(row), REST]),
@@ -255,7 +255,7 @@ const INJECTED: Readonly<Record<string, string>> = {
   'TASK_FAILED SOURCE_AGENT REASON_CONTAINER_LIMITATION': LIMITS,
   'TASK_FAILED SOURCE_EXECUTOR REASON_MAX_COMPLETION_TIME_REACHED': LIMITS,
   'TASK_KILLED SOURCE_MASTER REASON_TASK_KILLED_DURING_LAUNCH': RACE,
-  'TASK_KILLED SOURCE_MASTER REASON_FRAMEWORK_REMOVED': 'the stream ends before it',
+  'TASK_KILLED SOURCE_MASTER REASON_FRAMEWORK_REMOVED': 'the stream closes before the update is sent',
   'TASK_ERROR SOURCE_AGENT REASON_TASK_UNAUTHORIZED': ACLS,
   'TASK_ERROR SOURCE_AGENT REASON_TASK_GROUP_UNAUTHORIZED': ACLS,
   'TASK_DROPPED SOURCE_MASTER REASON_AGENT_DISCONNECTED': RACE,
@@ -263,16 +263,16 @@ const INJECTED: Readonly<Record<string, string>> = {
   'TASK_DROPPED SOURCE_AGENT REASON_RESOURCES_UNKNOWN': RACE,
   'TASK_DROPPED SOURCE_AGENT REASON_AGENT_RESTARTED': RACE,
   'TASK_DROPPED SOURCE_AGENT REASON_EXECUTOR_TERMINATED': RACE,
-  'TASK_DROPPED SOURCE_AGENT REASON_GC_ERROR': 'the local agent collects no directory that is in use',
+  'TASK_DROPPED SOURCE_AGENT REASON_GC_ERROR': 'the local agent never collects a directory in use',
   'TASK_DROPPED SOURCE_AGENT REASON_INVALID_OFFERS': RACE,
   'TASK_GONE SOURCE_AGENT REASON_EXECUTOR_REREGISTRATION_TIMEOUT': NOT_AGENTS,
   'TASK_GONE SOURCE_AGENT REASON_CONTAINER_PREEMPTED': 'the local agent has no oversubscription',
-  'TASK_GONE SOURCE_AGENT REASON_CONTAINER_UPDATE_FAILED': 'nothing changes a container of the local agent',
+  'TASK_GONE SOURCE_AGENT REASON_CONTAINER_UPDATE_FAILED': 'the local agent never resizes a container',
 };
 
 const time = { wallMs: 1, monotonicMs: 1 };
 
-/** What the scheduler knows after it has heard these events, as they come over the wire. */
+/** Returns the scheduler's view after it receives these events in wire format. */
 function viewAfter(events: readonly SchedulerEvent[], before: MesosView = EMPTY_VIEW): MesosView {
   return events.reduce((view, sent) => {
     const event = parseEvent(Buffer.from(JSON.stringify(sent)));
@@ -301,7 +301,7 @@ const update = (status: Partial<ReceivedTaskStatus>): SchedulerEvent => ({
 describe('every row of the table', () => {
   const rows = new Map(TASK_STATE_ROWS.map((row) => [nameOfRow(row), row]));
 
-  it('is driven or injected, and there is no other', () => {
+  it('has exactly one test case, either triggered or injected', () => {
     expect([...Object.keys(DRIVEN), ...Object.keys(INJECTED)].sort()).toEqual([...rows.keys()].sort());
   });
 
@@ -343,13 +343,13 @@ describe('the table', () => {
           expect(rowOf(state, source, reason), `${state} ${source}`).not.toBeNull();
   });
 
-  it('never takes the master’s word for an end', () => {
+  it('never treats an update from the master as a confirmed exit', () => {
     for (const row of TASK_STATE_ROWS) {
       if (row.sources.includes('SOURCE_MASTER')) expect(row.standing, nameOfRow(row)).not.toBe('ended');
     }
   });
 
-  it('has no row that another one hides', () => {
+  it('has no row that is shadowed by another row', () => {
     for (const row of TASK_STATE_ROWS) {
       for (const source of row.sources) {
         const reason = row.reason === 'none' ? '' : row.reason;
@@ -360,8 +360,8 @@ describe('the table', () => {
   });
 });
 
-describe('a state that is newer than this version', () => {
-  it('is acknowledged, counted, and takes nothing away that was known', () => {
+describe('an unknown state from a newer Mesos version', () => {
+  it('is acknowledged and counted, and leaves the known task state unchanged', () => {
     const said = { source: 'SOURCE_EXECUTOR', uuid: 'dXVpZA==' };
     const view = viewAfter([update({ ...said, state: 'TASK_HIBERNATING', uuid: 'bmV3ZXI=' })]);
     expect(view.tasks.size).toBe(0);
@@ -373,7 +373,7 @@ describe('a state that is newer than this version', () => {
     expect(then.tasks.get('t')).toMatchObject({ kind: 'alive', state: 'TASK_RUNNING' });
   });
 
-  it('counts as the master’s where its source is newer too', () => {
+  it('is attributed to the master if its source is unknown', () => {
     const view = viewAfter([update({ state: 'TASK_FAILED', source: 'SOURCE_SOMEBODY' })]);
     expect(view.tasks.get('t')).toMatchObject({ kind: 'over', end: { standing: 'asserted' } });
   });
@@ -382,13 +382,13 @@ describe('a state that is newer than this version', () => {
 describe('what happens on a production Mesos', () => {
   const drive = (name: string, given: Scene): void => DRIVEN[name]?.(given);
   const standings = (given: Scene): readonly string[] => {
-    const told: string[] = [];
+    const history: string[] = [];
     given.scheduler.events.reduce((view, event) => {
       const next = viewAfter([event], view);
-      if (event.type === 'UPDATE') told.push(standingOf(next.tasks.get('t')));
+      if (event.type === 'UPDATE') history.push(standingOf(next.tasks.get('t')));
       return next;
     }, EMPTY_VIEW);
-    return told;
+    return history;
   };
 
   it.each<[string, (given: Scene) => void, Standing]>([
@@ -402,26 +402,26 @@ describe('what happens on a production Mesos', () => {
       'ended',
     ],
     [
-      'a kill of a task that nobody knows',
+      'a KILL for an unknown task',
       (given) => {
         kill(given);
       },
       'asserted',
     ],
     [
-      'a launch on more than was offered',
+      'a launch that exceeds the offered resources',
       (given) => drive('TASK_ERROR SOURCE_MASTER REASON_TASK_INVALID', given),
       'never-ran',
     ],
     [
-      'a launch under a bad id',
+      'a launch with an invalid task ID',
       ({ scheduler, ...rest }) => {
         scheduler.launch(offerOf({ scheduler, ...rest }), 't', { command: {} });
       },
       'never-ran',
     ],
     [
-      'a second launch under the id of a task that runs: the task goes on',
+      'a duplicate launch, which does not affect the running task',
       (given) => {
         run(given);
         given.machines.advance(1_500);
@@ -457,7 +457,7 @@ describe('what happens on a production Mesos', () => {
       'asserted',
     ],
     [
-      'an end that was proven and is denied later',
+      'a confirmed exit that a later update contradicts',
       (given) => {
         run(given);
         exits(given, 1);
@@ -466,7 +466,7 @@ describe('what happens on a production Mesos', () => {
       'ended',
     ],
     [
-      'a master that was restarted: its agents tell it',
+      'a restarted master that learns about the task from the agent',
       (given) => {
         run(given);
         given.machines.restartMaster();
