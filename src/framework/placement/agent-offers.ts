@@ -3,24 +3,24 @@ import { agentOf, type KnownAgent } from '../mesos/mesos-view.ts';
 import { type AgentTraits, attributesOf, type OfferedTraits } from './agent-traits.ts';
 import { type MountDisk, mountsOf, type Pool, poolsOf } from './resources.ts';
 
-/** Everything that one agent offers at present, in one offer or several. */
+/** All current offers from one agent, merged. */
 export interface AgentOffer {
   readonly agent: KnownAgent;
   readonly offerIds: readonly string[];
   readonly zone: string | null;
   readonly region: string | null;
-  /** Those that placement constraints name. */
+  /** The agent attributes that the placement constraints refer to. */
   readonly attributes: Readonly<Record<string, string>>;
-  /** An operator has scheduled maintenance for the machine. */
+  /** Whether an operator has scheduled maintenance for the machine. */
   readonly maintenance: boolean;
   readonly resources: readonly Resource[];
-  /** The part of it that new seats can use. */
+  /** The offered resources that new seats can use. */
   readonly pools: readonly Pool[];
   /** The MOUNT disks that new seats can use. */
   readonly mounts: readonly MountDisk[];
 }
 
-/** @param attributes names of those that the result has. */
+/** @param attributes the names of the agent attributes to include in the result. */
 export function agentOffersOf(
   offers: Iterable<Offer>,
   role: string,

@@ -2,16 +2,16 @@ import type { Attribute } from '../../mesos/wire.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 
-/** The properties of an agent that placement constraints can name. The record keeps them with each seat. Pure. */
+/** The agent properties that placement constraints can refer to. They are stored with each seat. */
 export interface AgentTraits {
   readonly hostname: string;
   readonly zone: string | null;
   readonly region: string | null;
-  /** By name, as text; see {@link attributeText}. */
+  /** Attribute values, keyed by name and formatted by {@link attributeText}. */
   readonly attributes: Readonly<Record<string, string>>;
 }
 
-/** The value of a constraint's field; `null` if the agent has none. */
+/** Returns the agent's value for a constraint field, or `null` if the agent lacks the field. */
 export function fieldValue(traits: AgentTraits, field: string): string | null {
   switch (field) {
     case 'hostname':
@@ -25,10 +25,10 @@ export function fieldValue(traits: AgentTraits, field: string): string | null {
   }
 }
 
-/** Longer values are cut: the record stores them with every seat. */
+/** Longer attribute values are truncated, because the cluster record stores them with every seat. */
 const VALUE_CHARS_MAX = 256;
 
-/** The named attributes of an agent. If it has several of one name, the first counts, as for Marathon. */
+/** Returns the attributes listed in `names`. If a name occurs more than once, the first wins, as in Marathon. */
 export function attributesOf(
   attributes: readonly Attribute[],
   names: readonly string[],
@@ -41,7 +41,7 @@ export function attributesOf(
   return found;
 }
 
-/** `text`, `1.5`, `[1-2,5-7]` or `{a,b}`: numbers with at most three decimals, ranges and items in order. */
+/** Formats a value as `text`, `1.5`, `[1-2,5-7]` or `{a,b}`. Rounds to three decimals and sorts ranges and sets. */
 export function attributeText(attribute: Attribute): string {
   switch (attribute.type) {
     case 'TEXT':
@@ -63,8 +63,8 @@ export interface OfferedTraits {
 }
 
 /**
- * Updates the seats of the record with what offers show of their agents: a constraint may be newer than a seat, and an
- * agent may have got other attributes.
+ * Refreshes each seat's zone, region and attributes from its agent's offers. This is needed because constraints and
+ * agent attributes can change after a seat is created.
  */
 export function withTraits(record: ClusterRecord, offered: readonly OfferedTraits[]): ClusterRecord {
   const byAgent = new Map(offered.map(({ agentId, traits }) => [agentId, traits]));

@@ -7,20 +7,18 @@ import { type CutInput, cutSeat, type Placement, requirementsOf, roomOf } from '
 import { isMet, ruleRequirement } from './offer-requirements.ts';
 import { type ConstraintChecks, constraintChecks, isOpenGroup, type SeenValues } from './placement-rules.ts';
 
-/**
- * Chooses the agent of a new member: one that the rules allow, with few other members nearby and the most room. Pure.
- */
+/** Chooses the agent for a new member. Prefers agents with few members nearby and the most free resources. Pure. */
 
 export interface PlacementInput extends CutInput {
   readonly slot: string;
   readonly rules: PlacementRules;
-  /** `null` if the master names none. */
+  /** `null` if the master has no region. */
   readonly masterRegion: string | null;
   readonly seenValues: SeenValues;
   readonly offers: readonly AgentOffer[];
 }
 
-/** An offer and whether it suits a slot. */
+/** The result of evaluating an offer for a slot. */
 export interface JudgedOffer {
   readonly slot: string;
   readonly offer: AgentOffer;
@@ -28,7 +26,7 @@ export interface JudgedOffer {
   readonly requirements: readonly OfferRequirement[];
 }
 
-/** Places the seat on the best of the agents that fit; `placement` is `null` if none does. */
+/** Places the seat on the best suitable agent. `placement` is `null` if no agent is suitable. */
 export function choosePlacement(input: PlacementInput): {
   readonly placement: Placement | null;
   readonly judged: readonly JudgedOffer[];
@@ -43,8 +41,8 @@ export function choosePlacement(input: PlacementInput): {
 }
 
 /**
- * The members that constraints count beside the new one. Not the member that it replaces, which may be on the only
- * host that is left, and none that is being replaced itself.
+ * The members that count toward placement constraints. Members that are being replaced do not count, so that a
+ * replacement can use its predecessor's host if no other host is available.
  */
 function otherMembers({ record, slot }: PlacementInput): readonly Seat[] {
   return record.seats.filter((seat) => seat.lost === null && seat.slot !== slot);
@@ -70,19 +68,19 @@ function judgeAll(input: PlacementInput, checks: ConstraintChecks): readonly Jud
   });
 }
 
-/** Each failed launch on an agent makes the next one there wait longer. */
+/** Rejects an agent while it is in backoff. The delay grows with each failed launch on that agent. */
 function pauseAfterFailures(
   { agent }: AgentOffer,
   { launchFailures }: PlacementInput,
 ): readonly OfferRequirement[] {
   const { pauseMs, reason } = launchFailures.get(agent.id) ?? { pauseMs: 0, reason: '' };
   if (pauseMs === 0) return [];
-  const offered = `one that is not tried for ${Math.ceil(pauseMs / 1000)} s`;
+  const offered = `an agent in backoff for another ${Math.ceil(pauseMs / 1000)} s`;
   const needed = 'an agent without failed launches';
   return [ruleRequirement(`the pause after failed launches (${reason})`, { ok: false, needed, offered })];
 }
 
-/** The values of recent offers, and those of the agents that would fit now. */
+/** Collects the values of each GROUP_BY field from recent offers and from the currently suitable agents. */
 function seenWith(fitting: readonly AgentTraits[], { rules, seenValues }: PlacementInput): SeenValues {
   return new Map(
     rules.constraints.filter(isOpenGroup).map(({ field }) => {
@@ -101,27 +99,27 @@ function regionAndMaintenanceCheck({
   const leavesMaintenance = record.seats.some(
     (seat) => seat.slot === slot && seat.lost?.cause === 'maintenance',
   );
-  const byMaintenance = [false, true].map((goesAway) =>
+  const byMaintenance = [false, true].map((isScheduled) =>
     ruleRequirement('maintenance', {
-      ok: !(leavesMaintenance && goesAway),
+      ok: !(leavesMaintenance && isScheduled),
       needed: 'an agent without scheduled maintenance',
-      offered: goesAway ? 'one with scheduled maintenance' : 'one without',
+      offered: isScheduled ? 'an agent with scheduled maintenance' : 'an agent without maintenance',
     }),
   );
   return (offer) => {
     const maintenance = byMaintenance[Number(offer.maintenance)] as OfferRequirement;
     if (rules.namesRegion || masterRegion === null) return [maintenance];
     const region = ruleRequirement('region', {
-      // An agent without a region is in the master's.
+      // An agent without a region is considered to be in the master's region.
       ok: offer.region === null || offer.region === masterRegion,
-      needed: `region ${masterRegion} (the master's, because no constraint names @region)`,
+      needed: `region ${masterRegion} (the master's region, because no constraint uses @region)`,
       offered: offer.region ?? 'no region',
     });
     return [region, maintenance];
   };
 }
 
-/** Smaller is better; offers are sorted by host, so equal ones are taken in a stable order. */
+/** Ranks an offer; lower is better. Ties are broken by hostname, because the offers are already sorted that way. */
 function rankOf(
   { offer, requirements }: JudgedOffer,
   input: PlacementInput,
@@ -129,13 +127,13 @@ function rankOf(
 ): readonly number[] {
   const inSameZone = otherMembers(input).filter((seat) => seat.zone === offer.zone).length;
   const { launchFailures, record, slot } = input;
-  // A member that is moved gets a seat on another agent. Only if none fits, it gets a new one on the same agent.
-  const isOwn = record.seats.some((seat) => seat.slot === slot && seat.agentId === offer.agent.id);
+  // A member that is being moved gets its new seat on the same agent only if no other agent is suitable.
+  const isSameAgent = record.seats.some((seat) => seat.slot === slot && seat.agentId === offer.agent.id);
   const { host, groups } = checks.crowding(traitsOf(offer));
   return [
     offer.maintenance ? 1 : 0,
     launchFailures.has(offer.agent.id) ? 1 : 0,
-    isOwn ? 1 : 0,
+    isSameAgent ? 1 : 0,
     host,
     groups,
     offer.zone === null ? 0 : inSameZone,

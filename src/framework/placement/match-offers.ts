@@ -19,22 +19,22 @@ import { NO_PORT_HISTORY, type PortHistory } from './port-history.ts';
 import { claimOf, returnOf, walVolumeId } from './seat-reservation.ts';
 import { resizedSeat } from './seat-resize.ts';
 
-/** Matches wants with offers. The result is a record to store, and the calls to make when it is stored. Pure. */
+/** Matches resource requests to offers. The caller must store the returned record before sending the ACCEPT calls. */
 
 export interface MatchInput {
   readonly wants: readonly Want[];
   readonly record: ClusterRecord;
   readonly offers: readonly AgentOffer[];
   readonly config: SchedulerConfig;
-  /** Base64 SPKI of the schedulers' public key. */
+  /** The schedulers' public key, as base64-encoded SPKI. */
   readonly schedulerKey: string;
   readonly launchFailures: PlacementInput['launchFailures'];
-  /** `null`: the master has none. */
+  /** `null` if the master has no region. */
   readonly masterRegion: string | null;
   readonly seenValues: SeenValues;
-  /** `null`: not known yet; new seats wait for it. */
+  /** `null` until the port history has been fetched. No new seats are placed until then. */
   readonly portHistory: PortHistory | null;
-  /** A UUID for the names of new seats, tasks and operations. */
+  /** A UUID used to build the IDs of new seats, tasks and operations. */
   readonly freshId: string;
   readonly wallMs: number;
 }
@@ -44,9 +44,9 @@ export interface Match {
   /** One ACCEPT for each agent. */
   readonly accepts: readonly Accept[];
   readonly unmatched: readonly Want[];
-  /** Offers that nothing was taken from. */
+  /** The IDs of the offers that were not used. */
   readonly unused: readonly string[];
-  /** Unused offers on which a member could be placed if the port history were known. */
+  /** The IDs of suitable offers that cannot be used until the port history has been fetched. */
   readonly awaitHistory: ReadonlySet<string>;
   readonly judged: readonly JudgedOffer[];
 }
@@ -57,12 +57,12 @@ export interface Accept {
 export interface LaunchedTask {
   readonly task: string;
   readonly slot: string;
-  /** For people. */
+  /** The message for the activity log. */
   readonly text: string;
   readonly reason: string;
 }
 
-/** Seconds for which Mesos does not offer the unused part of an accepted offer again. */
+/** How many seconds Mesos waits before re-offering the unused part of an accepted offer. */
 const REFUSE_REST_S = 5;
 
 export function matchOffers(input: MatchInput): Match {
@@ -87,13 +87,13 @@ export function matchOffers(input: MatchInput): Match {
   };
 }
 
-/** The state of one match. Every want that is met changes it. */
+/** The mutable working state of one {@link matchOffers} call. */
 interface Matching {
   readonly input: MatchInput;
   record: ClusterRecord;
-  /** Without the resources that earlier wants have taken. */
+  /** The offers, minus the resources allocated so far. */
   offers: readonly AgentOffer[];
-  /** By agent ID. */
+  /** Keyed by agent ID. */
   readonly agents: Map<string, AgentOperations>;
   readonly awaitHistory: Set<string>;
   readonly judged: JudgedOffer[];
@@ -104,7 +104,7 @@ interface AgentOperations {
   readonly launched: LaunchedTask[];
 }
 
-/** Meets a want if the offers allow it; returns whether they do. */
+/** Tries to satisfy `want` from the remaining offers, and returns whether it succeeded. */
 function tryWant(matching: Matching, want: Want): boolean {
   switch (want.kind) {
     case 'place':
@@ -143,7 +143,7 @@ function placeMember(matching: Matching, want: Want & { kind: 'place' }): boolea
   const placed = placedSeat(want, placement, input);
   assert(
     seatsOf(record).every(({ id }) => id !== placed.id),
-    `two seats were wanted as ${placed.id}`,
+    `duplicate seat ID ${placed.id}`,
   );
   matching.record = seatPlaced(record, placed, input.wallMs);
   const seat = matching.record.seats.at(-1) as Seat;
@@ -183,7 +183,7 @@ function placedSeat(
   };
 }
 
-/** Reserves a new seat, creates its volumes and launches its member. */
+/** Returns the operations that reserve a new seat, create its volumes and launch its member. */
 function firstOperations(matching: Matching, seat: Seat, placement: Placement): readonly Operation[] {
   if (seat.storage === 'sandbox') {
     const resources = placement.pieces.map(({ resource }) => resource);
@@ -241,7 +241,7 @@ function launchNameTask(matching: Matching, want: Want & { kind: 'name' }): bool
   const info = nameTaskInfoOf({ framework, owner, seat, task, resources: share.task });
   const agent = operationsOn(matching, share.rest);
   agent.operations.push({ type: 'LAUNCH', launch: { task_infos: [info] } });
-  const text = `its client DNS name is published, with ${seat.hostname}`;
+  const text = `publishing its client DNS name, which points to ${seat.hostname}`;
   agent.launched.push({ task, slot: seat.slot, text, reason: want.reason });
   return true;
 }
@@ -262,7 +262,7 @@ function releaseSeat(matching: Matching, { seat: id }: Want & { kind: 'release' 
   return true;
 }
 
-/** A recorded seat and the offer of its agent; `null`: one of them is missing. */
+/** Returns a recorded seat and its agent's offer, or `null` if either is missing. */
 function seatAndOffer(
   { record, offers }: Matching,
   seatId: string,
@@ -272,7 +272,7 @@ function seatAndOffer(
   return seat === undefined || offer === undefined ? null : { seat, offer };
 }
 
-/** The operations on an agent so far. Later wants see only `rest` of its offer. */
+/** Replaces the agent's offer with the remainder `rest`, and returns the operations collected for that agent. */
 function operationsOn(matching: Matching, rest: AgentOffer): AgentOperations {
   const { agents, offers } = matching;
   const agentId = rest.agent.id;
@@ -299,7 +299,7 @@ function unreserveOperations(resources: readonly Resource[], id?: string): reado
   return resources.length === 0 ? [] : [{ type: 'UNRESERVE', ...idOf(id), unreserve: { resources } }];
 }
 
-/** Mesos reports the result only of operations with an ID. */
+/** Mesos reports an operation's result only if the operation has an ID. */
 function idOf(value: string | undefined): { readonly id?: { readonly value: string } } {
   return value === undefined ? {} : { id: { value } };
 }

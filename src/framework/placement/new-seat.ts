@@ -18,15 +18,15 @@ import {
 } from './resources.ts';
 import { PORTS_REQUIREMENT, type PortInput, portRequirements, takePorts } from './seat-ports.ts';
 
-/** Cuts a new seat out of an agent's offer, or lists what the offer lacks. Pure. */
+/** Allocates a new seat from an agent's offer, or lists the requirements that the offer fails. Pure. */
 
-/** What every new seat needs. */
+/** The resource requirements of a new seat. */
 export interface SeatNeed {
-  /** The member's own share. */
+  /** The resources for the member task, excluding the name task. */
   readonly resources: MemberResources;
   readonly storage: StorageConfig;
   readonly ports: FixedPorts;
-  /** Only agents that offer something reserved for this role are considered; `null`: all. */
+  /** If set, only agents that offer resources reserved for this role are considered. */
   readonly preReservedRole: string | null;
 }
 
@@ -34,11 +34,11 @@ export function needOf({ spec, storage, ports, framework }: SchedulerConfig): Se
   return { resources: spec.resources, storage, ports, preReservedRole: framework.preReservedRole };
 }
 
-/** A part of a seat, as it is offered. */
+/** One offered resource that is allocated to a seat. */
 export interface Piece {
-  /** Which task uses it. */
+  /** The task that uses the resource. */
   readonly task: 'member' | 'name';
-  /** The volume that is created on it; `null`: none. */
+  /** The volume to create on the resource, if any. */
   readonly volume: 'data' | 'wal' | null;
   readonly resource: Resource;
 }
@@ -48,7 +48,7 @@ export interface Placement {
   readonly offer: AgentOffer;
   readonly ports: Seat['ports'];
   readonly pieces: readonly Piece[];
-  /** The offer without this seat. */
+  /** The remainder of the offer after this seat is allocated. */
   readonly rest: AgentOffer;
 }
 
@@ -57,7 +57,7 @@ export interface CutInput extends PortInput {
   readonly role: string;
 }
 
-/** The cpus and memory of a seat: the member's share and, if something is reserved, the name task's. */
+/** The total cpus and memory of a seat. With persistent storage, this includes the name task's resources. */
 export function reservedShare({ resources, storage }: Pick<SeatNeed, 'resources' | 'storage'>): {
   readonly cpus: number;
   readonly memMb: number;
@@ -80,7 +80,7 @@ export function requirementsOf(offer: AgentOffer, input: CutInput): readonly Off
   ];
 }
 
-/** How many such seats the scarcest resource has room for. */
+/** How many seats would fit in the offer, as limited by its scarcest resource. */
 export function roomOf(requirements: readonly OfferRequirement[]): number {
   const ratios = requirements.map(({ requirement, needed, offered }) =>
     requirement === PORTS_REQUIREMENT || typeof needed === 'string' || typeof offered === 'string'
@@ -95,11 +95,11 @@ function preReservation(offer: AgentOffer, { preReservedRole }: SeatNeed): reado
   const held = [...offer.pools, ...offer.mounts].some(({ reservations }) =>
     reservations.some(({ role }) => role === preReservedRole),
   );
-  const needed = `something reserved for role ${preReservedRole}`;
+  const needed = `resources reserved for role ${preReservedRole}`;
   return [ruleRequirement('reservation', { ok: held, needed, offered: held ? needed : 'nothing' })];
 }
 
-/** `null`: something is missing. */
+/** Allocates a seat from the offer. Returns `null` if the offer has insufficient resources. */
 export function cutSeat(offer: AgentOffer, input: CutInput): Placement | null {
   const { need, role } = input;
   const taken = takePorts(offer, input);
@@ -112,7 +112,7 @@ export function cutSeat(offer: AgentOffer, input: CutInput): Placement | null {
     ['cpus', need.resources.cpus, share.cpus],
     ['mem', need.resources.memMb, share.memMb],
   ] as const) {
-    // Both shares come from one pool, so that they have the same reservations and each is found by its amount.
+    // Use one pool for both tasks, so that their resources share a reservation and can later be split by amount.
     const source = pools.find((pool) => atLeast(pool[name], total));
     if (source === undefined) return null;
     const piece = (task: Piece['task'], value: number): Piece => ({
@@ -146,7 +146,7 @@ function disksOf({ resources, storage }: SeatNeed): readonly DiskNeed[] {
   ];
 }
 
-/** Mesos does not divide a MOUNT disk, so the smallest one that is large enough wastes least. */
+/** Allocates the seat's disks. Mesos cannot split a MOUNT disk, so the smallest sufficient disk is chosen. */
 function cutDisks(
   offer: AgentOffer,
   need: SeatNeed,
@@ -155,7 +155,7 @@ function cutDisks(
   let { pools, mounts } = offer;
   const pieces: Piece[] = [];
   const isVolume = need.storage.kind === 'persistent';
-  // The smaller one first: this way both find a disk whenever that is possible.
+  // Allocate the smaller volume first, so that both volumes get a disk whenever possible.
   for (const disk of disksOf(need).toSorted((a, b) => a.diskMb - b.diskMb)) {
     const volume = isVolume ? disk.volume : null;
     if (disk.type === 'mount') {

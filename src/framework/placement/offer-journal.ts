@@ -8,14 +8,14 @@ import {
 import type { JudgedOffer } from './choose-agent.ts';
 import { describeRequirements } from './offer-requirements.ts';
 
-/** Remembers which offers fitted and why others did not, for `etcd-mesos debug offers`. Decides nothing. */
+/** Records why each offer was or was not suitable, for `etcd-mesos debug offers`. Does not affect placement. */
 export interface OfferJournal {
   note(judged: readonly JudgedOffer[], atMs: number): void;
-  /** The newest offers, in the order in which they were judged. */
+  /** The results for the most recent offers, in evaluation order. */
   explanations(nowMs: number): readonly OfferExplanation[];
-  /** One for each slot that recently waited for a seat. */
+  /** Returns a summary for each slot that recently waited for a seat. */
   summaries(nowMs: number): readonly OfferSummary[];
-  /** By requirement: how many offers have failed it since the scheduler started. */
+  /** The number of offers that have failed each requirement since the scheduler started. */
   rejections(): Readonly<Record<string, number>>;
 }
 
@@ -41,7 +41,7 @@ export function createOfferJournal(): OfferJournal {
     return fresh;
   };
 
-  /** @param before the same offer as it was judged last; `null`: it is new. */
+  /** @param before the previous result for the same offer, or `null` if the offer is new. */
   const count = (judged: JudgedOffer, atMs: number, before: JudgedOffer | null): void => {
     const tally = tallyOf(judged.slot, atMs);
     const failedBefore = before === null ? [] : failedBy(before);
@@ -62,7 +62,7 @@ export function createOfferJournal(): OfferJournal {
     note(judged, atMs) {
       for (const [at, one] of judged.entries()) {
         const key = `${one.slot} ${one.offer.offerIds.join(' ')}`;
-        // An offer that is held may be judged again. It counts once, as it was judged last.
+        // A held offer may be evaluated several times. Only its latest result is counted.
         const last = entries.get(key);
         const isNew = last === undefined || atMs - last.atMs > OFFER_EXPLANATION_AGE_MS;
         count(one, atMs, isNew ? null : last.judged);

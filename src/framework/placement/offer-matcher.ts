@@ -23,7 +23,7 @@ export interface OfferMatcherOptions {
   readonly onChange: () => void;
 }
 
-/** Matches wants with offers. It remembers what helps to place members well; after a restart this is lost. */
+/** Wraps {@link matchOffers} with in-memory placement hints, such as recent launch failures. A restart clears them. */
 export class OfferMatcher {
   readonly #options: OfferMatcherOptions;
   readonly #launchFailures = createRecentLaunchFailures();
@@ -60,12 +60,12 @@ export class OfferMatcher {
     return match;
   }
 
-  /** Asks for the quotas of roles while a slot has no seat. Returns the milliseconds until it has to be called again. */
+  /** Polls role quotas while a slot has no seat. Returns the delay in milliseconds until the next call is due. */
   followQuotas(match: Match, signal: AbortSignal): number {
     return this.#quotaWatch.follow({ isPlacing: isPlacing(match), signal });
   }
 
-  /** Explains why a slot has no seat yet. */
+  /** The known agent capacities and quotas, used to explain why a slot has no seat yet. */
   get known(): { readonly capacity: ReadonlyMap<string, Capacity>; readonly quotas: QuotaView } {
     return { capacity: this.#capacity, quotas: this.#quotaWatch.quotas };
   }

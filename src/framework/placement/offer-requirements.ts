@@ -1,7 +1,7 @@
 import type { OfferRequirement } from '../../protocol/api/offer-report.ts';
 import { atLeast } from './resources.ts';
 
-/** The requirements of a seat, compared with an offer: whether each is met, and what is missing. Pure. */
+/** Compares a required amount with the offered amount and computes the shortfall. */
 
 export function amountRequirement(
   requirement: string,
@@ -16,7 +16,7 @@ export function amountRequirement(
   return { requirement, ok, needed, offered, missing, unit };
 }
 
-/** A requirement without an amount. `needed` and `offered` are for people. */
+/** Builds a non-numeric requirement. `needed` and `offered` are human-readable descriptions. */
 export function ruleRequirement(
   requirement: string,
   result: { readonly ok: boolean; readonly needed: string; readonly offered: string },
@@ -28,7 +28,7 @@ export function isMet(requirements: readonly OfferRequirement[]): boolean {
   return requirements.every(({ ok }) => ok);
 }
 
-/** For people: what is missing or, if nothing is, the offered amounts. */
+/** Describes the failed requirements, or the offered amounts if all requirements are met. */
 export function describeRequirements(requirements: readonly OfferRequirement[]): string {
   const failed = requirements.filter(({ ok }) => !ok);
   if (failed.length > 0) return failed.map(describe).join('; ');

@@ -10,7 +10,7 @@ import { walVolumeId } from './seat-reservation.ts';
 
 /** Finds our seats in the offers, and the resources that their tasks can use. Pure. */
 
-/** By seat ID: the recorded seats that are offered. */
+/** Returns the recorded seats that appear in the offers, keyed by seat ID. */
 export function offeredSeats(
   offers: readonly AgentOffer[],
   record: ClusterRecord,
@@ -26,7 +26,7 @@ export function offeredSeats(
   return offered;
 }
 
-/** Offered seats under our framework's name that the record does not know, of this cluster and of others. */
+/** Finds offered seats that carry our framework name but are missing from the cluster record. */
 export function straysOf(
   offers: readonly AgentOffer[],
   record: ClusterRecord,
@@ -45,7 +45,7 @@ export function straysOf(
   return { ours: [...ours.values()], foreign: [...foreign.values()] };
 }
 
-/** The resources that have the label of this seat, or are one of its volumes. */
+/** Returns the seat's volumes and the resources labelled with the seat's ID. */
 export function labelledFor(
   resources: readonly Resource[],
   seat: { id: string; volumeId: string },
@@ -58,8 +58,8 @@ export function labelledFor(
 }
 
 /**
- * The part of a recorded seat that an agent offers, and whether its task can run on it. Resources that had been
- * reserved for our role before the seat was made have no label: they are found by their amount.
+ * Finds a recorded seat's resources in an offer and checks whether they are enough to launch the member. Resources that
+ * were pre-reserved for our role have no label, so they are matched by amount.
  */
 export function offeredSeat(
   offer: AgentOffer,
@@ -70,28 +70,28 @@ export function offeredSeat(
   if (labelled.length === 0) return null;
   const volumes = [seat.volumeId, ...(seat.wal === null ? [] : [seat.wal.volumeId])];
   const held = volumes.every((id) => labelled.some((resource) => resource.disk?.persistence?.id === id));
-  // The volume is gone only if its reserved disk is offered without it.
+  // The volume counts as lost only if the reserved disk space is offered with no volume on it.
   const bare = labelled.some(({ name, disk }) => name === 'disk' && disk?.persistence === undefined);
   const volume = held || !bare;
   const filled = held ? fillSeat(labelled, seat, offer.pools, role) : null;
   return {
-    // The peers know the member by its address: it cannot be launched at another one.
+    // The member cannot be launched at a different address, because its peers would not find it.
     found: { volume, complete: filled !== null && offer.agent.host === seat.host },
     task: filled?.task ?? labelled,
     rest: { ...offer, pools: filled?.pools ?? offer.pools },
   };
 }
 
-/** The part of its seat that a task needs. */
+/** The seat resources that one task needs. */
 interface SeatPart {
   readonly cpus: number;
   readonly memMb: number;
-  /** All volumes of the seat, or none. */
+  /** Whether the task needs the seat's volumes. */
   readonly disks: boolean;
   readonly ports: readonly number[];
 }
 
-/** Takes the member's part of the seat, but not that of the name task. */
+/** Selects the seat's resources for the member task, excluding the name task's share. */
 export function fillSeat(
   labelled: readonly Resource[],
   seat: Seat,
@@ -102,10 +102,7 @@ export function fillSeat(
   return take(labelled, { cpus, memMb, disks: true, ports: Object.values(seat.ports) }, pools, role);
 }
 
-/**
- * The resources for the seat's name task; `null`: the agent does not offer them.
- * @param offer of the seat's agent.
- */
+/** Returns the resources for the seat's name task, or `null` if `offer` does not contain them. */
 export function offeredNameShare(
   offer: AgentOffer,
   seat: Seat,
@@ -117,7 +114,7 @@ export function offeredNameShare(
   return taken === null ? null : { task: taken.task, rest: { ...offer, pools: taken.pools } };
 }
 
-/** Takes free resources for the name task of a seat that has no share reserved for it. */
+/** Allocates the name task from free resources. Used if the seat's reservation does not cover the name task. */
 function freeNameShare(
   offer: AgentOffer,
   role: string,
@@ -164,7 +161,7 @@ function take(
   return { task, pools: [...left, ...others] };
 }
 
-/** Whether only the name task's share is offered: this does not show whether the member's part is still there. */
+/** Whether only the name task's resources are offered. The rest of the seat may or may not still exist. */
 export function isNameShareAlone(offer: AgentOffer, seat: Seat): boolean {
   const { nameShare } = seat;
   if (nameShare === null) return false;

@@ -5,7 +5,7 @@ import type { PlacementRules } from '../config.ts';
 import { type AgentTraits, fieldValue } from './agent-traits.ts';
 import { ruleRequirement } from './offer-requirements.ts';
 
-/** Checks agents against placement constraints, which mean the same as in Marathon. Pure. */
+/** Checks agents against placement constraints, using Marathon's semantics. Pure. */
 
 const ONE_PER_HOST: PlacementConstraint = { field: 'hostname', operator: 'UNIQUE', parameter: null };
 
@@ -15,8 +15,8 @@ function isCounting({ operator }: PlacementConstraint): boolean {
 }
 
 /**
- * The rules for the given constraints. Unless a constraint counts members by host, every host gets at most one: with a
- * constraint on racks alone, two members could otherwise fail together.
+ * Builds the placement rules. Adds `hostname:UNIQUE` unless a constraint already controls the number of members per
+ * host. Without this default, a rack-only constraint could put two members on the same host.
  */
 export function placementRulesOf(given: readonly PlacementConstraint[]): PlacementRules {
   const hosts = given.filter((one) => one.field === 'hostname' && isCounting(one));
@@ -34,21 +34,21 @@ export function placementRulesOf(given: readonly PlacementConstraint[]): Placeme
 
 const isBuiltIn = (field: string): boolean => field === 'hostname' || field.startsWith('@');
 
-/** A member and the agent that it is on, or will be. */
+/** A member and the properties of its assigned agent. */
 export interface PlacedMember extends AgentTraits {
   readonly slot: string;
 }
 
-/** By field: the values of agents that recently offered enough, and that only a constraint on groups may exclude. */
+/** The values of each GROUP_BY field that were recently seen on otherwise suitable agents. */
 export type SeenValues = ReadonlyMap<string, ReadonlySet<string>>;
 
-/** Checks agents against the constraints. The agents of the other members are known. */
+/** Checks candidate agents against the constraints, given where the other members are placed. */
 export interface ConstraintChecks {
-  /** One requirement for each constraint that does not depend on other agents. */
+  /** Evaluates the constraints that do not depend on other agents' offers. */
   direct(traits: AgentTraits): readonly OfferRequirement[];
-  /** One requirement for each GROUP_BY without a count: it needs all existing values. */
+  /** Evaluates the GROUP_BY constraints that have no group count. `seen` lists the groups that exist. */
   openGroups(seen: SeenValues): (traits: AgentTraits) => readonly OfferRequirement[];
-  /** How many members are on the agent's host, and in its groups: fewer is better. */
+  /** Counts the members on the agent's host and in the agent's GROUP_BY groups. Lower is better. */
   crowding(traits: AgentTraits): { readonly host: number; readonly groups: number };
 }
 
@@ -77,16 +77,16 @@ export function constraintChecks(rules: PlacementRules, members: readonly Placed
   };
 }
 
-/** Whether it is a GROUP_BY without a count: offers show over which values it has to spread. */
+/** Whether the constraint is a GROUP_BY without a group count. Its groups are then discovered from offers. */
 export function isOpenGroup({ operator, parameter }: PlacementConstraint): boolean {
   return operator === 'GROUP_BY' && parameter === null;
 }
 
-/** The slots of the other members by the value that their agents have in one field. */
+/** The other members' slots, grouped by their agents' value for `field`. */
 interface Tally {
   readonly field: string;
   readonly slots: ReadonlyMap<string, readonly string[]>;
-  /** The slots of members whose agents have no value, or an unknown one. */
+  /** The slots whose agents have no known value for `field`. */
   readonly without: readonly string[];
 }
 
@@ -108,18 +108,18 @@ function slotsAt(tally: Tally, traits: AgentTraits): readonly string[] {
 
 type Check = (traits: AgentTraits) => OfferRequirement;
 
-/** Makes the requirement once for each value: ten thousand agents have few racks. */
+/** Caches the result of `check` per field value, because thousands of agents may share a few values, such as racks. */
 function oncePerValue(field: string, check: Check): Check {
-  const made = new Map<string | null, OfferRequirement>();
+  const cache = new Map<string | null, OfferRequirement>();
   return (traits) => {
     const value = fieldValue(traits, field);
-    const known = made.get(value) ?? check(traits);
-    made.set(value, known);
+    const known = cache.get(value) ?? check(traits);
+    cache.set(value, known);
     return known;
   };
 }
 
-/** Whether a value satisfies a constraint, and which one would. */
+/** Whether a value satisfies a constraint, plus a description of an acceptable value. */
 interface Verdict {
   readonly ok: boolean;
   readonly needed: string;
@@ -151,7 +151,7 @@ function checkOf(constraint: PlacementConstraint, tally: Tally): Check {
   }
 }
 
-/** For constraints that count members: an agent without the field never satisfies them. */
+/** Builds the check for a constraint that counts members. An agent without the field always fails. */
 function counting(
   constraint: PlacementConstraint,
   tally: Tally,
@@ -169,7 +169,7 @@ function counting(
   };
 }
 
-/** For constraints on the value itself. An agent without the field does not match. */
+/** Builds the check for LIKE, UNLIKE, IS or IS_NOT. A missing field is treated as not matching. */
 function matching(constraint: PlacementConstraint, matches: (value: string) => boolean, what: string): Check {
   const isNegated = constraint.operator === 'UNLIKE' || constraint.operator === 'IS_NOT';
   return (traits) => {
@@ -187,7 +187,7 @@ function matcherOf(pattern: string): (value: string) => boolean {
   return (value) => compiled.matches(value);
 }
 
-/** Compares texts, or numbers if both are numbers: 10 is 10.0. */
+/** Compares numerically if both values are numbers (so 10 equals 10.0), and as strings otherwise. */
 function isSame(value: string, parameter: string): boolean {
   const isNumber = (text: string): boolean => /^-?\d+(\.\d+)?$/.test(text);
   return (
@@ -195,11 +195,14 @@ function isSame(value: string, parameter: string): boolean {
   );
 }
 
-/** Each member gets a new group until there are as many as the constraint says, then one with the fewest members. */
+/** Until `groups` groups are in use, a new member must start a new group. Later, it may join the smallest group. */
 function groupVerdict(field: string, groups: number, count: number, tally: Tally): Verdict {
   const least = Math.min(...[...tally.slots.values()].map((slots) => slots.length));
   if (tally.slots.size < groups) {
-    return { ok: count === 0, needed: `a ${nameOf(field)} without a member, until ${groups} have one` };
+    return {
+      ok: count === 0,
+      needed: `a ${nameOf(field)} without a member (members must span ${groups} groups)`,
+    };
   }
   return { ok: count === 0 || count === least, needed: fewest(field, least) };
 }
@@ -216,12 +219,12 @@ function openGroupCheck(constraint: PlacementConstraint, tally: Tally, seen: Rea
 
 const fewest = (field: string, least: number): string =>
   least === 0
-    ? `a ${nameOf(field)} without a member (there is one)`
-    : `a ${nameOf(field)} with at most ${least} members (there is one)`;
+    ? `a ${nameOf(field)} without a member (at least one exists)`
+    : `a ${nameOf(field)} with at most ${least} members (at least one exists)`;
 
 /**
- * All members share one value. If the constraint names it, the other members do not matter: so all can be moved to
- * another value, one by one. Otherwise the first member determines it.
+ * CLUSTER requires all members to share one value, which defaults to the first member's value. If the constraint
+ * specifies the value, existing members are ignored, so that they can be migrated to a new value one at a time.
  */
 function clusterVerdict(
   { field, parameter }: PlacementConstraint,
@@ -233,7 +236,8 @@ function clusterVerdict(
   const others = [...tally.slots.values()].reduce((sum, slots) => sum + slots.length, tally.without.length);
   const unknown = tally.without.length === 0 ? '' : ` (unknown for ${tally.without.join(', ')})`;
   const [common] = tally.slots.keys();
-  const needed = common === undefined ? `the ${nameOf(field)} of the others` : `${nameOf(field)} ${common}`;
+  const needed =
+    common === undefined ? `the ${nameOf(field)} of the other members` : `${nameOf(field)} ${common}`;
   return { ok: count === others, needed: needed + unknown };
 }
 

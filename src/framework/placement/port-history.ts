@@ -6,16 +6,16 @@ import type { OperatorTask, OperatorTasks } from '../../mesos/operator-types.ts'
 import { readLabels } from '../mesos/labels.ts';
 
 /**
- * When other services last used a port, by agent ID and port, in seconds since 1970: their clients may still have its
- * address.
+ * When another service last used each port, in Unix seconds, keyed by agent ID and port. Such ports are avoided because
+ * the other service's clients may still connect to them.
  */
 export type PortHistory = ReadonlyMap<string, ReadonlyMap<number, number>>;
 
 export const NO_PORT_HISTORY: PortHistory = new Map();
 
 /**
- * A master remembers the last thousand tasks of each framework, even of frameworks that were torn down.
- * @param cluster the one whose own ports are left out.
+ * Builds the history from the master's task list, which keeps the last 1,000 tasks per framework, even after teardown.
+ * @param cluster the ID of our own cluster, whose tasks are skipped.
  */
 export function portHistoryOf(tasks: OperatorTasks, cluster: string): PortHistory {
   const history = new Map<string, Map<number, number>>();
@@ -26,7 +26,7 @@ export function portHistoryOf(tasks: OperatorTasks, cluster: string): PortHistor
     history.set(task.agent_id.value, ports);
   };
   for (const task of tasks.completed_tasks) note(task, task.statuses?.at(-1)?.timestamp ?? 0);
-  // These tasks may end, and Mesos may offer their ports, before the master is asked again.
+  // Include active tasks, because they may exit and free their ports before the history is refreshed.
   for (const task of [...tasks.tasks, ...tasks.unreachable_tasks, ...tasks.orphan_tasks]) {
     note(task, Number.POSITIVE_INFINITY);
   }
@@ -40,9 +40,9 @@ function portsOf({ resources = [] }: OperatorTask): readonly number[] {
     .flatMap(({ begin, end }) => Array.from({ length: end - begin + 1 }, (_, at) => begin + at));
 }
 
-/** Asks the master for the port history when a new member could be placed. */
+/** Fetches the port history from the master when a new member is about to be placed. */
 export interface PortHistoryWatch {
-  /** `null`: ask the master first, or wait for its answer. */
+  /** Returns `null` if the history is missing, stale or still being fetched. Call `ask` to fetch it. */
   current(): PortHistory | null;
   ask(cluster: string, signal: AbortSignal): void;
 }
@@ -54,40 +54,40 @@ export interface PortHistoryWatchOptions {
   readonly onChange: () => void;
 }
 
-/** A large Mesos answers with tens of megabytes, so members that are placed within this time share one answer. */
-const FRESH_MS = 60_000;
-/** No member waits longer: even without the history it hardly ever gets a port that clients of others still use. */
-const ANSWER_MS_MAX = 2_000;
+/** How long the history is cached. On a large Mesos cluster, the master's response is tens of megabytes. */
+const CACHE_TTL_MS = 60_000;
+/** After this timeout, placement continues without the history. A port collision is unlikely even then. */
+const FETCH_TIMEOUT_MS = 2_000;
 
 export function createPortHistoryWatch(options: PortHistoryWatchOptions): PortHistoryWatch {
   const { client, clock, log, onChange } = options;
   let history = NO_PORT_HISTORY;
-  let isAsking = false;
-  let answeredAtMs: number | null = null;
+  let isFetching = false;
+  let fetchedAtMs: number | null = null;
 
   const read = async (cluster: string, signal: AbortSignal): Promise<void> => {
-    const deadline = startDeadline(clock, ANSWER_MS_MAX, signal);
+    const deadline = startDeadline(clock, FETCH_TIMEOUT_MS, signal);
     try {
       history = portHistoryOf(await client.getTasks(deadline.signal), cluster);
     } catch (error) {
-      log.debug('the ports that other services have used could not be read from the master', {
+      log.debug('failed to fetch the port usage history from the master', {
         error: describeError(error),
       });
     } finally {
       deadline.release();
-      [isAsking, answeredAtMs] = [false, clock.monotonicMs()];
+      [isFetching, fetchedAtMs] = [false, clock.monotonicMs()];
       onChange();
     }
   };
 
   return {
     current: () => {
-      const isFresh = answeredAtMs !== null && clock.monotonicMs() - answeredAtMs < FRESH_MS;
-      return isFresh && !isAsking ? history : null;
+      const isFresh = fetchedAtMs !== null && clock.monotonicMs() - fetchedAtMs < CACHE_TTL_MS;
+      return isFresh && !isFetching ? history : null;
     },
     ask: (cluster, signal) => {
-      if (isAsking) return;
-      isAsking = true;
+      if (isFetching) return;
+      isFetching = true;
       void read(cluster, signal);
     },
   };

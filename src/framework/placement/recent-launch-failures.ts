@@ -4,38 +4,38 @@ import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-recor
 import type { Seat } from '../../protocol/record/seat.ts';
 import { consequencesOf } from '../../reconcile/losses.ts';
 
-/** Remembers the agents on which new members could not be launched recently. A restart forgets them. */
+/** Tracks the agents on which new members recently failed to launch. This state is kept only in memory. */
 export interface RecentLaunchFailures {
-  /** By agent ID, with those that the record shows. */
+  /** Adds the launch failures found in `record`, and returns all recent failures, keyed by agent ID. */
   update(record: ClusterRecord, nowMs: number): ReadonlyMap<string, LaunchFailures>;
 }
 
-/** On one agent. */
+/** The recent launch failures on one agent. */
 export interface LaunchFailures {
-  /** The ports of the failed seats: a process that Mesos does not know may use them. */
+  /** The ports of the failed seats. A process outside of Mesos may be using these ports. */
   readonly ports: ReadonlySet<number>;
-  /** Milliseconds until the agent may get another seat; 0: now. */
+  /** The remaining backoff before another seat may be placed on the agent, or 0 if the backoff has expired. */
   readonly pauseMs: number;
-  /** Why the newest seat was given up, for people. */
+  /** A human-readable reason for the most recent failure. */
   readonly reason: string;
 }
 
-/** An agent is the last choice until this long after its last failure. */
-const SHUN_MS = 1_800_000;
-/** After one failure the agent may be tried at once, with other ports. After two it gets a pause, which then doubles. */
+/** After a failed launch, other agents are preferred for this long. */
+const AVOID_MS = 1_800_000;
+/** The initial backoff, which applies after the second failure. The first retry is immediate, on different ports. */
 const PAUSE_FIRST_MS = 10_000;
 const PAUSE_MAX_MS = 600_000;
 
 interface FailedSeat {
   readonly seat: Seat;
-  /** When it was given up. */
+  /** When the seat was abandoned. */
   readonly sinceMs: number;
-  /** When the record last had it. */
+  /** When the seat was last seen in the cluster record. */
   readonly seenMs: number;
 }
 
 export function createRecentLaunchFailures(): RecentLaunchFailures {
-  /** By seat ID. */
+  /** Keyed by seat ID. */
   const failures = new Map<string, FailedSeat>();
   return {
     update: (record, nowMs) => {
@@ -45,7 +45,7 @@ export function createRecentLaunchFailures(): RecentLaunchFailures {
         remember(failures, seat.id, { seat, sinceMs, seenMs: nowMs });
       }
       const byAgent = [...Map.groupBy(failures.values(), ({ seat }) => seat.agentId)];
-      const recent = byAgent.filter(([, failed]) => failed.some(({ seenMs }) => nowMs - seenMs < SHUN_MS));
+      const recent = byAgent.filter(([, failed]) => failed.some(({ seenMs }) => nowMs - seenMs < AVOID_MS));
       return new Map(recent.map(([agentId, failed]) => [agentId, summaryOf(failed, nowMs)]));
     },
   };

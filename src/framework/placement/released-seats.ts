@@ -7,17 +7,17 @@ import type { AgentOffer } from './agent-offers.ts';
 import { labelledFor } from './offered-seats.ts';
 
 /**
- * Removes leaving seats from the record when Mesos no longer has their reservation: it was released or never made, or
- * the agent's offers have lacked it for a while. A seat that is removed too early is found in later offers as a stray,
- * and released then. Pure.
+ * Removes a seat from `record.leaving` when its reservation no longer exists. That is the case if UNRESERVE succeeded,
+ * RESERVE failed, or the reservation has been missing from the agent's offers for a while. Removing a seat too early is
+ * harmless, because unknown seats in later offers are also released. Pure.
  */
 export interface ReleaseState {
-  /** By seat ID: the monotonic time since which its agent's offers have lacked it. */
+  /** When each seat first went missing from its agent's offers, in monotonic time, keyed by seat ID. */
   readonly missingSinceMs: ReadonlyMap<string, number>;
 }
 export const NOTHING_MISSING: ReleaseState = { missingSinceMs: new Map() };
 
-/** If an agent's offers lack the reservation of an ended task for this long, the agent does not have it. */
+/** A terminated task's reservation is considered gone after it has been missing from offers for this long. */
 const MISSING_MS = 15_000;
 
 export function settleReleases(
@@ -40,7 +40,7 @@ export function settleReleases(
     const since = before.missingSinceMs.get(seat.id);
     const offer = input.offers.find((one) => one.agent.id === seat.agentId);
     if (offer === undefined || !view.subscribed || !view.answered.has(seat.task)) {
-      // Without an offer nothing new is known, so the last one still counts.
+      // There is no new information about the seat, so keep the previous timestamp.
       if (since !== undefined && view.subscribed) missingSinceMs.set(seat.id, since);
     } else if (
       view.tasks.get(seat.task)?.kind === 'over' &&

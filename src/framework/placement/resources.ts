@@ -1,22 +1,19 @@
 import type { Range, ReservationInfo, Resource } from '../../mesos/wire.ts';
 
-/**
- * Arithmetic on Mesos resources. Like Mesos itself it rounds scalars to thousandths, so that 0.1 + 0.2 is 0.3 on both
- * sides.
- */
+/** Arithmetic on Mesos resources. Scalars are rounded to three decimals, as in Mesos, so that 0.1 + 0.2 equals 0.3. */
 const SCALAR_UNIT = 0.001;
 
 export function atLeast(have: number, need: number): boolean {
   return Math.round(have / SCALAR_UNIT) >= Math.round(need / SCALAR_UNIT);
 }
-/** In thousandths. */
+/** Rounds to three decimals. */
 export function rounded(value: number): number {
   return Math.round(value / SCALAR_UNIT) / 1000;
 }
 
 export type ScalarName = 'cpus' | 'mem' | 'disk';
 
-/** Interchangeable resources: they have the same reservations, and no special disks. */
+/** A group of resources that are interchangeable because they have the same reservations. Excludes special disks. */
 export interface Pool {
   readonly reservations: readonly ReservationInfo[];
   readonly cpus: number;
@@ -26,26 +23,26 @@ export interface Pool {
 }
 
 /**
- * The resources that a new seat can use, grouped by their reservations. Excluded are
- * - reservations with a label, which belong to somebody,
+ * Returns the resources that a new seat can use, grouped by their reservations. Excludes:
+ * - labelled reservations, which already have an owner,
  * - persistent volumes,
- * - MOUNT and other special disks, which Mesos does not divide,
- * - resources from resource providers: Mesos allows no operation on these together with the agent's own.
+ * - MOUNT and other special disks, which Mesos cannot split,
+ * - resources from resource providers, which cannot be mixed with the agent's own resources in one operation.
  */
 export function poolsOf(resources: readonly Resource[], role: string): readonly Pool[] {
-  // A large Mesos makes thousands of offers, so the pools are filled in place and not copied.
-  const pools = new Map<string, Filling>();
+  // Mutate the pools instead of copying them, because a large Mesos cluster sends thousands of offers.
+  const pools = new Map<string, MutablePool>();
   for (const resource of resources) {
     const reservations = resource.reservations ?? [];
     if (!isFree(resource, reservations, role)) continue;
-    // Most resources are unreserved.
+    // Skip serialization in the common case of an unreserved resource.
     const key = reservations.length === 0 ? '' : JSON.stringify(reservations);
     const known = pools.get(key);
     const pool = known ?? { reservations, cpus: 0, mem: 0, disk: 0, ports: [] };
     if (known === undefined) pools.set(key, pool);
     fill(pool, resource);
   }
-  // First those that are reserved for our role, since nobody else can use them.
+  // Prefer resources that are reserved for our role, because other roles cannot use them.
   return [...pools.values()].sort((a, b) => b.reservations.length - a.reservations.length);
 }
 
@@ -56,13 +53,13 @@ function isFree(resource: Resource, reservations: readonly ReservationInfo[], ro
 function isOpenTo(reservations: readonly ReservationInfo[], role: string): boolean {
   const top = reservations.at(-1);
   if (top === undefined) return true;
-  // A reservation with a label belongs to somebody. Without one, anybody of the role or a role below may use it.
+  // A labelled reservation already has an owner. An unlabelled reservation is open to its role and all child roles.
   return (top.labels?.labels.length ?? 0) === 0 && (top.role === role || role.startsWith(`${top.role}/`));
 }
 
-/** A disk that Mesos does not divide. */
+/** A MOUNT disk, which Mesos cannot split. */
 export interface MountDisk {
-  /** As it is offered. */
+  /** The resource exactly as Mesos offered it. */
   readonly resource: Resource;
   readonly reservations: readonly ReservationInfo[];
   readonly sizeMb: number;
@@ -78,9 +75,9 @@ export function mountsOf(resources: readonly Resource[], role: string): readonly
   });
 }
 
-type Filling = { -readonly [K in keyof Pool]: Pool[K] };
+type MutablePool = { -readonly [K in keyof Pool]: Pool[K] };
 
-function fill(pool: Filling, resource: Resource): void {
+function fill(pool: MutablePool, resource: Resource): void {
   switch (resource.name) {
     case 'cpus':
     case 'mem':
@@ -101,7 +98,7 @@ export function minusPorts(pool: Pool, ports: readonly number[]): Pool {
   return { ...pool, ports: withoutPorts(pool.ports, ports) };
 }
 
-/** Sorted and disjoint; adjacent ranges are joined. */
+/** Sorts the ranges and merges those that overlap or are adjacent. */
 export function normalizeRanges(ranges: readonly Range[]): readonly Range[] {
   if (isNormal(ranges)) return ranges;
   const joined: Range[] = [];
@@ -116,7 +113,7 @@ export function normalizeRanges(ranges: readonly Range[]): readonly Range[] {
   return joined;
 }
 
-/** Whether the ranges are as Mesos sends them. */
+/** Whether the ranges are already sorted and merged, as they are in Mesos offers. */
 function isNormal(ranges: readonly Range[]): boolean {
   let after = Number.NEGATIVE_INFINITY;
   for (const { begin, end } of ranges) {
@@ -144,7 +141,7 @@ export function hasPort(ranges: readonly Range[], port: number): boolean {
   return ranges.some(({ begin, end }) => port >= begin && port <= end);
 }
 
-/** Sorted and disjoint. */
+/** Removes `ports` from the ranges. The result is sorted and disjoint. */
 export function withoutPorts(ranges: readonly Range[], ports: Iterable<number>): readonly Range[] {
   return [...ports].reduce(withoutPort, normalizeRanges(ranges));
 }
@@ -180,12 +177,12 @@ export function portsResource(
   };
 }
 
-/** The most that a single pool has: a member's share is never cut from several pools. */
+/** Returns the largest amount in any single pool, because an allocation never spans several pools. */
 export function most(pools: readonly Pool[], name: ScalarName): number {
   return Math.max(0, ...pools.map((pool) => pool[name]));
 }
 
-/** Takes an amount from the first pool that has it. */
+/** Allocates `amount` from the first pool that has enough. */
 export function cutScalar(
   pools: readonly Pool[],
   name: ScalarName,
@@ -200,7 +197,7 @@ export function cutScalar(
   };
 }
 
-/** Takes given ports from the pool that has them all. */
+/** Allocates the given ports from the first pool that contains all of them. */
 export function cutPorts(
   pools: readonly Pool[],
   ports: readonly number[],
@@ -218,7 +215,7 @@ export function sumOf(resources: readonly Resource[], name: ScalarName): number 
   return resources.reduce((sum, one) => sum + (one.name === name ? (one.scalar?.value ?? 0) : 0), 0);
 }
 
-/** Takes an amount of one resource from as many pieces as necessary. */
+/** Collects up to `amount` of the named resource, combining several entries if necessary. */
 export function upTo(labelled: readonly Resource[], name: ScalarName, amount: number): readonly Resource[] {
   let missing = amount;
   return labelled.flatMap((resource) => {

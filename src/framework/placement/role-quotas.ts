@@ -8,21 +8,20 @@ import { reservedShare, type SeatNeed } from './new-seat.ts';
 import { atLeast, rounded } from './resources.ts';
 
 /**
- * Finds out whether quotas prevent the placement of a new member. Mesos does not report this: it only reduces its
- * offers to the rest of the role's limit, or makes none.
+ * Detects whether a quota prevents a new member from being placed. Mesos does not report that a limit was reached. It
+ * just shrinks its offers to the role's remaining quota, or stops sending offers.
  *
- * Up to Mesos 1.11 only roles without a slash can have quotas. A limit applies to the frameworks of that role, not to
- * those of the roles below it, but what these use counts as consumed.
+ * Up to Mesos 1.11, only top-level roles can have quotas. A limit restricts only the frameworks in that exact role,
+ * although resources used by child roles also count toward the limit.
  */
 
-/** `hidden`: the master does not show us quotas. */
+/** `hidden` means that the master does not allow us to view quotas. */
 export type QuotaView =
   | { readonly kind: 'unknown' }
   | { readonly kind: 'hidden' }
   | { readonly kind: 'shown'; readonly roles: readonly MasterRole[] };
 
 interface NewMember {
-  /** The role of our framework. */
   readonly role: string;
   readonly need: SeatNeed;
 }
@@ -30,16 +29,16 @@ interface NewMember {
 const UNITS = { cpus: 'cpus', mem: 'MB of memory', disk: 'MB of disk' } as const;
 const NAMES = ['cpus', 'mem', 'disk'] as const;
 
-/** Adds quotas to the reason why a slot has no seat. */
+/** Adds quota information to the explanation of why a slot has no seat. */
 export function withQuotas(byOffers: Blocked, quotas: QuotaView, member: NewMember): Blocked {
   const { slot, code, message } = byOffers;
   const reached = describeReachedLimit(quotas, member);
   if (reached !== null) return { code: 'quota-reached', slot, message: reached };
-  const doubt = code === 'no-free-host' ? null : describeDoubt(quotas, member);
-  return doubt === null ? byOffers : { code, slot, message: `${message}; ${doubt}` };
+  const hint = code === 'no-free-host' ? null : describePossibleCause(quotas, member);
+  return hint === null ? byOffers : { code, slot, message: `${message}; ${hint}` };
 }
 
-/** The limits of our role that leave too little; `null`: none is known. */
+/** Describes the quota limits that a new member would exceed. Returns `null` if there are no known violations. */
 function describeReachedLimit(view: QuotaView, { role, need }: NewMember): string | null {
   const quota = view.kind === 'shown' ? view.roles.find(({ name }) => name === role)?.quota : undefined;
   const { cpus, memMb } = reservedShare(need);
@@ -53,16 +52,16 @@ function describeReachedLimit(view: QuotaView, { role, need }: NewMember): strin
   });
   if (short.length === 0) return null;
   return (
-    `the quota of role '${role}' leaves too little for a new member: ${short.join('; ')}. ` +
-    'Raise the limit in Mesos (UPDATE_QUOTA), or free resources of that role'
+    `role '${role}' has too little quota left for a new member: ${short.join('; ')}. ` +
+    'Raise the limit in Mesos (UPDATE_QUOTA), or free up resources in that role'
   );
 }
 
-/** How quotas may be the cause although no reached limit is visible; `null`: nothing indicates it. */
-function describeDoubt(view: QuotaView, { role }: NewMember): string | null {
+/** Describes how hidden quotas or other roles' guarantees might block placement. Returns `null` if neither applies. */
+function describePossibleCause(view: QuotaView, { role }: NewMember): string | null {
   if (view.kind === 'unknown') return null;
   const isShown = view.kind === 'shown' && view.roles.some(({ name }) => name === role);
-  if (!isShown) return `the master does not show us the quota of role '${role}', whose limit may be reached`;
+  if (!isShown) return `role '${role}' may have reached its quota, which the scheduler cannot view`;
   const guaranteed = view.roles
     .filter(({ name }) => name !== role)
     .flatMap(({ name, quota }) => {
@@ -73,13 +72,13 @@ function describeDoubt(view: QuotaView, { role }: NewMember): string | null {
       return open.length === 0 ? [] : [`${open.join(', ')} for role '${name}'`];
     });
   if (guaranteed.length === 0) return null;
-  return `Mesos keeps resources free that quotas guarantee to other roles: ${guaranteed.join('; ')}`;
+  return `Mesos is holding back resources for the quota guarantees of other roles: ${guaranteed.join('; ')}`;
 }
 
-/** Asks the master for the quotas of roles while no offer fits a new member. */
+/** Polls the master for role quotas while a new member is waiting for a suitable offer. */
 export interface QuotaWatch {
   readonly quotas: QuotaView;
-  /** Asks when it is time to; returns the milliseconds until it should be called again. */
+  /** Fetches the quotas if a poll is due. Returns the delay in milliseconds until the next poll. */
   follow(pass: { readonly isPlacing: boolean; readonly signal: AbortSignal }): number;
 }
 
@@ -90,22 +89,22 @@ export interface QuotaWatchOptions {
   readonly onChange: () => void;
 }
 
-/** An offer that fits usually comes sooner. */
-const FIRST_MS = 5_000;
-const AGAIN_MS = 30_000;
+/** The delay before the first poll. A suitable offer usually arrives within this time. */
+const FIRST_POLL_MS = 5_000;
+const POLL_INTERVAL_MS = 30_000;
 
 export function createQuotaWatch({ client, clock, log, onChange }: QuotaWatchOptions): QuotaWatch {
   let quotas: QuotaView = { kind: 'unknown' };
-  /** `null`: no member waits for a seat. */
+  /** When the next poll is due, or `null` if no member is waiting for a seat. */
   let dueMs: number | null = null;
 
-  const ask = async (signal: AbortSignal): Promise<void> => {
+  const poll = async (signal: AbortSignal): Promise<void> => {
     try {
       quotas = { kind: 'shown', roles: await client.getRoles(signal) };
     } catch (error) {
       if (signal.aborted) return;
       if (isHidden(error)) quotas = { kind: 'hidden' };
-      log.debug('the master does not show the quotas of roles', { error: describeError(error) });
+      log.debug('failed to fetch role quotas from the master', { error: describeError(error) });
     }
     onChange();
   };
@@ -120,10 +119,10 @@ export function createQuotaWatch({ client, clock, log, onChange }: QuotaWatchOpt
         return Number.POSITIVE_INFINITY;
       }
       const nowMs = clock.monotonicMs();
-      dueMs ??= nowMs + FIRST_MS;
+      dueMs ??= nowMs + FIRST_POLL_MS;
       if (nowMs >= dueMs) {
-        dueMs = nowMs + AGAIN_MS;
-        void ask(signal);
+        dueMs = nowMs + POLL_INTERVAL_MS;
+        void poll(signal);
       }
       return dueMs - nowMs;
     },

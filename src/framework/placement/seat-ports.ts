@@ -11,38 +11,37 @@ import type { LaunchFailures } from './recent-launch-failures.ts';
 import { countPorts, hasPort, type Pool, withoutPorts } from './resources.ts';
 
 /**
- * Which of an agent's free ports a new seat gets. Pure.
+ * Chooses the ports of a new seat from an agent's free ports. Pure.
  *
- * Clients remember addresses for longer than members keep their ports. A client that still has the address of a member
- * which has moved away must not reach another cluster there. So a seat does not take the lowest free ports, which are
- * the ones that were released last. Ports that no other service has used come first, and each cluster prefers others
- * of these: clusters seldom meet, and a cluster that returns to a host gets its former ports without having stored
- * them.
+ * A client may keep using a member's address after the member has moved, and must not reach a different cluster there.
+ * Always taking the lowest free ports would reuse ports that were just released. Instead, ports that no other service
+ * has used are preferred, in a pseudo-random order seeded by the cluster ID. As a result, clusters rarely collide, and
+ * a cluster that returns to a host gets its previous ports without having to store them.
  */
 
 export interface PortInput {
   readonly record: ClusterRecord;
   readonly need: { readonly ports: FixedPorts };
-  /** By agent ID. Such an agent is chosen only if no other fits, and other ports of it if there are enough. */
+  /** Recent launch failures, keyed by agent ID. The affected agents and ports are used only as a last resort. */
   readonly launchFailures: ReadonlyMap<string, LaunchFailures>;
   readonly portHistory: PortHistory;
 }
 
 const PORT_NAMES = ['peer', 'client', 'supervisor'] as const;
 export const SEAT_PORTS = PORT_NAMES.length;
-/** The name of the requirement for enough free ports. */
+/** The name of the requirement that an offer has enough free ports. */
 export const PORTS_REQUIREMENT = 'ports';
 
-/** Where the ports of a seat can come from. */
+/** The candidate ports for a seat. */
 interface PortSource {
   readonly fixed: readonly number[];
-  /** Free ports of one pool, from which the others are chosen; `null`: all ports are fixed. */
+  /** The pool and free ranges to choose dynamic ports from, or `null` if all ports are fixed. */
   readonly any: { readonly pool: Pool; readonly free: readonly Range[] } | null;
 }
 
 /**
- * Looks for the fixed ports and for enough others. Ports of other seats at the same address are excluded, also those of
- * leaving seats. `source` is `null` if ports are missing.
+ * Checks that the offer has the fixed ports and enough dynamic ports. Skips the ports of other seats at the same
+ * address, including seats that are being released. `source` is `null` if the offer lacks the required ports.
  */
 function findPorts(
   offer: AgentOffer,
@@ -57,19 +56,19 @@ function findPorts(
   const problems = fixed.flatMap((port) => {
     const problem = (offered: string) =>
       ruleRequirement(`port ${port}`, { ok: false, needed: 'a free port', offered });
-    if (taken.has(port)) return [problem('one that another member uses')];
+    if (taken.has(port)) return [problem('a port that another member uses')];
     return offer.pools.some((pool) => hasPort(pool.ports, port)) ? [] : [problem('none')];
   });
   if (problems.length > 0) return { source: null, problems };
   const count = SEAT_PORTS - fixed.length;
   if (count === 0) return { source: { fixed, any: null }, problems };
   const used = [...taken, ...fixed];
-  const doubtful = launchFailures.get(offer.agent.id)?.ports ?? [];
-  const any = freePorts(offer.pools, count, [[...used, ...doubtful], used]);
+  const suspect = launchFailures.get(offer.agent.id)?.ports ?? [];
+  const any = freePorts(offer.pools, count, [[...used, ...suspect], used]);
   return { source: any === null ? null : { fixed, any }, problems };
 }
 
-/** The first pool with enough ports that are not avoided; the first list in `avoided` is the strictest. */
+/** Finds a pool with `count` usable ports. Tries each exclusion list in `avoided` in turn, strictest first. */
 function freePorts(
   pools: readonly Pool[],
   count: number,
@@ -89,7 +88,7 @@ interface ChosenPorts {
   readonly byPool: ReadonlyMap<Pool, readonly number[]>;
 }
 
-/** `null`: ports are missing. */
+/** Returns `null` if the offer lacks the required ports. */
 export function takePorts(offer: AgentOffer, input: PortInput): ChosenPorts | null {
   const { record, need, portHistory } = input;
   const { source } = findPorts(offer, input);
@@ -113,7 +112,7 @@ export function takePorts(offer: AgentOffer, input: PortInput): ChosenPorts | nu
 export function portRequirements(offer: AgentOffer, input: PortInput): readonly OfferRequirement[] {
   const free = Math.max(0, ...offer.pools.map((pool) => countPorts(pool.ports)));
   const { source, problems } = findPorts(offer, input);
-  // Some of the free ports may belong to a leaving seat.
+  // Some offered ports may be unusable because they still belong to a seat that is being released.
   const offered = source === null && problems.length === 0 ? Math.min(free, SEAT_PORTS - 1) : free;
   return [amountRequirement(PORTS_REQUIREMENT, { needed: SEAT_PORTS, offered }), ...problems];
 }
@@ -121,14 +120,13 @@ export function portRequirements(offer: AgentOffer, input: PortInput): readonly 
 export interface PortRequest {
   readonly count: number;
   readonly cluster: string;
-  /** When other services last used a port of this agent; see {@link PortHistory}. */
+  /** When another service last used each port on this agent; see {@link PortHistory}. */
   readonly usedAt: ReadonlyMap<number, number>;
 }
 
 /**
- * Chooses adjacent ports, unless separate ports have been unused by other services for longer. `null`: there are too
- * few.
- * @param free sorted and disjoint.
+ * Chooses the least recently used ports, preferring consecutive ports on a tie. Returns `null` if too few are free.
+ * @param free the free port ranges, sorted and disjoint.
  */
 export function choosePorts(free: readonly Range[], request: PortRequest): readonly number[] | null {
   const { count } = request;
@@ -140,15 +138,15 @@ export function choosePorts(free: readonly Range[], request: PortRequest): reado
   return singles.map(({ begin }) => begin).sort((a, b) => a - b);
 }
 
-/** As many adjacent ports as requested. */
+/** A block of consecutive ports with the requested length. */
 interface Run {
   readonly begin: number;
-  /** When another service last used one of them. */
+  /** When another service last used any port in the block. */
   readonly usedAt: number;
   readonly rank: number;
 }
 
-/** Does not sort all ports: an agent may offer 65,535. */
+/** Selects the best port blocks without sorting all candidates, because an agent may offer 65,535 ports. */
 function bestRuns(ranges: readonly Range[], request: PortRequest, runs: number): readonly Run[] {
   const seed = createHash('sha256').update(request.cluster).digest().readUInt32BE();
   const best: Run[] = [];
@@ -171,12 +169,12 @@ function lastUse(begin: number, { count, usedAt }: PortRequest): number {
   return last;
 }
 
-/** The better one first. */
+/** Sorts the least recently used block first, and breaks ties by rank. */
 function compareRuns(a: Run, b: Run): number {
   return a.usedAt === b.usedAt ? b.rank - a.rank : a.usedAt < b.usedAt ? -1 : 1;
 }
 
-/** A one-to-one map of 32-bit numbers that separates neighbours: the last step of MurmurHash3. */
+/** The MurmurHash3 finalizer, a 32-bit bijection that maps neighbouring inputs to unrelated outputs. */
 function scramble(value: number): number {
   let bits = value;
   bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b);

@@ -4,9 +4,9 @@ import { type Ownership, ownerOf, reservationLabels } from '../mesos/labels.ts';
 import { VOLUME_PATH, WAL_VOLUME_PATH } from '../tasks/member-task.ts';
 import type { Piece, Placement } from './new-seat.ts';
 
-/** How a seat is reserved, with its volumes, and how it is released. Pure. */
+/** Builds the resource lists for reserving a seat, creating its volumes and releasing it. Pure. */
 
-/** The resources to reserve and create for a new seat, and those that its task gets. */
+/** The resources for a new seat's RESERVE, CREATE and LAUNCH operations. */
 export interface SeatClaim {
   readonly reserve: readonly Resource[];
   readonly create: readonly Resource[];
@@ -18,14 +18,14 @@ export function claimOf(
   claimant: { owner: Ownership; seat: Seat; role: string; principal: string | undefined },
 ): SeatClaim {
   const { owner, seat, role, principal } = claimant;
-  const mine: ReservationInfo = {
+  const reservation: ReservationInfo = {
     type: 'DYNAMIC',
     role,
     labels: reservationLabels(owner, seat),
     ...(principal === undefined ? {} : { principal }),
   };
   const claimed = placement.pieces.map((piece) => {
-    const reserved = withReservation(piece, mine);
+    const reserved = withReservation(piece, reservation);
     return {
       piece,
       reserved,
@@ -40,7 +40,7 @@ export function claimOf(
   };
 }
 
-/** Puts a volume on a disk. A MOUNT disk keeps its source. */
+/** Adds a persistent volume to a disk resource, preserving the `source` of a MOUNT disk. */
 function volumeOn(
   disk: Resource,
   which: NonNullable<Piece['volume']>,
@@ -57,21 +57,21 @@ function volumeOn(
   };
 }
 
-/** The persistence ID of a seat's volume for etcd's log. */
+/** The persistence ID of the seat's WAL volume. */
 export function walVolumeId(seatId: string): string {
   return `${seatId}-wal`;
 }
 
-function withReservation(piece: Piece, mine: ReservationInfo): Resource {
+function withReservation(piece: Piece, reservation: ReservationInfo): Resource {
   const { resource } = piece;
-  if (topRole(piece) === mine.role) return resource;
-  return { ...resource, reservations: [...(resource.reservations ?? []), mine] };
+  if (topRole(piece) === reservation.role) return resource;
+  return { ...resource, reservations: [...(resource.reservations ?? []), reservation] };
 }
 function topRole(piece: Piece): string | undefined {
   return piece.resource.reservations?.at(-1)?.role;
 }
 
-/** What to destroy and then unreserve to release the offered part of a seat. */
+/** Returns the volumes to destroy and the resources to unreserve when releasing a seat. */
 export function returnOf(labelled: readonly Resource[]): {
   readonly destroy: readonly Resource[];
   readonly unreserve: readonly Resource[];

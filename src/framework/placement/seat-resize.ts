@@ -4,24 +4,18 @@ import type { AgentOffer } from './agent-offers.ts';
 import { fillSeat, labelledFor } from './offered-seats.ts';
 import { atLeast, minusScalar, rounded, scalarResource, sumOf, upTo } from './resources.ts';
 
-/**
- * Changes the cpus and memory of a seat between two of its tasks: reserves missing resources, and unreserves those that
- * are no longer needed. Pure.
- */
+/** Changes a seat's cpus and memory at relaunch, by reserving more resources or unreserving the excess. Pure. */
 export interface ResizedSeat {
   readonly unreserve: readonly Resource[];
   readonly reserve: readonly Resource[];
-  /** The resources that its next task gets. */
+  /** The resources for the relaunched task. */
   readonly task: readonly Resource[];
   readonly rest: AgentOffer;
 }
 
 const SHARES = ['cpus', 'mem'] as const;
 
-/**
- * `null`: there is nothing to change, or the agent has no room.
- * @param offer of the seat's agent.
- */
+/** Returns `null` if the seat needs no resizing, or if its agent's offer has insufficient resources. */
 export function resizedSeat(
   offer: AgentOffer,
   seat: Seat,
@@ -37,7 +31,7 @@ export function resizedSeat(
     const pieces = held.filter((resource) => resource.name === name);
     const reservations = pieces[0]?.reservations ?? [];
     const top = reservations.at(-1);
-    // Resources that our role had before the seat was made have no label, and are taken by their amount.
+    // Resources that were pre-reserved for our role have no label. `fillSeat` allocates them by amount.
     if (top === undefined) continue;
     const missing = missingOf(name, { seat, wanted, held: sumOf(pieces, name) });
     if (missing < 0) {
@@ -63,8 +57,8 @@ export function resizedSeat(
 }
 
 /**
- * The amount to add; negative to release some. After a crash the record may be ahead of the reservation: then only the
- * reservation counts. The share of the name task may be offered with the member's, or be in use.
+ * Returns the amount to reserve, or a negative amount to unreserve. If a crash left the cluster record out of sync with
+ * the reservation, the reservation wins. `held` includes the name task's share only while that share is not in use.
  */
 function missingOf(
   name: (typeof SHARES)[number],
@@ -82,8 +76,8 @@ function missingOf(
     name === 'cpus'
       ? [seat.resources.cpus, wanted.cpus, seat.nameShare?.cpus ?? 0]
       : [seat.resources.memMb, wanted.memMb, seat.nameShare?.memMb ?? 0];
-  const beside = seat.nameTask === null ? share : 0;
-  if (!atLeast(held, now)) return Math.max(0, rounded(next + beside - held));
+  const idleShare = seat.nameTask === null ? share : 0;
+  if (!atLeast(held, now)) return Math.max(0, rounded(next + idleShare - held));
   if (!atLeast(now + share, held)) return rounded(next + share - held);
   return rounded(next - now);
 }

@@ -4,20 +4,20 @@ import type { AgentOffer } from './agent-offers.ts';
 import { labelledFor } from './offered-seats.ts';
 
 /**
- * Updates the agent of each seat whose volumes another agent ID offers now. An agent registers under a new ID after it
- * was unregistered, or after a reboot that changed, for example, its memory; it keeps its reservations and volumes. The
- * address must be the same, because a member's peers would not find it at another one.
+ * Updates a seat's agent ID if its volumes are now offered under a different ID. An agent gets a new ID after it is
+ * unregistered or reboots with different resources, but it keeps its reservations and volumes. The agent's address must
+ * be unchanged, because the member's peers would not find the member otherwise.
  *
- * A seat that was given up stays given up, because its successor may be launched already. Only while the cluster is
- * being adopted, no seat has a successor: then the seat is taken back. Pure.
+ * An abandoned seat normally stays abandoned, because its replacement may already have been launched. While the cluster
+ * is being adopted there are no replacements yet, so the seat is put back into use. Pure.
  */
 export function withNewAgents(record: ClusterRecord, offers: readonly AgentOffer[]): ClusterRecord {
   const isAdopting = record.epoch.phase === 'adopting';
   const seats = record.seats.map((seat) => {
     if (seat.lost?.cause !== 'agent-gone') return onNewAgent(seat, offers);
     if (!isAdopting) return seat;
-    const back = onNewAgent(seat, offers);
-    return back === seat ? seat : { ...back, lost: null };
+    const updated = onNewAgent(seat, offers);
+    return updated === seat ? seat : { ...updated, lost: null };
   });
   const leaving = record.leaving.map((entry) => {
     const seat = onNewAgent(entry.seat, offers);
@@ -34,7 +34,7 @@ function onNewAgent(seat: Seat, offers: readonly AgentOffer[]): Seat {
   const offer = offers.find((one) => one.agent.host === seat.host && holdsVolumes(one, seat));
   if (offer === undefined || offer.agent.id === seat.agentId) return seat;
   const { id, address, hostname } = offer.agent;
-  // The name task ended with the former agent.
+  // The name task did not survive the agent's re-registration.
   return { ...seat, agentId: id, agentAddress: address, hostname, nameTask: null };
 }
 

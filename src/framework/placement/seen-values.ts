@@ -5,17 +5,14 @@ import { fieldValue } from './agent-traits.ts';
 import type { JudgedOffer } from './choose-agent.ts';
 import { isOpenGroup, type SeenValues } from './placement-rules.ts';
 
-/**
- * Remembers the values over which a GROUP_BY without a count spreads members: those of agents that recently offered
- * enough. Pure.
- */
+/** Tracks which groups (such as racks) appear in recent offers, for GROUP_BY constraints without a count. Pure. */
 
-/** By field and value: when an offer last had it. */
+/** When each field value was last seen in an offer, keyed by field and value. */
 export type ValueSightings = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
 /**
- * Milliseconds for which a value counts after its last offer. While a member waits for an agent, every agent with room
- * is offered every few seconds, so agents that are gone or full are soon excluded.
+ * How long a field value is remembered after it was last seen in an offer. During placement, Mesos re-offers every
+ * agent with free resources every few seconds, so only the values of full or removed agents expire.
  */
 export const SEEN_MS = 120_000;
 
@@ -23,7 +20,7 @@ export function seenValuesOf(sightings: ValueSightings, nowMs: number): SeenValu
   return new Map([...sightings].map(([field, values]) => [field, new Set(recent(values, nowMs).keys())]));
 }
 
-/** Adds the values of agents that offered enough, even if a GROUP_BY without a count excludes them. */
+/** Records the field values of agents that meet all requirements, ignoring GROUP_BY constraints without a count. */
 export function withSightings(
   before: ValueSightings,
   judged: readonly JudgedOffer[],

@@ -7,9 +7,9 @@ import { reservedShare, type SeatNeed } from './new-seat.ts';
 import { countPorts, most } from './resources.ts';
 import { SEAT_PORTS } from './seat-ports.ts';
 
-/** Explains to people why a slot has no seat yet. Pure. */
+/** Explains to operators why a slot has no seat yet. Pure. */
 
-/** The most that an agent has ever offered for new seats. */
+/** The largest amount of each resource that an agent has ever offered for new seats. */
 export interface Capacity {
   readonly hostname: string;
   readonly cpus: number;
@@ -39,18 +39,18 @@ export function withCapacity(
   return next;
 }
 
-/** A slot that waits for a seat, and what is known about the agents. */
+/** A slot that is waiting for a seat, with the information needed to explain why. */
 export interface Unplaced {
   readonly slot: string;
   readonly capacity: ReadonlyMap<string, Capacity>;
   readonly need: SeatNeed;
   readonly record: ClusterRecord;
   readonly rules: PlacementRules;
-  /** Why offers did not fit it. */
+  /** Why recent offers were rejected for this slot. */
   readonly summary: OfferSummary | null;
 }
 
-/** Distinguishes a seat that no agent has room for from one that only has to wait for an offer. */
+/** Explains why a slot has no seat: the agents are too small, all hosts are taken, or no offer has fit yet. */
 export function explainUnplaced(unplaced: Unplaced): Blocked {
   const { slot, capacity, record, rules, summary, need } = unplaced;
   const { cpus, memMb } = reservedShare(need);
@@ -61,12 +61,12 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
     return { code: 'waits-for-offers', slot, message: 'no agent has offered anything yet' };
   }
   const lacking = [
-    lack('cpus', '', cpus, agents, (agent) => agent.cpus),
-    lack('memory', ' MB', memMb, agents, (agent) => agent.memMb),
+    shortfall('cpus', '', cpus, agents, (agent) => agent.cpus),
+    shortfall('memory', ' MB', memMb, agents, (agent) => agent.memMb),
     onMount
-      ? lack('MOUNT disk', ' MB', diskMb, agents, (agent) => agent.mountMb)
-      : lack('disk', ' MB', diskMb, agents, (agent) => agent.diskMb),
-    lack('ports', '', SEAT_PORTS, agents, (agent) => agent.ports),
+      ? shortfall('MOUNT disk', ' MB', diskMb, agents, (agent) => agent.mountMb)
+      : shortfall('disk', ' MB', diskMb, agents, (agent) => agent.diskMb),
+    shortfall('ports', '', SEAT_PORTS, agents, (agent) => agent.ports),
   ].filter((text) => text !== null);
   if (lacking.length > 0) {
     return { code: 'offers-never-fit', slot, message: `no agent is large enough: ${lacking.join('; ')}` };
@@ -77,32 +77,32 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
     return {
       code: 'no-free-host',
       slot,
-      message: `all ${agents.length} known hosts already have a member, and each gets at most one`,
+      message: `all ${agents.length} known hosts already have a member, and only one member per host is allowed`,
     };
   }
   return {
     code: 'waits-for-offers',
     slot,
-    message: `${namesOf(free)} may have room; waiting for an offer that fits${mostlyFailed(summary)}`,
+    message: `${namesOf(free)} may have room; waiting for an offer that fits${describeRejections(summary)}`,
   };
 }
 
-/** A message names no more hosts than this. */
-const NAMED_MAX = 10;
+/** The maximum number of hosts listed in a message. */
+const LISTED_HOSTS_MAX = 10;
 
 function namesOf(agents: readonly Capacity[]): string {
   const names = [...new Set(agents.map((agent) => agent.hostname))];
-  const more = names.length - NAMED_MAX;
-  return names.slice(0, NAMED_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '');
+  const more = names.length - LISTED_HOSTS_MAX;
+  return names.slice(0, LISTED_HOSTS_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
-function mostlyFailed(summary: OfferSummary | null): string {
+function describeRejections(summary: OfferSummary | null): string {
   if (summary === null || summary.failed.length === 0) return '';
   const failed = summary.failed.map(({ requirement, offers }) => `${offers} because of ${requirement}`);
-  return `: of ${summary.looked} offers, these did not fit: ${failed.join(', ')}; see etcd-mesos debug offers`;
+  return `; evaluated ${summary.looked} offers and rejected ${failed.join(', ')}; see etcd-mesos debug offers`;
 }
 
-function lack(
+function shortfall(
   name: string,
   unit: string,
   need: number,

@@ -6,9 +6,9 @@ import { ownerOf } from '../mesos/labels.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import type { Match } from './match-offers.ts';
 
-/** Which offers the scheduler needs, and which it keeps. Pure. */
+/** Decides when the scheduler needs offers and which offers it holds. Pure. */
 
-/** A key for everything that still needs offers. A new key makes the scheduler ask Mesos for offers again. */
+/** Returns one key for each reason why the scheduler needs offers. A new key triggers a REVIVE. */
 export function wantedKeys(
   match: Match,
   seen: Observation,
@@ -16,9 +16,9 @@ export function wantedKeys(
     isConfirmed,
     ageMs,
   }: {
-    /** Whether the scheduler may act on its record. */
+    /** Whether the scheduler is allowed to act on its cluster record. */
     readonly isConfirmed: boolean;
-    /** Since the scheduler started, by the monotonic clock. */
+    /** The scheduler's uptime, measured with the monotonic clock. */
     readonly ageMs: number;
   },
 ): ReadonlySet<string> {
@@ -26,53 +26,53 @@ export function wantedKeys(
     want.kind === 'place' ? `place:${want.slot}` : `${want.kind}:${want.seat}`,
   );
   const leaving = match.record.leaving
-    .filter((entry) => isUninstalling(match.record) || isLookedFor(entry, seen))
+    .filter((entry) => isUninstalling(match.record) || needsOffers(entry, seen))
     .map(({ seat }) => `leaving:${seat.id}:${seen.mesos.tasks.get(seat.task)?.kind === 'over'}`);
-  // A confirmed uninstall stops its members first. Each ended task changes a name, so that offers come again.
+  // An uninstall stops the members first. A seat's key changes when its task terminates, which triggers a REVIVE.
   const stopped = isUninstalling(match.record)
     ? match.record.seats.map(({ id, task }) => `stopped:${id}:${seen.mesos.tasks.get(task)?.kind === 'over'}`)
     : [];
-  const looksAround = !isConfirmed || looksForStrays(match.record, ageMs);
-  return new Set([...wants, ...leaving, ...stopped, ...(looksAround ? ['look-around'] : [])]);
+  const isScanning = !isConfirmed || scansForStrays(match.record, ageMs);
+  return new Set([...wants, ...leaving, ...stopped, ...(isScanning ? ['look-around'] : [])]);
 }
 
-const LOOK_MS = 600_000;
-const LOOK_AGAIN_EVERY_MS = 3_600_000;
-const LOOK_AGAIN_MS = 60_000;
+const INITIAL_SCAN_MS = 600_000;
+const RESCAN_INTERVAL_MS = 3_600_000;
+const RESCAN_DURATION_MS = 60_000;
 
 /**
- * Whether a leaving seat may be offered soon. For an agent that never comes back the scheduler must not request offers
- * for ever. So it wants them for ten minutes, and then for one minute in every hour: only offers show that an agent was
- * rebuilt while it was away. Wall time only determines when to look.
+ * Whether to request offers for a seat that is waiting to be released. The agent may never return, so offers are
+ * requested for ten minutes and then for only one minute per hour. The hourly check is needed because only an offer
+ * reveals that an unreachable agent was rebuilt. The wall clock affects only the timing of these checks.
  */
-function isLookedFor({ seat, sinceMs }: Leaving, seen: Observation): boolean {
+function needsOffers({ seat, sinceMs }: Leaving, seen: Observation): boolean {
   if (consequencesOf(seat)?.keepsVolume === true) return false;
   const evidence = seen.mesos.tasks.get(seat.task);
   if (evidence?.kind === 'alive') return true;
-  // Mesos offers the reservation of a task when the task has ended. If its agent fails before that, nothing is reported.
+  // Restart the timer when the task terminates. The wait is bounded because the agent may fail without notice.
   const ageMs = seen.wallMs - (evidence?.kind === 'over' ? Math.max(sinceMs, evidence.end.atMs) : sinceMs);
-  return ageMs < LOOK_MS || isTimeToLookAgain(ageMs);
+  return ageMs < INITIAL_SCAN_MS || isRescanDue(ageMs);
 }
 
 /**
- * Whether offers may contain seats of ours that the record does not know. The record of an adopted cluster lacks the
- * seats on agents that were away during the adoption. They can come back at any time, and only offers show them.
+ * Whether to scan offers for our own seats that are missing from the cluster record. Adoption misses the seats on
+ * agents that are unreachable at the time. Those agents can return at any time, and only offers reveal their seats.
  */
-function looksForStrays(record: ClusterRecord, ageMs: number): boolean {
+function scansForStrays(record: ClusterRecord, ageMs: number): boolean {
   const { epoch } = record;
   if (epoch.phase === 'adopting') return true;
   if (epoch.phase !== 'formed' || isUninstalling(record)) return false;
-  return (epoch.source.kind === 'adopted' && ageMs < LOOK_MS) || isTimeToLookAgain(ageMs);
+  return (epoch.source.kind === 'adopted' && ageMs < INITIAL_SCAN_MS) || isRescanDue(ageMs);
 }
 
-function isTimeToLookAgain(ageMs: number): boolean {
-  return ageMs >= LOOK_AGAIN_EVERY_MS && ageMs % LOOK_AGAIN_EVERY_MS < LOOK_AGAIN_MS;
+function isRescanDue(ageMs: number): boolean {
+  return ageMs >= RESCAN_INTERVAL_MS && ageMs % RESCAN_INTERVAL_MS < RESCAN_DURATION_MS;
 }
 
 /**
- * The offers to keep: those with the seat of a member, which is needed as soon as the member may be launched again; and
- * those with seats that the record does not know. These are released as soon as their data is certainly not needed, and
- * a declined offer would not come back in time.
+ * Returns the offers to hold, because a declined offer would not come back in time. An offer with a member's seat is
+ * held so that the member can be relaunched without delay. An offer with an unrecorded seat is held so that the seat
+ * can be released as soon as its data is known to be unneeded.
  */
 export function keptOffers(
   seen: Observation,

@@ -12,7 +12,7 @@ import { constraintsOf, match, membersWanted } from './matching.ts';
 
 const rack = (value: string): Attribute => ({ name: 'rack', type: 'TEXT', text: { value } });
 
-/** An offer of agent `at`, on a host of its own. */
+/** Builds an offer from agent number `at`. Each agent has its own host. */
 function on(
   at: number,
   where: { rack?: string; zone?: string; region?: string; away?: boolean } = {},
@@ -69,7 +69,7 @@ describe('placement by constraints', () => {
     ]);
   });
 
-  it('stores with the seat the attribute that the constraint counts', () => {
+  it('stores the constrained attribute with the seat', () => {
     const result = matchWith('rack:UNIQUE', membersWanted(2), [on(1, { rack: 'r1' }), on(2, { rack: 'r1' })]);
     expect(result.record.seats[0]).toMatchObject({ attributes: { rack: 'r1' }, region: null });
     expect(whyNot(result, 'agent-2')).toBe(
@@ -77,13 +77,13 @@ describe('placement by constraints', () => {
     );
   });
 
-  it('spreads over the groups that offers show now or showed recently', () => {
+  it('spreads members over the groups seen in current or recent offers', () => {
     const racks = [on(1, { rack: 'r1' }), on(2, { rack: 'r1' }), on(3, { rack: 'r2' })];
     expect(hostsOf(matchWith('rack:GROUP_BY', membersWanted(2), racks))).toEqual(['agent-1', 'agent-3']);
     const seen = new Map([['rack', new Set(['r1', 'r2'])]]);
     const waiting = matchWith('rack:GROUP_BY', membersWanted(2), racks.slice(0, 2), { seenValues: seen });
     expect(hostsOf(waiting)).toEqual(['agent-1']);
-    expect(whyNot(waiting, 'agent-2')).toContain('needed a rack without a member (there is one)');
+    expect(whyNot(waiting, 'agent-2')).toContain('needed a rack without a member (at least one exists)');
   });
 
   it('does not wait for a group whose agents are too small anyway', () => {
@@ -92,7 +92,7 @@ describe('placement by constraints', () => {
     expect(hostsOf(matchWith('rack:GROUP_BY', membersWanted(2), racks))).toEqual(['agent-1', 'agent-2']);
   });
 
-  it('only uses agents in the master’s region unless a constraint names regions', () => {
+  it('only uses agents in the master’s region unless a constraint uses @region', () => {
     const list = [on(1, { region: 'far' }), on(2, { region: 'near' }), on(3)];
     const result = matchWith('', membersWanted(3), list, { masterRegion: 'near' });
     expect(new Set(hostsOf(result))).toEqual(new Set(['agent-2', 'agent-3']));
@@ -118,7 +118,7 @@ describe('a member that is being replaced', () => {
     expect(hostsOf(result).at(-1)).toBe('agent-1');
   });
 
-  it('does not count in its rack either', () => {
+  it('does not count toward its rack’s limit', () => {
     const racked = [lost, ...others].map((one, at) => ({ ...one, attributes: { rack: `r${at + 1}` } }));
     const list = [on(4, { rack: 'r1' }), on(5, { rack: 'r2' })];
     for (const text of ['rack:UNIQUE', 'rack:GROUP_BY:3', 'rack:GROUP_BY', 'rack:MAX_PER:1']) {
@@ -179,7 +179,7 @@ describe('the attributes of agents', () => {
     expect(withTraits(after, [{ agentId: 'S1', traits }])).toBe(after);
   });
 
-  it('count for GROUP_BY if the agent offers enough, and expire when no offer shows them', () => {
+  it('define GROUP_BY groups if the agent has enough resources, and expire without new offers', () => {
     const rules = placementRulesOf(constraintsOf('rack:GROUP_BY'));
     const { judged } = matchWith('rack:GROUP_BY', membersWanted(1), [
       on(1, { rack: 'r1' }),

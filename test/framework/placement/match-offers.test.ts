@@ -94,7 +94,7 @@ describe('the placement of new members', () => {
     const placed = (launchFailures: ReadonlyMap<string, LaunchFailures>) =>
       match(wants.slice(0, 2), list, { launchFailures }).record.seats;
     expect(placed(new Map()).map((one) => one.hostname)).toEqual(['agent-1', 'agent-2']);
-    // And there it uses other ports: a process may use one of the former.
+    // The retry uses different ports, because another process may be using the previous ports.
     const [first, last] = placed(new Map([['S1', FAILED]]));
     expect(first?.hostname).toBe('agent-2');
     expect(last).toMatchObject({ hostname: 'agent-1', ports: { peer: 31_003 } });
@@ -107,12 +107,12 @@ describe('the placement of new members', () => {
     expect(only?.ports).toEqual({ peer: 31_000, client: 31_001, supervisor: 31_002 });
   });
 
-  it('does not use an agent for a while after several failed launches, and explains it', () => {
+  it('backs off from an agent after several failed launches, and reports why', () => {
     const launchFailures = new Map([['S1', { ...FAILED, pauseMs: 39_001 }]]);
     const { accepts, judged } = match(wants.slice(0, 1), [offer({})], { launchFailures });
     expect(accepts).toEqual([]);
     expect(judged.map(({ requirements }) => describeRequirements(requirements))).toEqual([
-      'the pause after failed launches (port 31002 is held): needed an agent without failed launches, offered one that is not tried for 40 s',
+      'the pause after failed launches (port 31002 is held): needed an agent without failed launches, offered an agent in backoff for another 40 s',
     ]);
   });
 
@@ -134,7 +134,7 @@ describe('the placement of new members', () => {
     expect(operationsOf(same).map((operation) => operation.type)).toEqual(['CREATE', 'LAUNCH']);
   });
 
-  it('does not touch MOUNT disks or labelled reservations of others', () => {
+  it('does not touch MOUNT disks or other services’ labelled reservations', () => {
     const mount: Resource = {
       name: 'disk',
       type: 'SCALAR',
@@ -223,7 +223,7 @@ function expectContained(call: Match['accepts'][number]['call'], list: readonly 
   expect(amount(resources, 'mem')).toBe(amount(taken, 'mem') - 32);
 }
 
-/** Three members on three agents, the second of which is to be moved. */
+/** Three members on three agents. The second member is being moved. */
 const seats = [0, 1, 2].map((at) =>
   seat({
     id: `s${at}`,
@@ -241,7 +241,7 @@ function hostFor(list: readonly Offer[]): string | undefined {
 const at = (number: number, cpus = 4): Offer =>
   offer({ id: `O${number}`, agent: `S${number}`, hostname: `agent-${number}`, ip: `10.0.0.${number}`, cpus });
 
-it('a member that is replaced moves to another agent, even if its own has more room', () => {
+it('a member that is replaced moves to another agent, even if its current agent has more room', () => {
   expect(hostFor([at(1), at(2, 16), at(3), at(4, 2)])).toBe('agent-4');
 });
 

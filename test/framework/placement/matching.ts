@@ -9,7 +9,7 @@ import {
 import type { Want } from '../../../src/reconcile/decision.ts';
 import { CONFIG, RUN, record } from '../fixtures.ts';
 
-/** Wants for new members, one for each slot. */
+/** Builds a placement request for each of the first `count` slots. */
 export const membersWanted = (count: number): readonly Want[] =>
   Array.from({ length: count }, (_, at) => ({ kind: 'place', slot: `etcd-${at}`, run: RUN, reason: 'new' }));
 
@@ -51,7 +51,7 @@ export function launchedOn(result: Match): readonly Resource[] {
   const launch = operationsOf(result).find((operation) => operation.type === 'LAUNCH');
   return launch?.type === 'LAUNCH' ? (launch.launch.task_infos[0]?.resources ?? []) : [];
 }
-/** What Mesos offers when the task has ended: the volume and all reservations, with equal pieces merged. */
+/** The volume and reservations that Mesos offers after the task terminates, with identical resources merged. */
 export function reservedBy(result: Match): readonly Resource[] {
   const reserve = operationsOf(result).find((operation) => operation.type === 'RESERVE');
   const reserved = reserve?.type === 'RESERVE' ? reserve.reserve.resources : [];

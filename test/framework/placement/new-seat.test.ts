@@ -84,7 +84,7 @@ describe('a new seat', () => {
     storage: { kind: 'persistent', diskType: 'root', wal: { diskMb: 512, diskType: 'root' } },
   } as const;
 
-  it('can have a second volume for the log, and needs both for a relaunch', () => {
+  it('can have a separate WAL volume, and needs both volumes for a relaunch', () => {
     const placed = placedWith(withLog, [offer()]);
     const create = operationsOf(placed).find((operation) => operation.type === 'CREATE');
     const volumes = create?.type === 'CREATE' ? create.create.volumes : [];
@@ -109,7 +109,7 @@ describe('a new seat', () => {
     expect(seen(noLog)).toEqual({ volume: true, complete: false });
   });
 
-  it('needs room for database and log together', () => {
+  it('needs enough disk space for both the database and the WAL', () => {
     const both = {
       storage: { kind: 'persistent', diskType: 'mount', wal: { diskMb: 512, diskType: 'mount' } },
     } as const;
@@ -127,7 +127,7 @@ describe('a new seat', () => {
     expect(why(placedWith(withLog, [offer({ disk: 1200 })]))[0]).toContain('disk and log disk');
   });
 
-  it('gets the fixed ports, or the missing ones are named', () => {
+  it('gets the fixed ports, or reports which are unavailable', () => {
     const ports = { peer: 2380, client: 2379, supervisor: null };
     const list = [
       offer({
@@ -157,7 +157,7 @@ describe('a new seat', () => {
       lost: { cause: 'data', message: 'd' },
     });
     expect(why(placedWith({ ports }, list, record({ seats: [old] })))).toEqual([
-      'port 2380: needed a free port, offered one that another member uses',
+      'port 2380: needed a free port, offered a port that another member uses',
     ]);
   });
 
@@ -171,12 +171,12 @@ describe('a new seat', () => {
     expect(placed.record.seats[0]).toMatchObject({ storage: 'sandbox', nameShare: null, wal: null });
   });
 
-  it('only uses agents with a reservation for the parent role, and refines that first', () => {
+  it('only uses agents with a reservation for the parent role, and prefers to refine that reservation', () => {
     const role = 'slave_public/etcd-role';
     const framework = { ...CONFIG.framework, role, preReservedRole: 'slave_public' };
     const above = [{ type: 'STATIC', role: 'slave_public' }] as const;
     expect(why(placedWith({ framework }, [offer()]))).toEqual([
-      'reservation: needed something reserved for role slave_public, offered nothing',
+      'reservation: needed resources reserved for role slave_public, offered nothing',
     ]);
     const cpus = { name: 'cpus', type: 'SCALAR', scalar: { value: 1 }, reservations: above } as const;
     const partly = placedWith({ framework }, [offer({ more: [cpus] })]);
@@ -226,7 +226,7 @@ describe('the offers of a real master (trace 18)', () => {
     expect(offered?.pools).toMatchObject([{ cpus: 4, mem: 4096, disk: 10_240 }]);
   });
 
-  it('show reservations of a role to the roles below it, and to no others', () => {
+  it('make a role’s reservations available to its child roles, but not to unrelated roles', () => {
     const reserved = ofRole('storage');
     expect(agentOffersOf(reserved, 'storage/etcd')[0]?.pools).toMatchObject([
       { cpus: 1, reservations: [{ type: 'STATIC', role: 'storage' }] },

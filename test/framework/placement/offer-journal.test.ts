@@ -21,8 +21,8 @@ function judged(slot: string, at: number, cpus: number, isFree: boolean): Judged
   return { slot, offer: one, fits: isMet(requirements), requirements };
 }
 
-describe('the journal of offers', () => {
-  it('counts for each slot which requirements offers fail most', () => {
+describe('the offer journal', () => {
+  it('counts the failed requirements per slot, most frequent first', () => {
     const journal = createOfferJournal();
     journal.note([judged('etcd-0', 1, 0.5, true), judged('etcd-0', 2, 0.25, false)], 1_000);
     journal.note([judged('etcd-0', 3, 2, true), judged('etcd-1', 3, 0.9, true)], 2_000);
@@ -51,7 +51,7 @@ describe('the journal of offers', () => {
     });
   });
 
-  it('counts an offer once, even if it is held and judged several times', () => {
+  it('counts an offer once, even if it is held and evaluated several times', () => {
     const journal = createOfferJournal();
     for (const atMs of [1, 2, 3]) journal.note([judged('etcd-0', 1, 0.5, true)], atMs);
     expect(journal.summaries(3)).toMatchObject([{ looked: 1 }]);
@@ -70,7 +70,7 @@ describe('the journal of offers', () => {
     expect(journal.rejections()).toEqual({ 'hostname UNIQUE': 1 });
   });
 
-  it('keeps only the newest offers, counts all, and forgets old ones', () => {
+  it('counts every offer, but keeps details only for recent offers', () => {
     const journal = createOfferJournal();
     const count = OFFER_EXPLANATIONS_MAX + 50;
     for (let at = 0; at < count; at += 1) journal.note([judged('etcd-0', at, 0.5, true)], at);

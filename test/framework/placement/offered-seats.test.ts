@@ -54,7 +54,7 @@ describe('a recorded seat', () => {
     expect(match([want], [offer({ id: 'O2' })], { record: placed.record }).unmatched).toEqual([want]);
   });
 
-  it('without such a share has its name task launched on free resources', () => {
+  it('launches its name task on free resources if none are reserved for it', () => {
     const one = seat({ nameShare: null });
     const want: Want = { kind: 'name', seat: one.id, task: 'etcd-0-client__one', reason: 'serves' };
     const result = match([want], [offer()], { record: record({ seats: [one] }) });
@@ -67,7 +67,7 @@ describe('a recorded seat', () => {
     ]);
   });
 
-  it('does not count as offered if only the name task’s share is', () => {
+  it('does not count as offered if the offer contains only the name task’s share', () => {
     const [one] = placed.record.seats;
     const [whole] = agentOffersOf([again], ROLE);
     if (one === undefined || whole === undefined) throw new Error('nothing placed');
@@ -87,7 +87,7 @@ describe('a recorded seat', () => {
     expect(result.record).toEqual(placed.record);
   });
 
-  it('has lost its volume only if its disk is offered without it', () => {
+  it('has lost its volume only if its reserved disk is offered without the volume', () => {
     const whole = reservedBy(placed);
     const bare = whole.map(({ disk: _, ...rest }) => rest);
     const seen = (more: readonly Resource[]) =>

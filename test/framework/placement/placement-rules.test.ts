@@ -63,11 +63,11 @@ describe('the operators of Marathon', () => {
     expect(allows('rack:CLUSTER', r2, [r1])).toBe(false);
     expect(allows('rack:CLUSTER', r1, [r1])).toBe(true);
     expect(allows('rack:CLUSTER', r1, [bare])).toBe(false);
-    // Members move to a new value one by one.
+    // Members can migrate to a different rack one at a time.
     expect(allows('rack:CLUSTER:r2', r2, [r1, r1])).toBe(true);
   });
 
-  test('GROUP_BY with a count: as many values as the count, then the least used one', () => {
+  test('GROUP_BY with a count: uses that many groups, then fills the smallest group', () => {
     expect(allows('rack:GROUP_BY:3', r1, [r1])).toBe(false);
     expect(allows('rack:GROUP_BY:3', r2, [r1])).toBe(true);
     expect(allows('rack:GROUP_BY:2', r1, [r1, r2])).toBe(true);
@@ -76,7 +76,7 @@ describe('the operators of Marathon', () => {
     expect(allows('rack:GROUP_BY:2', agent('d', 'r3'), [r1, r2])).toBe(true);
   });
 
-  test('GROUP_BY without a count: evenly over the values that members have or offers have shown', () => {
+  test('GROUP_BY without a count: spreads members evenly over all known groups', () => {
     expect(allows('rack:GROUP_BY', r1, [r1])).toBe(true);
     expect(allows('rack:GROUP_BY', r1, [r1], ['r1', 'r2'])).toBe(false);
     expect(allows('rack:GROUP_BY', r2, [r1], ['r1', 'r2'])).toBe(true);
@@ -84,7 +84,7 @@ describe('the operators of Marathon', () => {
     expect(allows('rack:GROUP_BY', r1, [r1, r1, r2])).toBe(false);
   });
 
-  test('LIKE and UNLIKE: the complete value matches, or does not', () => {
+  test('LIKE and UNLIKE: the pattern is matched against the entire value', () => {
     expect(allows('rack:LIKE:r[12]', r1)).toBe(true);
     expect(allows('rack:LIKE:r', r1)).toBe(false);
     expect(allows('rack:LIKE:x|r1', r1)).toBe(true);
@@ -95,7 +95,7 @@ describe('the operators of Marathon', () => {
     expect(allows('@region:LIKE:r.*', r2)).toBe(true);
   });
 
-  test('IS and IS_NOT: the same text, or the same number', () => {
+  test('IS and IS_NOT: values are compared as strings or as numbers', () => {
     expect(allows('rack:IS:r1', r1)).toBe(true);
     expect(allows('rack:IS:r', r1)).toBe(false);
     expect(allows('rack:IS_NOT:r1', r1)).toBe(false);
@@ -128,7 +128,7 @@ describe('the operators of Marathon', () => {
   });
 });
 
-/** The same rules in their simplest form, for one constraint and one agent. */
+/** A minimal reference implementation that checks one constraint against one agent. */
 function oracle(
   constraint: PlacementConstraint,
   traits: AgentTraits,

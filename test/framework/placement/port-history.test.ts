@@ -84,7 +84,7 @@ function watchOf(getTasks: (signal: AbortSignal) => Promise<OperatorTasks>) {
   return { clock, asked, watch: createPortHistoryWatch({ client, clock, log: silentLogger, onChange }) };
 }
 
-it('members that are placed within a minute share one answer of the master', async () => {
+it('members that are placed within a minute share one cached port history', async () => {
   const { clock, asked, watch } = watchOf(() => Promise.resolve(NO_TASKS));
   expect(watch.current()).toBeNull();
   watch.ask('cluster', signal);
@@ -97,7 +97,7 @@ it('members that are placed within a minute share one answer of the master', asy
   expect(watch.current()).toBeNull();
 });
 
-it('a member is placed without the port history if the master does not answer for two seconds', async () => {
+it('a member is placed without the port history if the master does not respond within two seconds', async () => {
   const { clock, watch } = watchOf(
     async (within) =>
       await new Promise((_resolve, reject) => {

@@ -7,7 +7,7 @@ const FAILED = { cause: 'never-launched', message: 'port 31002 is held' } as con
 
 const failedAt = (at: number): Seat => seat({ id: `etcd-0-${at}`, lost: FAILED });
 
-test('an agent on which launches keep failing is tried less and less often, down to every ten minutes', () => {
+test('an agent on which launches keep failing is retried with a backoff of up to ten minutes', () => {
   const failures = createRecentLaunchFailures();
   let nowMs = 0;
   const pausesS: number[] = [];

@@ -38,7 +38,7 @@ const withOperation = (id: string, state: string): MesosView => ({
   operations: new Map([[id, { state, message: '' }]]),
 });
 
-/** For each time: how many seats are removed from the record when these offers are there. */
+/** Returns how many seats are removed from the record at each point in time, given the offers at that time. */
 function removed(
   view: MesosView,
   ...seen: readonly (readonly [number, readonly Offer[]])[]
@@ -66,7 +66,7 @@ describe('a leaving seat is removed from the record', () => {
   });
 
   const bare = [offer()];
-  it('when its agent’s offers lack it for a while', () => {
+  it('when it has been missing from its agent’s offers for a while', () => {
     expect(removed(over, [0, bare], [14_000, bare], [15_000, []], [16_000, bare])).toEqual([0, 0, 0, 1]);
   });
 

@@ -45,7 +45,7 @@ describe('resources from a resource provider', () => {
   const mounted = { ...disk, disk: { source: { type: 'MOUNT', mount: { root: '/mnt/1' } } } };
   const provider = { provider_id: { value: 'csi-1' } };
 
-  it('are not used, because Mesos allows no operation on them together with the agent’s own', () => {
+  it('are not used, because an operation cannot mix them with the agent’s own resources', () => {
     expect(mountsOf([mounted, { ...mounted, ...provider }], 'etcd').map(({ resource }) => resource)).toEqual([
       mounted,
     ]);

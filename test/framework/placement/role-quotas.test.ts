@@ -9,36 +9,36 @@ const why = (quotas: QuotaView) => withQuotas(byOffers, quotas, { role: ROLE, ne
 const shown = (...roles: readonly MasterRole[]): QuotaView => ({ kind: 'shown', roles });
 
 describe('the reason why a slot has no seat', () => {
-  it('is the quota of the role if it leaves too little, with numbers and a hint', () => {
+  it('reports an exhausted role quota, with the amounts and a hint', () => {
     const quota = { limit: { cpus: 2, mem: 4096 }, consumed: { cpus: 1.8, mem: 512 } };
     expect(why(shown({ name: ROLE, quota }))).toEqual({
       code: 'quota-reached',
       slot: 'etcd-0',
       message:
-        "the quota of role 'etcd-role' leaves too little for a new member: it needs 0.51 cpus, but 1.8 of 2 are " +
-        'used. Raise the limit in Mesos (UPDATE_QUOTA), or free resources of that role',
+        "role 'etcd-role' has too little quota left for a new member: it needs 0.51 cpus, but 1.8 of 2 are " +
+        'used. Raise the limit in Mesos (UPDATE_QUOTA), or free up resources in that role',
     });
   });
 
-  it('is not the quota if it leaves enough, or there is none', () => {
+  it('does not mention a quota that is sufficient or not set', () => {
     const quota = { limit: { cpus: 4 }, consumed: { cpus: 1.8, mem: 1_000_000 } };
     expect(why(shown({ name: ROLE, quota }))).toEqual(byOffers);
     expect(why(shown({ name: ROLE }))).toEqual(byOffers);
     expect(why({ kind: 'unknown' })).toEqual(byOffers);
   });
 
-  it('may be the quota if the master does not show it', () => {
-    const doubt = "the master does not show us the quota of role 'etcd-role', whose limit may be reached";
+  it('mentions a hidden quota as a possible cause', () => {
+    const doubt = "role 'etcd-role' may have reached its quota, which the scheduler cannot view";
     for (const quotas of [{ kind: 'hidden' }, shown()] as const) {
       expect(why(quotas)).toEqual({ ...byOffers, message: `${byOffers.message}; ${doubt}` });
     }
   });
 
-  it('may be a guarantee to another role', () => {
+  it('mentions another role’s guarantee as a possible cause', () => {
     const quota = { guarantee: { cpus: 20 }, consumed: { cpus: 5 } };
     expect(why(shown({ name: ROLE }, { name: 'dev', quota })).message).toBe(
       'no agent has offered anything yet; ' +
-        "Mesos keeps resources free that quotas guarantee to other roles: 15 cpus for role 'dev'",
+        "Mesos is holding back resources for the quota guarantees of other roles: 15 cpus for role 'dev'",
     );
   });
 });

@@ -17,7 +17,7 @@ const request = (cluster: string, usedAt: PortRequest['usedAt'] = new Map()): Po
 const chosenBy = (cluster: string) => choosePorts(usual, request(cluster)) ?? [];
 
 describe('the ports of a new member', () => {
-  it('are free, adjacent if possible, and missing only if there are too few (property)', () => {
+  it('are found whenever enough ports are free, and are consecutive if possible (property)', () => {
     const range = fc.record({
       begin: fc.integer({ min: 1, max: 60 }),
       width: fc.integer({ min: 0, max: 5 }),
@@ -39,7 +39,7 @@ describe('the ports of a new member', () => {
     );
   });
 
-  it('are the same that the cluster had there before, even if other ports are in use now', () => {
+  it('match the cluster’s previous ports on that host, even if other ports are in use now', () => {
     const before = chosenBy('a');
     const others = [31_000, 31_500, 31_999].filter((port) => !before.includes(port));
     expect(choosePorts(withoutPorts(usual, others), request('a'))).toEqual(before);
@@ -51,7 +51,7 @@ describe('the ports of a new member', () => {
     const met = Array.from({ length: clusters }, (_, at) => chosenBy(`cluster ${at}`)).filter((ports) =>
       ports.some((port) => old.has(port)),
     );
-    // Of a thousand runs of three ports, five share one with a given run.
+    // Only 5 of the roughly 1,000 possible three-port blocks overlap a given block.
     expect(met.length / clusters).toBeLessThan(0.01);
   });
 
@@ -61,12 +61,12 @@ describe('the ports of a new member', () => {
     for (const cluster of ['a', 'b', 'c', 'd']) {
       expect(choosePorts(free, request(cluster, used))).toEqual([7, 8, 9]);
     }
-    // Three separate ports are better than adjacent ones of which another service has used one.
+    // Three scattered unused ports are preferred to a block that includes a previously used port.
     const more = new Map([...used, [8, 100] as const]);
     expect(choosePorts(free, request('a', more))?.filter((port) => more.has(port))).toEqual([]);
   });
 
-  it('are those that have been unused for longest, if other services have used all', () => {
+  it('are the least recently used ports if other services have used every port', () => {
     const used = new Map([1, 2, 3, 4, 5, 6].map((port) => [port, 1000 - port] as const));
     expect(choosePorts([{ begin: 1, end: 6 }], request('a', used))).toEqual([4, 5, 6]);
   });

@@ -25,7 +25,7 @@ function resourcesOf(result: Match, type: Operation['type']): readonly Resource[
   });
 }
 
-/** 0.5 cpus and 256 MB, and 0.01 cpus and 32 MB for its name task. */
+/** The seat has 0.5 cpus and 256 MB for the member, plus 0.01 cpus and 32 MB for the name task. */
 const placed = match(membersWanted(1), [offer()]);
 const reserved = [
   ...resourcesOf(placed, 'RESERVE').filter(({ name }) => name !== 'disk'),
@@ -48,7 +48,7 @@ function resize(
   return match([want], [offer({ id: 'O2', ...free, more })], { record: before });
 }
 
-describe('a seat that gets other resources', () => {
+describe('a seat that is resized', () => {
   it('has the missing resources reserved in the same call as its launch', () => {
     const result = resize({ cpus: 2, memMb: 1024 });
     expect(operationsOf(result).map(({ type }) => type)).toEqual(['RESERVE', 'LAUNCH']);
@@ -81,7 +81,7 @@ describe('a seat that gets other resources', () => {
     const result = resize({ cpus: 2, memMb: 1024 }, { before });
     expect(amounts(resourcesOf(result, 'RESERVE'))).toEqual([1.5, 768]);
     expect(amounts(resourcesOf(result, 'LAUNCH'))).toEqual([2, 1024]);
-    // The launch was lost, but its reservation is there now.
+    // The launch was lost, but the additional resources were reserved.
     const [own = [], added = []] = [reserved, resourcesOf(result, 'RESERVE')];
     const again = resize({ cpus: 2, memMb: 1024 }, { before, more: [...own, ...added] });
     expect(operationsOf(again).map(({ type }) => type)).toEqual(['LAUNCH']);

@@ -71,7 +71,7 @@ describe('a seat whose agent has a new ID', () => {
     expect(movedBy(moved, came)).toBe(moved);
   });
 
-  it('is taken back while the cluster is adopted, even if it was given up, because it has no successor', () => {
+  it('is reused during adoption even if it was abandoned, because it has no replacement yet', () => {
     const before = record({ seats: [seat({ lost: { cause: 'agent-gone', message: 'gone' } })] });
     const adopting = { ...before, epoch: { ...before.epoch, phase: 'adopting' as const } };
     expect(movedBy(adopting, offerOf(seat(), {})).seats).toEqual([seat({ agentId: 'S9' })]);
@@ -85,9 +85,9 @@ describe('a seat whose agent has a new ID', () => {
 
   it.each<[what: string, seat: Seat, shape: OfferShape & { volumes?: string[] }]>([
     ['has lost its volume', seat(), { volumes: [] }],
-    ['has lost the volume of its log', seat({ wal: { volumeId: 'etcd-0-seat-wal', diskMb: 512 } }), {}],
+    ['has lost its WAL volume', seat({ wal: { volumeId: 'etcd-0-seat-wal', diskMb: 512 } }), {}],
     ['is at another address, where its peers do not find it', seat(), { ip: '10.0.0.9' }],
-    ['was given up already', seat({ lost: { cause: 'agent-gone', message: 'gone' } }), {}],
+    ['was already abandoned', seat({ lost: { cause: 'agent-gone', message: 'gone' } }), {}],
     ['never had a volume', seat({ storage: 'sandbox' }), { volumes: [] }],
   ])('stays as it is if it %s', (_, before, shape) => {
     const lost = record({ seats: [before] });

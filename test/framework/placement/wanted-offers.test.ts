@@ -13,14 +13,14 @@ function wanted(ageMs: number, changes: Partial<Seat> = {}, evidence?: object): 
   return wantedKeys(match, seen, { isConfirmed: true, ageMs: 0 }).size > 0;
 }
 
-it('offers are wanted for a leaving seat at first, and then for one minute in every hour', () => {
+it('offers are requested for a leaving seat at first, and then for one minute in every hour', () => {
   const looks = [0, 599_000, 600_000, HOUR_MS - 1, HOUR_MS, HOUR_MS + 59_000, HOUR_MS + 60_000].map((ageMs) =>
     wanted(ageMs),
   );
   expect(looks).toEqual([true, true, false, false, true, true, false]);
 });
 
-it('offers are wanted for a leaving seat as long as its task runs', () => {
+it('offers are requested for a leaving seat as long as its task runs', () => {
   expect(wanted(HOUR_MS / 2, {}, { kind: 'alive' })).toBe(true);
 });
 
@@ -28,19 +28,19 @@ it.each([
   [{ kind: 'over', end: { standing: 'ended', state: 'TASK_KILLED', atMs: 0 } }],
   [{ kind: 'over', end: { standing: 'asserted', state: 'TASK_GONE', atMs: 0 } }],
   [{ kind: 'unreachable' }],
-])('offers are not wanted for ever for a leaving seat without a task: %j', (evidence) => {
+])('offers are not requested forever for a leaving seat without a task: %j', (evidence) => {
   const looks = [599_000, 600_000, HOUR_MS / 2, HOUR_MS, HOUR_MS + 60_000].map((ageMs) =>
     wanted(ageMs, {}, evidence),
   );
   expect(looks).toEqual([true, false, false, true, false]);
 });
 
-it('offers are wanted again for a leaving seat when its task ends', () => {
+it('offers are requested again for a leaving seat when its task ends', () => {
   const end = { standing: 'ended', state: 'TASK_KILLED', atMs: HOUR_MS / 2 };
   expect(wanted(HOUR_MS / 2, {}, { kind: 'over', end })).toBe(true);
 });
 
-it('no offers are wanted for a volume that is kept', () => {
+it('no offers are requested for a volume that is kept', () => {
   const lost = { cause: 'foreign-data', message: 'belongs to another cluster' } as const;
   expect(wanted(0, { lost })).toBe(false);
 });
@@ -48,7 +48,7 @@ it('no offers are wanted for a volume that is kept', () => {
 it.each([
   ['bootstrap', [false, false, false, true, false]],
   ['adopted', [true, false, false, true, false]],
-] as const)('offers are wanted to find seats that the record does not list: %s', (kind, expected) => {
+] as const)('offers are requested to find seats that the record does not list: %s', (kind, expected) => {
   const epoch = { ...record({}).epoch, source: { kind }, phase: 'formed' } as const;
   const seen = { wallMs: 0, mesos: { tasks: new Map() } } as never;
   const match = { record: record({ epoch }), unmatched: [] } as never;
