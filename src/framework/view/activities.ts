@@ -7,16 +7,16 @@ import type { ClusterHealth, Decision } from '../../reconcile/decision.ts';
 import type { Observation, TaskEvidence } from '../../reconcile/observation.ts';
 import { concentrationsOf } from './warnings.ts';
 
-/** Describes for the activity log what has changed from one pass to the next. Pure. */
+/** Turns the changes between two scheduler passes into activity log entries. Pure. */
 
 interface ChangedPass {
-  /** The record before the pass. */
+  /** The cluster record at the start of the pass. */
   readonly before: ClusterRecord;
   readonly match: { readonly record: ClusterRecord };
   readonly seen: Observation;
   readonly decision: Decision;
 }
-/** The previous pass; `null`: there was none. */
+/** The previous pass, or `null` during the first pass. */
 export type PassBefore = Pick<ChangedPass, 'seen' | 'decision'> | null;
 
 export function changesInPass(pass: ChangedPass, last: PassBefore): readonly Activity[] {
@@ -51,7 +51,7 @@ function sizeChanges(before: ClusterRecord, after: ClusterRecord): readonly Acti
   const { size, scaling } = after;
   if (size !== before.size) {
     const reason = `requested by ${scaling?.by ?? 'the option --cluster-size'}`;
-    return [{ slot: null, text: `the cluster is resized from ${before.size} to ${size} members`, reason }];
+    return [{ slot: null, text: `resizing the cluster from ${before.size} to ${size} members`, reason }];
   }
   if (before.scaling === null || scaling !== null) return [];
   const reason = `requested by ${before.scaling.by}`;
@@ -64,7 +64,7 @@ function epochChanges(before: ClusterRecord, after: ClusterRecord): readonly Act
     return [
       {
         slot: null,
-        text: `attempt ${epoch.attempt} to create the cluster starts, in epoch ${epoch.number}`,
+        text: `creating the cluster (epoch ${epoch.number}, attempt ${epoch.attempt})`,
         reason: epoch.source.kind,
       },
     ];
@@ -73,18 +73,18 @@ function epochChanges(before: ClusterRecord, after: ClusterRecord): readonly Act
   if (epoch.phase === 'go') {
     const slots = epoch.members.map((member) => member.slot).join(', ');
     return [
-      { slot: null, text: `the cluster starts with ${slots}`, reason: 'their data directories are ready' },
+      { slot: null, text: `starting the cluster with ${slots}`, reason: 'their data directories are ready' },
     ];
   }
   if (epoch.phase === 'adopting') {
-    const reason = 'Mesos has reservations of this cluster that the record does not list';
-    return [{ slot: null, text: 'the scheduler first reads the volumes of the cluster', reason }];
+    const reason = 'Mesos has reservations for this cluster that are missing from the cluster record';
+    return [{ slot: null, text: 'inspecting the cluster’s existing volumes', reason }];
   }
   return [
     {
       slot: null,
-      text: `the cluster has formed as ${epoch.clusterId ?? 'unknown'}`,
-      reason: 'a quorum of its members reports it',
+      text: `the cluster has formed with ID ${epoch.clusterId ?? 'unknown'}`,
+      reason: 'confirmed by a quorum of members',
     },
   ];
 }
@@ -99,7 +99,7 @@ function seatChanges(before: Seat | undefined, seat: Seat): readonly Activity[] 
   if (seat.nameTask === null && before !== undefined && before.nameTask !== null) {
     parts.push({
       slot: seat.slot,
-      text: 'its client DNS name is removed',
+      text: 'its client DNS name was removed',
       reason: 'its name task has ended',
     });
   }
@@ -112,14 +112,14 @@ function seatChanges(before: Seat | undefined, seat: Seat): readonly Activity[] 
   if (seat.lost !== null && before !== undefined && before.lost === null) {
     parts.push({
       slot: seat.slot,
-      text: `its seat on ${seat.hostname} is given up`,
+      text: `its reservation on ${seat.hostname} was abandoned`,
       reason: seat.lost.message,
     });
   }
   if (seat.lost === null && before !== undefined && before.lost !== null) {
     parts.push({
       slot: seat.slot,
-      text: `its seat on ${seat.hostname} is used again`,
+      text: `its reservation on ${seat.hostname} is back in use`,
       reason: 'the problem is resolved',
     });
   }
@@ -148,7 +148,7 @@ function disruptionChanges(before: ClusterRecord, after: ClusterRecord): readonl
   const parts: Activity[] = [];
   const previous = before.disruption?.id === after.disruption?.id ? null : before.disruption;
   if (previous !== null) {
-    const text = `${describeDisruption(previous)} is ${wasDone(previous, after) ? 'done' : 'given up'}`;
+    const text = `${describeDisruption(previous)} is ${wasDone(previous, after) ? 'done' : 'cancelled'}`;
     parts.push({ slot: previous.slot, text, reason: previous.reason });
   }
   const next = before.disruption?.id === after.disruption?.id ? null : after.disruption;
@@ -159,7 +159,7 @@ function disruptionChanges(before: ClusterRecord, after: ClusterRecord): readonl
   return parts;
 }
 
-/** Whether the disruption had its effect, for example a new task or a stopped etcd. */
+/** Whether the disruption achieved its goal, such as launching a new task or stopping etcd. */
 function wasDone(disruption: Disruption, { seats }: ClusterRecord): boolean {
   const { kind, begun, seat: id, task, handoverMs } = disruption;
   const seat = seats.find((one) => one.id === id);
@@ -194,7 +194,7 @@ function leavingChanges(before: ClusterRecord, after: ClusterRecord): readonly A
   ];
 }
 
-/** A task has started, became unreachable, or is running again. */
+/** Reports that a task has started, has become unreachable or is running again. */
 function taskChanges(
   seat: Seat,
   before: TaskEvidence | undefined,
@@ -204,7 +204,7 @@ function taskChanges(
     const ran = before?.kind === 'alive' && before.state === 'TASK_RUNNING';
     const runs = after?.kind === 'alive' && after.state === 'TASK_RUNNING';
     return runs && !ran
-      ? [{ slot: seat.slot, text: `its task runs on ${seat.hostname}`, reason: after.state }]
+      ? [{ slot: seat.slot, text: `its task is running on ${seat.hostname}`, reason: after.state }]
       : [];
   }
   if (after.kind === 'unreachable') {
@@ -215,7 +215,7 @@ function taskChanges(
   if (after.kind === 'alive' && after.state === 'TASK_RUNNING') {
     const text =
       before === undefined
-        ? `its task runs on ${seat.hostname}`
+        ? `its task is running on ${seat.hostname}`
         : `its task on ${seat.hostname} is running again`;
     return [{ slot: seat.slot, text, reason: after.state }];
   }
@@ -237,7 +237,7 @@ function join(...parts: readonly string[]): string {
   return parts.filter((part) => part !== '').join(': ');
 }
 
-/** Reports when one zone or host gets a majority of the members, and when it loses it. */
+/** Reports when a single zone or host gains or loses a majority of the members. */
 function concentrationChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
   const was = concentrationsOf(before);
   const is = concentrationsOf(after);
@@ -255,7 +255,7 @@ function concentrationChanges(before: ClusterRecord, after: ClusterRecord): read
       .filter((one) => !has.has(keyOf(one)))
       .map((one) => ({
         slot: null,
-        text: 'one zone or host no longer has a majority',
+        text: 'a zone or host no longer has a majority of the members',
         reason: `before: ${one.message}`,
       })),
   ];

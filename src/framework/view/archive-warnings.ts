@@ -2,14 +2,14 @@ import { formatAge } from '../../base/duration.ts';
 import { gapsWithin, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
 
-/** A full backup is late when it was due this long ago. */
+/** How long a full backup may be overdue before a warning is raised. */
 const LATE_MS = 3_600_000;
 
-/** States of the archive in which data could be lost, or earlier data cannot be restored. Pure. */
+/** Warns about archive problems that could cause data loss or prevent a restore. Pure. */
 export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly ViewWarning[] {
   if (archive === null) {
     const message =
-      'no archive is configured (--archive): data whose disks are lost cannot be recovered, nor can an earlier state';
+      'no archive is configured (--archive): you cannot recover from losing all disks, or restore an earlier state';
     return [{ code: 'no-archive', message }];
   }
   return [
@@ -18,7 +18,7 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
       .slice(-1)
       .map(({ reason, from, to }) => ({
         code: 'archive-gap',
-        message: `revisions ${from} to ${to} are missing from the archive's log (${reason}): no state between them and the next full backup can be restored`,
+        message: `revisions ${from} to ${to} are missing from the archive's log (${reason}): revisions from the start of this gap until the next full backup cannot be restored`,
       })),
     ...verificationWarnings(archive),
     ...fullWarnings(archive, nowMs),
@@ -28,15 +28,15 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
 function stateWarnings({ state, place, problem, lagMs }: PublishedArchive): readonly ViewWarning[] {
   const why = problem === null ? '' : `: ${problem}`;
   if (state === 'refused') {
-    const message = `nothing is written to the archive ${place} until an operator corrects this${why}`;
+    const message = `writes to the archive ${place} are suspended until an operator fixes this problem${why}`;
     return [{ code: 'archive-refused', message }];
   }
   if (state === 'away') {
-    const message = `the archive ${place} accepts no writes; new revisions have been waiting for ${formatAge(lagMs)}${why}`;
+    const message = `the archive ${place} is not accepting writes; new revisions have been waiting for ${formatAge(lagMs)}${why}`;
     return [{ code: 'archive-away', message }];
   }
   if (state === 'no-member' && problem !== null) {
-    const message = `nothing is archived, because no member provides its revisions: ${problem}`;
+    const message = `archiving has stalled because revisions cannot be read from any member: ${problem}`;
     return [{ code: 'archive-unfollowed', message }];
   }
   return [];
@@ -60,6 +60,6 @@ function fullWarnings(archive: PublishedArchive, nowMs: number): readonly ViewWa
   }
   if (nextFullAtMs === null || nowMs - nextFullAtMs < LATE_MS) return [];
   const age = formatAge(nowMs - lastFull.startedAtMs);
-  const message = `a full backup was due at ${new Date(nextFullAtMs).toISOString()}; the newest is ${age} old`;
+  const message = `a full backup was due at ${new Date(nextFullAtMs).toISOString()}; the latest full backup is ${age} old`;
   return [{ code: 'archive-full-old', message }];
 }

@@ -11,18 +11,18 @@ import { type Capacity, explainUnplaced } from '../placement/unplaced-slots.ts';
 export interface BlockedInput {
   readonly decision: Decision;
   readonly match: Match;
-  /** By agent ID. */
+  /** Keyed by agent ID. */
   readonly capacity: ReadonlyMap<string, Capacity>;
   readonly quotas: QuotaView;
-  /** By seat ID. */
+  /** Keyed by seat ID. */
   readonly problems: ReadonlyMap<string, OrderProblemView>;
-  /** Offered seats under our framework's name that belong to other clusters. */
+  /** Offered seats that carry our framework name but belong to other clusters. */
   readonly foreign: readonly Ownership[];
 }
 
 /**
- * Explains what the scheduler cannot do now: the reasons of the core, failed orders, foreign reservations and, for each
- * slot without a seat, what the offers lack. Pure.
+ * Lists the reasons why the scheduler is blocked. Combines the reconciler's own reasons with unsuitable offers, failed
+ * orders and other clusters' reservations. Pure.
  */
 export function explainBlocked(
   { decision, match, capacity, quotas, problems, foreign }: BlockedInput,
@@ -50,7 +50,7 @@ export function explainBlocked(
   return [...byCore, ...byOffers, ...failedOrders(decision, problems), ...foreignReservations(foreign)];
 }
 
-/** The failed orders that the scheduler still wants to give. */
+/** The failed orders that the scheduler is still retrying. */
 function failedOrders(
   { actions }: Decision,
   problems: ReadonlyMap<string, OrderProblemView>,
@@ -68,6 +68,6 @@ function foreignReservations(foreign: readonly Ownership[]): readonly Blocked[] 
   return clusters.map((cluster) => ({
     code: 'foreign-reservations',
     slot: null,
-    message: `agents have reservations under this framework's name for another cluster, ${cluster}; they are not touched`,
+    message: `agents have reservations under this framework's name for another cluster, ${cluster}; the scheduler leaves them alone`,
   }));
 }

@@ -6,8 +6,8 @@ import { slotIndexOf, slotsOf } from '../../reconcile/pass.ts';
 import { type Phase, phaseOf, type Step, step } from './plan-parts.ts';
 
 /**
- * The plan `decommission` of DC/OS has a phase for every slot beyond the cluster's size, the highest first. It is empty
- * when all their seats are released. Pure.
+ * Builds the DC/OS `decommission` plan, with one phase for each slot that a scale-down removes, highest slot first. The
+ * plan is empty once the seats of those slots have been released. Pure.
  */
 export function decommissionPhases(record: ClusterRecord, seen: Observation | null): Phase[] {
   const { scaling, seats, leaving, size } = record;
@@ -28,9 +28,9 @@ function stepsOf(record: ClusterRecord, seen: Observation | null, slot: string):
   const [remove, kill, unreserve] =
     seat === undefined ? leavingStatuses(entry, seen) : memberStatuses(record, seat);
   return [
-    step(`remove-${slot}-member`, remove, 'its member is removed from the cluster'),
-    step(`kill-${slot}-server`, kill, 'its task is stopped'),
-    step(`unreserve-${slot}`, unreserve, 'its volume is destroyed and its reservation released'),
+    step(`remove-${slot}-member`, remove, 'remove the member from the cluster'),
+    step(`kill-${slot}-server`, kill, 'stop the task'),
+    step(`unreserve-${slot}`, unreserve, 'destroy the volume and release the reservation'),
   ];
 }
 

@@ -9,21 +9,21 @@ export interface EndpointsNode {
   write(text: string): Promise<void>;
 }
 
-/** Keeps the node up to date. */
+/** Keeps the endpoints in ZooKeeper up to date. */
 export interface EndpointPublisher {
   /** Writes the endpoints in the background if they have changed. */
   update(endpoints: PublishedView['endpoints'] | null): void;
-  /** Resolves when the last write has ended. */
+  /** Stops publishing. Resolves when no write is in progress. */
   stop(): Promise<void>;
 }
 
-/** Between two tries. The cluster does not depend on the node, so nothing waits for it. */
+/** The delay between retries. Retries run in the background because the cluster does not depend on the node. */
 const RETRY_MS = 5_000;
-const WRITE_MS = 10_000;
+const WRITE_TIMEOUT_MS = 10_000;
 
 /**
- * Writes `{"client":[…],"peer":[…]}` at the beginning of a term and after every change. Before the cluster has formed
- * the node keeps what an earlier scheduler wrote.
+ * Writes `{"client":[…],"peer":[…]}` when this scheduler becomes active and whenever the endpoints change. The node is
+ * left unchanged until the cluster has formed.
  */
 export function createEndpointPublisher({
   node,
@@ -43,11 +43,11 @@ export function createEndpointPublisher({
     while (wanted !== null && wanted !== written && !stopped.signal.aborted) {
       const text = wanted;
       try {
-        await withDeadline(clock, WRITE_MS, stopped.signal, async () => await node.write(text));
+        await withDeadline(clock, WRITE_TIMEOUT_MS, stopped.signal, async () => await node.write(text));
         written = text;
       } catch (error) {
         if (stopped.signal.aborted) return;
-        log.warn('the endpoints were not published', { error: describeError(error), retryMs: RETRY_MS });
+        log.warn('failed to publish the endpoints', { error: describeError(error), retryMs: RETRY_MS });
         await clock.sleep(RETRY_MS, stopped.signal);
       }
     }
@@ -63,7 +63,7 @@ export function createEndpointPublisher({
       });
     },
     async stop() {
-      stopped.abort(new Error('the term is over'));
+      stopped.abort(new Error('this scheduler is no longer active'));
       await writing;
     },
   };

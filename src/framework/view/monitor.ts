@@ -14,18 +14,18 @@ import { changesInPass, type PassBefore } from './activities.ts';
 import { type BlockedInput, explainBlocked } from './blocked.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-/** Records what the scheduler does and why, for operators: activity, counters, explanations. Decides nothing. */
+/** Collects the activity log, counters and explanations that operators see. Does not affect scheduling. */
 export interface Monitor {
-  /** @param record the one that the scheduler starts with. */
+  /** @param record the cluster record at scheduler startup. */
   begin(record: ClusterRecord): void;
   /** Adds a line to the activity log. */
   report(activity: Activity): void;
   onMesosEvent(event: ConnectionEvent): void;
   onLaunch(tasks: readonly LaunchedTask[]): void;
   onPass(pass: PassReport): void;
-  /** A pass did nothing, because its record could not be stored. */
+  /** Called when a pass is aborted because the cluster record could not be stored. */
   onStoreFailure(problem: string): void;
-  /** A pass did nothing, because its decision was rejected. */
+  /** Called when a pass is aborted because its decision was rejected. */
   onRefusal(problem: string): void;
   snapshot(): Omit<SchedulerSnapshot, 'uninstalled' | 'archive' | 'comparison' | 'uncompactedMs'>;
 }
@@ -39,7 +39,7 @@ export interface PassReport extends BlockedInput {
 export interface MonitorOptions {
   readonly clock: Clock;
   readonly config: SchedulerConfig;
-  /** Counters of other parts. */
+  /** Returns the counters that other components maintain. */
   readonly counted: () => {
     readonly mesos: Pick<MesosDriver, 'view' | 'isSuppressed'>;
     readonly saves: number;
@@ -50,7 +50,7 @@ export interface MonitorOptions {
 
 export const DECISION_REFUSED = 'decision-refused';
 
-const NOTHING_COUNTED = {
+const ZERO_COUNTERS = {
   passes: 0,
   passFailures: 0,
   passMsSum: 0,
@@ -62,7 +62,7 @@ const NOTHING_COUNTED = {
 
 export function createMonitor({ clock, config, counted, onActivity }: MonitorOptions): Monitor {
   const offers = createOfferJournal();
-  let counters = NOTHING_COUNTED;
+  let counters = ZERO_COUNTERS;
   let lines: readonly ActivityLine[] = [];
   let record: ClusterRecord | null = null;
   let last: PassBefore = null;
@@ -88,11 +88,11 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
         report({ slot: null, text: `subscribed as ${event.frameworkId}`, reason: `master ${version}` });
         isMasterLost = false;
       } else if (event.kind === 'disconnected') {
-        // Only the first failure: during an outage the others would replace all earlier activity.
+        // Log only the first failure, so that a long outage does not flood the activity log.
         if (!isMasterLost)
           report({
             slot: null,
-            text: 'the connection to the Mesos master is lost',
+            text: 'lost the connection to the Mesos master',
             reason: event.error.message,
           });
         isMasterLost = true;
@@ -158,11 +158,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
   };
 }
 
-function withPass(
-  counters: typeof NOTHING_COUNTED,
-  pass: PassReport,
-  last: PassBefore,
-): typeof NOTHING_COUNTED {
+function withPass(counters: typeof ZERO_COUNTERS, pass: PassReport, last: PassBefore): typeof ZERO_COUNTERS {
   const { before, match, decision, tookMs } = pass;
   const ended = match.record.seats.filter((seat) => {
     const old = before.seats.find(({ id }) => id === seat.id);

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 
-/** A plan of DC/OS consists of phases, and these of steps. Each has a status and an ID. */
+/** A DC/OS plan consists of phases, and a phase consists of steps. Each phase and step has a status and an ID. */
 export type Phase = PublishedPlan['phases'][number];
 export type Step = Phase['steps'][number];
 
@@ -17,7 +17,7 @@ export function planOf(name: string, strategy: PublishedPlan['strategy'], phases
   return { name, status: statusOf(phases), strategy, phases, errors: [] };
 }
 
-/** The status of a plan or phase by those of its parts. */
+/** Derives the status of a plan or phase from the statuses of its children. */
 function statusOf(children: readonly { readonly status: PlanStatus }[]): PlanStatus {
   const has = (status: PlanStatus): boolean => children.some((child) => child.status === status);
   if (children.every(({ status }) => status === 'COMPLETE')) return 'COMPLETE';
@@ -26,7 +26,7 @@ function statusOf(children: readonly { readonly status: PlanStatus }[]): PlanSta
   return children.every(({ status }) => status === 'PENDING') ? 'PENDING' : 'IN_PROGRESS';
 }
 
-/** A UUID that is always the same for a name (RFC 9562, version 8). */
+/** Derives a deterministic UUID from a name (RFC 9562, version 8). */
 function idOf(name: string): string {
   const hex = createHash('sha256').update(name).digest('hex');
   return [

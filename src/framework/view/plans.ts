@@ -12,9 +12,9 @@ import type { SchedulerSnapshot } from './snapshot.ts';
 import { heldPlan, updatePlan } from './update-plan.ts';
 
 /**
- * Shows the work of the scheduler as the plans, phases and steps of a DC/OS service. They follow from the record and the
- * observation, so nothing is stored. An uninstall is the plan `deploy`: when that is complete, DC/OS removes the
- * scheduler. Pure.
+ * Presents the scheduler's work as DC/OS plans, phases and steps. Plans are not stored, but derived from the cluster
+ * record and the observed state. An uninstall is reported as the `deploy` plan, because DC/OS waits for that plan to
+ * complete before it removes the scheduler. Pure.
  */
 export function plansOf(
   snapshot: Pick<SchedulerSnapshot, 'record' | 'observation' | 'decision' | 'uninstalled'>,
@@ -33,7 +33,7 @@ export function plansOf(
   ].map((plan) => heldPlan(plan, record));
 }
 
-/** An uninstall that waits for its confirmation; `null` if there is none. */
+/** The phases to show while an uninstall is awaiting confirmation, or `null` otherwise. */
 function confirmPhases(record: ClusterRecord): Phase[] | null {
   const message = pendingRequest(record);
   if (message === null) return null;
@@ -49,7 +49,7 @@ function deployPhase(record: ClusterRecord | null, seen: Observation | null, spe
   );
 }
 
-/** A slot is deployed once it has had a member. Later failures belong to the plan `recovery`. */
+/** A slot counts as deployed once its first member has joined. Later failures appear in the `recovery` plan. */
 function statusOf(record: ClusterRecord | null, seen: Observation | null, slot: string): PlanStatus {
   const seats = record?.seats.filter((seat) => seat.slot === slot) ?? [];
   if (seats.length === 0) return 'PENDING';
@@ -76,13 +76,13 @@ function uninstallPlan(record: ClusterRecord | null, seen: Observation | null, d
       ),
     ),
     phaseOf('deregister-service', 'serial', [
-      step('deregister', done ? 'COMPLETE' : 'PENDING', 'the framework is torn down and the state removed'),
+      step('deregister', done ? 'COMPLETE' : 'PENDING', 'tear down the framework and delete its state'),
     ]),
   ]);
 }
 
 function unreserveStep({ seat }: Pick<Leaving, 'seat'>, seen: Observation | null): Step {
   const offered = seen?.mesos.offered.has(seat.id) === true;
-  const message = offered ? 'being released' : `waits for ${seat.hostname} to offer it`;
+  const message = offered ? 'being released' : `waiting for ${seat.hostname} to offer the reservation`;
   return step(`unreserve-${seat.id}`, offered ? 'STARTED' : 'PENDING', message);
 }

@@ -7,7 +7,7 @@ import type { Observation } from '../../reconcile/observation.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-/** Combines what the record, Mesos, the supervisors and the scheduler's decision say about each member. Pure. */
+/** Builds each member's status from the cluster record, Mesos, its supervisor and the latest decision. Pure. */
 
 type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
 
@@ -57,7 +57,7 @@ function memberOf(seat: Seat, { observation: seen, decision }: Known): Published
   };
 }
 
-/** Our own table comes first: the supervisor may be of an older build, which does not know a defect. */
+/** Prefers the scheduler's own list of etcd defects, because an older supervisor may not know all of them. */
 function warningsOf(etcdVersion: string | null, status: MemberStatus | null): string[] {
   const version = readEtcdVersion(etcdVersion);
   return version === null ? (status?.warnings ?? []) : [...judgeVersion(version).warnings];
@@ -86,7 +86,7 @@ function problemOf(seat: Seat, status: MemberStatus | null, failingMs: number): 
   if (seat.lost !== null) return seat.lost.message;
   if (seat.taskEnd !== null) return [seat.taskEnd.state, seat.taskEnd.message].filter(Boolean).join(': ');
   if (status !== null && failingMs > 0) {
-    return `its supervisor has not answered for ${Math.max(1, Math.round(failingMs / 1000))} s`;
+    return `its supervisor has not responded for ${Math.max(1, Math.round(failingMs / 1000))} s`;
   }
   return status?.problem ?? null;
 }

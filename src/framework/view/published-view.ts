@@ -11,13 +11,13 @@ import { membersOf } from './published-members.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { warningsOf } from './warnings.ts';
 
-/** The program that publishes the view, and its part among several schedulers. */
+/** The build and election status of the scheduler that publishes the view. */
 export interface Publisher {
   readonly build: string;
   readonly scheduler: PublishedView['scheduler'];
 }
 
-/** Makes the view that API, metrics and command line show of a snapshot. Pure. */
+/** Converts a scheduler snapshot into the view used by the API, the metrics and the CLI. Pure. */
 export function publishedViewOf(
   snapshot: SchedulerSnapshot,
   config: SchedulerConfig,
@@ -70,7 +70,7 @@ function uninstallOf({ record, uninstalled }: SchedulerSnapshot): PublishedView[
   return { confirmed: record.uninstall.confirmed, done: false, skipped: record.uninstall.skipped };
 }
 
-/** Where clients and peers find the cluster; `null` before it has formed. */
+/** The cluster's client and peer URLs, or `null` if the cluster has not formed yet. */
 export function publishedEndpointsOf(
   snapshot: Pick<SchedulerSnapshot, 'record' | 'observation' | 'decision'>,
 ): PublishedView['endpoints'] | null {
@@ -106,9 +106,9 @@ function scalingOf({ from, by, atMs }: NonNullable<ClusterRecord['scaling']>): P
 }
 
 /**
- * Where clients find the cluster: at the voters in etcd's member list. An unreachable voter stays listed, so that the
- * list is stable. Learners, which serve no clients, and surplus members, which are about to be removed, are left out.
- * Without a member list it is every seat that had a member.
+ * Returns the URLs of the voters in etcd's member list. Unreachable voters are included to keep the endpoints stable.
+ * Learners are excluded because they do not serve clients, and surplus members because they are about to be removed. If
+ * the member list is unavailable, every seat with a known member ID is used.
  */
 function endpointsOf(record: ClusterRecord, members: readonly PublishedMember[]): PublishedView['endpoints'] {
   const leaving = new Set(record.seats.filter(({ lost }) => lost?.cause === 'surplus').map(({ id }) => id));
@@ -124,14 +124,14 @@ function intentOf(intent: Intent, listed: readonly EtcdMember[] | null): Publish
   return { slot, reason, step: stepOf(remove?.memberId ?? null, add?.peerUrl ?? null, listed) };
 }
 
-/** The present step of a membership change, by the member list; `null`: no quorum confirms one. */
+/** Describes the current step of a membership change. `listed` is `null` if no quorum confirms the member list. */
 function stepOf(removes: string | null, adds: string | null, listed: readonly EtcdMember[] | null): string {
-  if (listed === null) return 'waits for a quorum';
+  if (listed === null) return 'waiting for a quorum';
   const removing = listed.some((member) => member.id === removes);
   const added = adds === null ? undefined : listed.find((member) => member.peerUrls.includes(adds));
-  if (added?.isLearner === true) return removing ? 'the learner catches up' : 'the learner is promoted';
-  if (removing) return 'the old member is removed';
-  return adds !== null && added === undefined ? 'a learner is added' : 'done';
+  if (added?.isLearner === true) return removing ? 'the learner is catching up' : 'promoting the learner';
+  if (removing) return 'removing the old member';
+  return adds !== null && added === undefined ? 'adding a learner' : 'done';
 }
 
 function disruptionOf(record: ClusterRecord, disruption: Disruption): PublishedView['disruption'] {
@@ -141,12 +141,12 @@ function disruptionOf(record: ClusterRecord, disruption: Disruption): PublishedV
 }
 
 function disruptionStepOf({ begun, kind, task }: Disruption, seat: Seat | undefined): string {
-  if (!begun) return 'about to begin';
-  if (kind === 'defragment') return 'its database is defragmented';
-  if (kind === 'move-leader') return 'it hands over the leadership';
-  if (kind === 'pause') return 'its etcd is stopped';
-  if (seat?.task !== task) return 'it starts and catches up';
-  return seat.taskEnd === null ? 'its task is being stopped' : 'its task is launched again';
+  if (!begun) return 'about to start';
+  if (kind === 'defragment') return 'defragmenting the database';
+  if (kind === 'move-leader') return 'transferring leadership';
+  if (kind === 'pause') return 'stopping etcd';
+  if (seat?.task !== task) return 'the member is starting and catching up';
+  return seat.taskEnd === null ? 'stopping the task' : 'relaunching the task';
 }
 
 function masterUrlOf(master: SchedulerSnapshot['mesos']['master']): string | null {

@@ -8,10 +8,7 @@ import type { SchedulerSnapshot } from './snapshot.ts';
 
 type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
 
-/**
- * The plan `recovery` of DC/OS has a phase for every slot whose member has failed. It is empty while all members serve.
- * Pure.
- */
+/** Builds the DC/OS `recovery` plan, with one phase for each slot whose member has failed. Pure. */
 export function recoveryPhases(record: ClusterRecord, known: Known): Phase[] {
   if (record.epoch.phase !== 'formed') return [];
   return slotsOf(record.size)
@@ -36,7 +33,7 @@ function stepsOf(record: ClusterRecord, known: Known, slot: string): Step[] {
   return seat === undefined ? [] : inPlace(record, known, seat);
 }
 
-/** L2: the slot gets a new seat and a new member, and the old seat is released. */
+/** The steps for replacing a member. The slot gets a new seat and a new member, and the old seat is released. */
 function replacement(
   record: ClusterRecord,
   known: Known,
@@ -51,22 +48,22 @@ function replacement(
     step(
       `${slot}:[place]`,
       successor === undefined ? notBegun : 'COMPLETE',
-      `${reason}: a new seat is reserved`,
+      `${reason}: reserve resources for a replacement`,
     ),
     step(
       `${slot}:[server]`,
       successor === undefined ? 'PENDING' : joined ? 'COMPLETE' : joining,
-      'a new member joins, catches up and votes',
+      'add a new member and promote it once it has caught up',
     ),
     step(
       `${slot}:[retire]`,
       joined ? 'STARTED' : 'PENDING',
-      'the old member is removed and its reservation released',
+      'remove the old member and release its reservation',
     ),
   ];
 }
 
-/** L0 and L1: the member comes back on its seat. */
+/** The steps for recovering a member on its existing seat, by restarting etcd or relaunching the task. */
 function inPlace({ disruption }: ClusterRecord, known: Known, seat: Seat): Step[] {
   const { slot, taskEnd, task, hostname } = seat;
   if (seat.paused !== null || seat.data?.started !== true || disruption?.seat === seat.id) return [];
@@ -85,10 +82,10 @@ function inPlace({ disruption }: ClusterRecord, known: Known, seat: Seat): Step[
     return [step(name, 'PENDING', `the master has had no contact with ${hostname} for ${seconds} s`)];
   }
   if (known.decision === null || votes(known, seat)) return [];
-  return [step(name, 'STARTING', 'its member is not a healthy voter yet')];
+  return [step(name, 'STARTING', 'the member is not a healthy voter yet')];
 }
 
-/** Whether its member is healthy and votes, or hides its role because etcd's authentication is on. */
+/** Whether the seat's member is a healthy voter. If etcd authentication hides the role, a voter is assumed. */
 function votes({ decision }: Known, seat: Seat): boolean {
   const member = decision?.members.find((one) => one.seat === seat.id);
   return member?.healthy === true && member.role !== 'learner';

@@ -6,29 +6,28 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Blocked, Decision } from '../../reconcile/decision.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 
-/** What a scheduler knows and does at one moment. Immutable. */
+/** An immutable snapshot of the scheduler's state. */
 export interface SchedulerSnapshot {
-  /** The service is uninstalled. */
   readonly uninstalled: boolean;
   readonly atMs: number;
   /** `null` until the record is read or created. */
   readonly record: ClusterRecord | null;
-  /** Why the newest record cannot be stored; `null` if it was. */
+  /** Why the latest cluster record could not be stored, or `null` if it was stored. */
   readonly storeProblem: string | null;
   readonly observation: Observation | null;
   readonly decision: Decision | null;
-  /** `null`: none is configured. */
+  /** `null` if no archive is configured. */
   readonly archive: PublishedArchive | null;
-  /** `null`: the members' data was not compared yet. */
+  /** `null` if the members' data has not been compared yet. */
   readonly comparison: ComparedData | null;
-  /** Since the last compaction of history; 0 if we compact it. */
+  /** The time since etcd's history was last compacted, or 0 if auto-compaction is enabled. */
   readonly uncompactedMs: number;
-  /** Why things that are wanted are not done. */
+  /** The reasons why pending work cannot proceed. */
   readonly blocked: readonly Blocked[];
   readonly mesos: MesosState;
-  /** How recent offers were judged. */
+  /** The evaluation results for recent offers. */
   readonly offers: OfferReport;
-  /** The activity log, the newest line last. */
+  /** The activity log, oldest entry first. */
   readonly story: readonly ActivityLine[];
   readonly counters: SchedulerCounters;
 }
@@ -37,7 +36,7 @@ export interface MesosState {
   readonly subscribed: boolean;
   readonly frameworkId: string | null;
   readonly master: MasterInfo | null;
-  /** Why there is no subscription. */
+  /** Why the scheduler is not subscribed. */
   readonly problem: string | null;
   readonly suppressed: boolean;
   readonly offersHeld: number;

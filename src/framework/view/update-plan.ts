@@ -16,8 +16,8 @@ import { FULL_STEP, fullFor, fullWaived, getsOtherMinor } from '../../reconcile/
 import { phaseOf, planOf, type Step, step } from './plan-parts.ts';
 
 /**
- * The plan `update` has a step for every member, which is complete when the member runs as the options say. The first
- * step is the full backup before an update to another minor version of etcd. Pure.
+ * Builds the `update` plan, with one step per member. A step is complete when the member runs the target configuration.
+ * If the etcd minor version changes, the plan starts with a full backup. Pure.
  */
 export function updatePlan(record: ClusterRecord, seen: Observation | null, spec: Spec): PublishedPlan {
   const target = targetOf(spec);
@@ -40,18 +40,18 @@ function statusOf(status: PlanStatus, waits: boolean, failed: boolean): PlanStat
   return waits && status !== 'COMPLETE' ? 'WAITING' : status;
 }
 
-/** Why an operator has to continue the plan; `null`: it needs no operator. */
+/** Explains why the plan is waiting for an operator. Returns `null` if no operator action is needed. */
 function waitOf(record: ClusterRecord, spec: Spec, target: Target): string | null {
   const { rollout, epoch } = record;
   if (epoch.phase !== 'formed' || seatsToUpdate(record, target, 'all').length === 0) return null;
   const pause = record.plans.paused.find(({ plan }) => plan === 'update');
   if (pause !== undefined) return `paused by ${pause.by} since ${new Date(pause.atMs).toISOString()}`;
-  if (rollout?.canary === 'held') return 'waits for etcd-mesos plan continue update';
-  // An update that starts by itself will do so in a moment.
+  if (rollout?.canary === 'held') return 'to continue, run etcd-mesos plan continue update';
+  // An update that is about to start automatically does not count as waiting.
   const isDone = seatsToUpdate(record, target, rollout?.scope ?? 'options').length === 0;
-  const startsItself = spec.updateStrategy === 'serial' && epoch.source.kind !== 'adopted';
-  if (rollout === null ? isDone || !startsItself : isDone && rollout.scope === 'options') {
-    return 'waits for etcd-mesos update start';
+  const autoStarts = spec.updateStrategy === 'serial' && epoch.source.kind !== 'adopted';
+  if (rollout === null ? isDone || !autoStarts : isDone && rollout.scope === 'options') {
+    return 'to start, run etcd-mesos update start';
   }
   return null;
 }
@@ -75,11 +75,11 @@ function backupStep(record: ClusterRecord, { pass, target, waits }: PlanContext)
   const { rollout } = record;
   const atMs = rollout?.scope === 'all' ? fullFor(pass, rollout) : null;
   if (atMs !== null)
-    return [step(FULL_STEP, 'COMPLETE', `the full backup of ${new Date(atMs).toISOString()} is kept`)];
+    return [step(FULL_STEP, 'COMPLETE', `keeping the full backup from ${new Date(atMs).toISOString()}`)];
   if (rollout?.scope === 'all' && waits === null) {
-    return [step(FULL_STEP, 'STARTING', 'waits for a verified full backup')];
+    return [step(FULL_STEP, 'STARTING', 'waiting for a verified full backup')];
   }
-  const what = 'a full backup is taken before the first member gets another minor version of etcd';
+  const what = 'a full backup will be taken before the etcd minor version changes';
   return [step(FULL_STEP, 'PENDING', [what, ...(waits === null ? [] : [waits])].join('; '))];
 }
 
@@ -98,14 +98,14 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
     const isBegun = disruption?.kind !== 'update' || disruption.begun;
     const moves = seats.some(({ lost }) => lost?.cause === 'moved');
     const what = moves
-      ? 'it is moved, because its agent lacks resources'
-      : 'it is being updated, until it serves again';
+      ? 'moving the member because its agent lacks resources'
+      : 'updating the member and waiting for it to become healthy';
     return step(name, isBegun ? 'STARTED' : 'STARTING', what);
   }
   if (behind === undefined) return step(name, seats.length === 0 ? 'PENDING' : 'COMPLETE', slot);
   const what = describeUpdate(behind, { target, scope: 'all' });
   const lacksArchive = pass !== null && pass.seen.archive === null && getsOtherMinor(pass, behind, target);
-  const full = lacksArchive ? ['no archive: no full backup is taken'] : [];
+  const full = lacksArchive ? ['no full backup will be taken because no archive is configured'] : [];
   return step(name, 'PENDING', [what, ...full, ...(waits === null ? [] : [waits])].join('; '));
 }
 
@@ -116,14 +116,14 @@ function errorsOf(record: ClusterRecord, pass: Pass | null, target: Target): str
     failed === null
       ? []
       : [
-          `${failed.slot}: ${failed.message} (${new Date(failed.atMs).toISOString()}); no other member is updated`,
+          `${failed.slot}: ${failed.message} (${new Date(failed.atMs).toISOString()}); no further members will be updated`,
         ];
   if (pass === null || record.epoch.phase !== 'formed') return errors;
   const objection = objectionToTarget(pass, target);
-  return objection === null ? errors : [...errors, `no member is updated: ${objection}`];
+  return objection === null ? errors : [...errors, `cannot update any member: ${objection}`];
 }
 
-/** Shows that an operator paused the plan, unless nothing is left to do. */
+/** Marks a plan that an operator has paused. The status becomes WAITING unless it is COMPLETE or ERROR. */
 export function heldPlan(plan: PublishedPlan, record: ClusterRecord): PublishedPlan {
   const pause = record.plans.paused.find((one) => one.plan === plan.name);
   if (pause === undefined) return plan;

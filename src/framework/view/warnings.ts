@@ -7,7 +7,7 @@ import { describeDifference } from '../members/data-comparison.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-/** Warnings for operators, before something fails. Pure. */
+/** Collects warnings about conditions that could lead to a failure. Pure. */
 export function warningsOf(snapshot: SchedulerSnapshot, members: readonly PublishedMember[]): ViewWarning[] {
   const { record } = snapshot;
   return [
@@ -22,7 +22,7 @@ export function warningsOf(snapshot: SchedulerSnapshot, members: readonly Publis
 
 function storeWarnings({ storeProblem }: SchedulerSnapshot): readonly ViewWarning[] {
   if (storeProblem === null) return [];
-  const message = `the scheduler cannot store its state, so it changes nothing and repairs nothing: ${storeProblem}`;
+  const message = `the scheduler cannot store its state, so all changes and repairs are suspended: ${storeProblem}`;
   return [{ code: 'state-not-stored', message }];
 }
 
@@ -31,12 +31,12 @@ function differenceWarnings({ comparison }: SchedulerSnapshot): readonly ViewWar
   return [
     {
       code: 'members-differ',
-      message: `${describeDifference(comparison)}: clients read different data from them`,
+      message: `${describeDifference(comparison)}: clients may read inconsistent data`,
     },
   ];
 }
 
-/** Zones and hosts with a majority of the members: if one fails, the cluster loses its quorum. */
+/** Warns if a single zone or host has a majority of the members, because its failure would break the quorum. */
 export function concentrationsOf(record: ClusterRecord): readonly ViewWarning[] {
   if (record.size === 1) return [];
   const majority = quorumOf(record.size);
@@ -55,7 +55,7 @@ export function concentrationsOf(record: ClusterRecord): readonly ViewWarning[] 
   ];
 }
 
-/** The values that a majority shares, and how often each occurs. */
+/** Returns the values that occur at least `majority` times, with their counts. */
 function crowded(
   values: readonly (string | null)[],
   majority: number,
@@ -73,15 +73,15 @@ function concentration(kind: 'zone' | 'host', name: string, count: number, size:
   };
 }
 
-/** From this share of the quota on, history that nobody compacts causes a warning. */
-const HALF = 0.5;
+/** Uncompacted history triggers a warning once the database uses this fraction of its quota. */
+const UNCOMPACTED_WARN_SHARE = 0.5;
 const DAY_MS = 86_400_000;
 
 /**
- * Members whose database is near the quota at which etcd rejects writes, or will be since nobody compacts the history.
- * Free pages in the database do not count.
- * @param uncompactedMs since the last compaction. Kubernetes compacts every 5 minutes, most other users at least once a
- * day.
+ * Warns about members whose database is close to etcd's quota, or is growing toward it because the history is not being
+ * compacted. Free pages in the database are not counted.
+ * @param uncompactedMs the time since the last compaction. Kubernetes compacts every 5 minutes, and most other
+ * applications compact at least once a day.
  */
 export function fullMembersOf(
   members: readonly PublishedMember[],
@@ -91,8 +91,8 @@ export function fullMembersOf(
     if (dbSizeInUseBytes === null || quotaBytes === null) return [];
     const share = dbSizeInUseBytes / quotaBytes;
     const used = `${slot} uses ${Math.round(100 * share)} % of its quota`;
-    const isGrowing = share >= HALF && uncompactedMs >= DAY_MS;
-    const growth = `nobody has compacted its history for ${Math.floor(uncompactedMs / 3_600_000)} hours: set --auto-compaction-retention`;
+    const isGrowing = share >= UNCOMPACTED_WARN_SHARE && uncompactedMs >= DAY_MS;
+    const growth = `its history has not been compacted for ${Math.floor(uncompactedMs / 3_600_000)} hours: set --auto-compaction-retention`;
     if (share >= COMFORTABLE) {
       const cause = isGrowing ? `, and ${growth}` : '';
       const message = `${used}; at 100 % etcd rejects writes: see etcd-mesos space${cause}`;
@@ -102,7 +102,7 @@ export function fullMembersOf(
   });
 }
 
-/** Members whose etcd version has so serious a defect that no new cluster is started with it. */
+/** Warns if a member runs an etcd version with a serious defect. New clusters cannot be created with such versions. */
 export function defectiveMembersOf(members: readonly PublishedMember[]): readonly ViewWarning[] {
   const refused = members.flatMap(({ slot, etcdVersion }) => {
     const refusal = refusalOf(etcdVersion);

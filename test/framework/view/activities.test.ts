@@ -17,26 +17,26 @@ describe('the activity log', () => {
   test.each([
     ['planned', {}, 'the restart of etcd-0 is planned (pod restart, by alice)'],
     ['forced', { forced: true }, 'the restart of etcd-0 is planned (pod restart, by alice, forced)'],
-  ])('names who requested a restart that is %s', (_what, changes, text) => {
+  ])('reports who requested a restart that is %s', (_what, changes, text) => {
     expect(linesOf(rests, during(changes))).toEqual([`etcd-0: ${text}`]);
   });
 
   test.each<[string, Partial<Disruption>, Parameters<typeof seat>[0], string]>([
     ['a restart with a new task', {}, { task: 'etcd-0__two' }, 'done'],
-    ['a restart without a new task', {}, {}, 'given up'],
+    ['a restart without a new task', {}, {}, 'cancelled'],
     ['a restart of a task that ended by itself', { begun: false }, { task: 'etcd-0__two' }, 'done'],
-    ['a defragmentation that had not started', { kind: 'defragment', begun: false }, {}, 'given up'],
+    ['a defragmentation that had not started', { kind: 'defragment', begun: false }, {}, 'cancelled'],
     ['a handover in time', { kind: 'move-leader', handoverMs: 500 }, {}, 'done'],
-    ['a handover that took too long', { kind: 'move-leader', handoverMs: 15_000 }, {}, 'given up'],
+    ['a handover that took too long', { kind: 'move-leader', handoverMs: 15_000 }, {}, 'cancelled'],
     ['a pause', { kind: 'pause' }, { paused }, 'done'],
-    ['a pause that was cancelled', { kind: 'pause' }, {}, 'given up'],
+    ['a pause that was cancelled', { kind: 'pause' }, {}, 'cancelled'],
   ])('reports the end of %s', (_what, changes, at, end) => {
     const before = { ...during(changes), seats: [seat(at)] };
     const lines = linesOf(before, { ...before, disruption: null });
     expect(lines).toEqual([expect.stringContaining(` is ${end} (pod restart)`)]);
   });
 
-  test('reports an etcd that is paused, and resumed', () => {
+  test('reports when a member is paused and resumed', () => {
     const down = { ...rests, seats: [seat({ paused })] };
     expect(linesOf(rests, down)).toEqual(['etcd-0: its etcd is being stopped (paused by alice)']);
     expect(linesOf(down, rests)).toEqual(['etcd-0: its etcd is being started (it is no longer paused)']);

@@ -13,9 +13,9 @@ const warningsFor = (archive: PublishedArchive | null): readonly string[] => {
 
 test('a healthy archive causes no warning', () => {
   expect(warningsFor(sampleArchive())).toEqual([]);
-  // For a moment after one archiver has replaced another.
+  // This state occurs briefly after a new archiver takes over.
   expect(warningsFor(sampleArchive({ state: 'no-member', problem: null }))).toEqual([]);
-  // The first full backup has everything before the gap.
+  // A gap at the start of the log is covered by the first full backup.
   expect(warningsFor(sampleArchive({ gaps: [{ reason: 'begin', from: '1', to: '9' }] }))).toEqual([]);
   expect(
     warningsFor(sampleArchive({ state: 'waiting', id: null, lastFull: null, nextFullAtMs: null })),
@@ -25,7 +25,7 @@ test('a healthy archive causes no warning', () => {
 test('a missing archive causes a warning', () => {
   expect(warningsFor(null)).toMatchInlineSnapshot(`
     [
-      "no-archive: no archive is configured (--archive): data whose disks are lost cannot be recovered, nor can an earlier state",
+      "no-archive: no archive is configured (--archive): you cannot recover from losing all disks, or restore an earlier state",
     ]
   `);
 });

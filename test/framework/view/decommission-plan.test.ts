@@ -18,8 +18,8 @@ const shown = (ours: ClusterRecord) =>
     ({ name, steps }) => `${name}: ${steps.map(({ status }) => status).join(' ')}`,
   );
 
-describe('the plan decommission', () => {
-  test('has no phases if no slot is beyond the size', () => {
+describe('the decommission plan', () => {
+  test('has no phases if there are no surplus slots', () => {
     expect(shown(record({ seats: [at(0), at(1), at(2)] }))).toEqual([]);
     expect(shown(record({ size: 5, scaling: { ...scaling, from: 3 } }))).toEqual([]);
   });

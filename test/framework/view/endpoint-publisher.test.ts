@@ -64,7 +64,7 @@ test('a write that fails is retried with the newest endpoints', async () => {
   expect(written.map((text) => JSON.parse(text) as unknown)).toEqual([at('b')]);
 });
 
-test('nothing is written after the term has ended', async () => {
+test('nothing is written once the scheduler is no longer active', async () => {
   const { clock, written, publisher, failNext } = world();
   failNext(1);
   publisher.update(at('a'));

@@ -3,7 +3,7 @@ import { createMetrics, METRIC_PREFIX, SERIES } from '../../../src/framework/vie
 import { get } from '../api/api-fixture.ts';
 import { emptySlot, sampleArchive, sampleMember, sampleView } from '../sample-view.ts';
 
-test('the metrics have every series of the table, with the values of the view', async () => {
+test('every defined metric is exported with its value from the view', async () => {
   const view = sampleView({
     archive: sampleArchive({ state: 'away', lagMs: 1_500, lastVerification: null }),
     blocked: [

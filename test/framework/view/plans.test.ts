@@ -12,7 +12,7 @@ const formed = { ...record().epoch, phase: 'formed' as const };
 const data = { epoch: 1, attempt: 1, started: true, memberId: '8e9e', floor: null };
 const wanted = (confirmed: boolean) => ({ askedAtMs: 1, by: 'environment' as const, confirmed, skipped: [] });
 
-describe('the plan deploy', () => {
+describe('the deploy plan', () => {
   test('is pending before there is a seat, and complete when every slot has had a member', () => {
     expect(plan(null).status).toBe('PENDING');
     expect(plan(record({ seats: [seat()] }))).toMatchObject({
@@ -21,7 +21,7 @@ describe('the plan deploy', () => {
     });
     const seats = [0, 1, 2].map((at) => seat({ id: `s${at}`, slot: `etcd-${at}`, data }));
     expect(plan(record({ epoch: formed, seats })).status).toBe('COMPLETE');
-    // Members that are lost later belong to the plan `recovery`.
+    // Members that are lost later appear in the `recovery` plan.
     const lost = seats.map((one) => ({ ...one, lost: { cause: 'agent-gone' as const, message: 'gone' } }));
     expect(plan(record({ epoch: formed, seats: lost })).status).toBe('COMPLETE');
   });
@@ -29,7 +29,7 @@ describe('the plan deploy', () => {
   test('shows an uninstall: it waits for the confirmation, then releases host by host', () => {
     const waits = { status: 'WAITING', phases: ['confirm'] };
     expect(plan(record({ seats: [seat()], uninstall: wanted(false) }))).toMatchObject(waits);
-    // If it were complete, DC/OS would remove the scheduler although the service is kept.
+    // If the plan were complete, DC/OS would remove the scheduler even though the uninstall was cancelled.
     expect(plan(record({ seats: [seat()], cancelledUninstall: { by: 'alice', atMs: 1 } }))).toMatchObject(
       waits,
     );
@@ -50,7 +50,7 @@ describe('the plan deploy', () => {
   });
 });
 
-describe('the plan recovery', () => {
+describe('the recovery plan', () => {
   const at = (index: number, changes: Parameters<typeof seat>[0] = {}) =>
     seat({ id: `s${index}`, slot: `etcd-${index}`, task: `etcd-${index}__1`, data, ...changes });
   const serving = [at(0), at(1), at(2)];
@@ -106,7 +106,7 @@ describe('the plan recovery', () => {
     });
   });
 
-  test('shows a task that will be launched again, but none that an operator restarts or has paused', () => {
+  test('shows a pending relaunch, unless an operator restarted or paused the member', () => {
     const taskEnd = {
       standing: 'ended' as const,
       state: 'TASK_FAILED',

@@ -144,7 +144,7 @@ describe('the published view', () => {
     const [warning] = published({ ...snapshot(formed, all), storeProblem }).warnings;
     expect(warning).toEqual({
       code: 'state-not-stored',
-      message: `the scheduler cannot store its state, so it changes nothing and repairs nothing: ${storeProblem}`,
+      message: `the scheduler cannot store its state, so all changes and repairs are suspended: ${storeProblem}`,
     });
   });
 
@@ -171,18 +171,18 @@ describe('the published view', () => {
     ]);
   });
 
-  it('keeps the endpoint of a voter that does not answer, but does not call it healthy', () => {
+  it('keeps the endpoint of an unresponsive voter, but reports the voter as unhealthy', () => {
     const away = { ...all, s0: view(statusOf(seats[0] as Seat, 0), { failingMs: 4_000, ageMs: 4_500 }) };
     const { endpoints, members: shown } = published(snapshot(formed, away));
     expect(endpoints.client).toHaveLength(2);
     expect(shown[0]).toMatchObject({
       healthy: false,
       role: 'voter',
-      problem: 'its supervisor has not answered for 4 s',
+      problem: 'its supervisor has not responded for 4 s',
     });
   });
 
-  it('uses the list of a single member without a quorum, and the record if no member answers', () => {
+  it('falls back to one member’s member list without a quorum, and then to the cluster record', () => {
     const local = Object.fromEntries(seats.map((one, at) => [one.id, view(statusOf(one, at, false))]));
     expect(published(snapshot(formed, local)).endpoints.client).toHaveLength(2);
     const data = { epoch: 1, attempt: 1, started: true, memberId: 'a0', floor: null };
@@ -190,7 +190,7 @@ describe('the published view', () => {
     expect(published(snapshot(known)).endpoints.client).toEqual(['http://10.0.0.1:31001']);
   });
 
-  it('calls members that hide their status healthy if they confirm a quorum', () => {
+  it('reports members as healthy if they confirm a quorum, even if their status is hidden', () => {
     const data = { epoch: 1, attempt: 1, started: true, memberId: 'a0', floor: null };
     const known = {
       ...formed,
@@ -212,12 +212,9 @@ describe('the published view', () => {
   });
 
   it.each([
-    [{ remove: { memberId: 'gone', seat: null } }, 'a learner is added'],
-    [{ remove: { memberId: 'a0', seat: null } }, 'the old member is removed'],
-    [
-      { add: { seat: 's2', peerUrl: peerUrlOf(seats[2] as Seat), memberId: null } },
-      'the learner is promoted',
-    ],
+    [{ remove: { memberId: 'gone', seat: null } }, 'adding a learner'],
+    [{ remove: { memberId: 'a0', seat: null } }, 'removing the old member'],
+    [{ add: { seat: 's2', peerUrl: peerUrlOf(seats[2] as Seat), memberId: null } }, 'promoting the learner'],
   ])('shows the step of a membership change', (changes, step) => {
     const add = { seat: 's9', peerUrl: 'http://10.0.0.9:31000', memberId: null };
     const intent = {
@@ -241,7 +238,7 @@ describe('the published view', () => {
 describe('the health of a member', () => {
   const voters = members.map((member) => ({ ...member, isLearner: false }));
   const lists = { isLearner: false, confirmedMembers: voters, localMembers: voters };
-  /** Three voters that serve, `changes` laid over what each one's etcd reports. */
+  /** Builds three serving voters. `changes` overrides fields in each voter's etcd status. */
   const views = (changes: Partial<Probe> = {}): Readonly<Record<string, MemberView>> =>
     Object.fromEntries(
       seats.map((one, at) => [
@@ -254,12 +251,12 @@ describe('the health of a member', () => {
   it.each([
     ['all serve', formed, views(), 3],
     [
-      'etcd reports that one is corrupt',
+      'etcd reports that a member is corrupt',
       formed,
       views({ alarms: [{ memberId: 'a0', alarm: 'CORRUPT' }] }),
       2,
     ],
-    ['one is being defragmented', { ...formed, disruption: defragmented }, views(), 2],
+    ['a member is being defragmented', { ...formed, disruption: defragmented }, views(), 2],
   ])('is the same in header, table, JSON and metrics when %s', async (_, ours, reported, healthy) => {
     const shown = published(snapshot(ours, reported));
     const text = renderStatus(shown, plain);

@@ -40,7 +40,7 @@ const rollout = (changes: Partial<Rollout> = {}): Rollout => ({
   ...changes,
 });
 
-/** An observation of nothing except an archive, or none. */
+/** Builds an observation that contains only the given archive state. */
 function seeing(archive: ArchiveSight | null): Observation {
   const world = new SmallWorld();
   world.archive = archive;
@@ -59,7 +59,7 @@ function planOf(
 }
 const treeOf = (...args: Parameters<typeof planOf>): string => planTree(planOf(...args));
 
-test('is complete if every member runs as the options say', () => {
+test('is complete if every member runs the target configuration', () => {
   expect(treeOf(cluster(['etcd-0', 'etcd-1', 'etcd-2']))).toMatchInlineSnapshot(`
     "update (serial strategy) (COMPLETE)
     └─ etcd (serial strategy) (COMPLETE)
@@ -70,13 +70,13 @@ test('is complete if every member runs as the options say', () => {
   `);
 });
 
-test('waits for an operator before another artifact, and says that no full backup is taken', () => {
+test('waits for an operator before changing the tarball, and warns that there will be no backup', () => {
   expect(treeOf(cluster([]))).toMatchInlineSnapshot(`
     "update (serial strategy) (WAITING)
     └─ etcd (serial strategy) (WAITING)
-       ├─ etcd-0:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no archive: no full backup is taken; waits for etcd-mesos update start
-       ├─ etcd-1:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no archive: no full backup is taken; waits for etcd-mesos update start
-       └─ etcd-2:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no archive: no full backup is taken; waits for etcd-mesos update start
+       ├─ etcd-0:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no full backup will be taken because no archive is configured; to start, run etcd-mesos update start
+       ├─ etcd-1:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no full backup will be taken because no archive is configured; to start, run etcd-mesos update start
+       └─ etcd-2:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no full backup will be taken because no archive is configured; to start, run etcd-mesos update start
     "
   `);
 });
@@ -101,13 +101,13 @@ test('shows the full backup before an upgrade if there is an archive', () => {
   ]).toMatchInlineSnapshot(`
     [
       [
-        "PENDING a full backup is taken before the first member gets another minor version of etcd; waits for etcd-mesos update start",
+        "PENDING a full backup will be taken before the etcd minor version changes; to start, run etcd-mesos update start",
       ],
       [
-        "STARTING waits for a verified full backup",
+        "STARTING waiting for a verified full backup",
       ],
       [
-        "COMPLETE the full backup of 1970-01-01T00:00:05.000Z is kept",
+        "COMPLETE keeping the full backup from 1970-01-01T00:00:05.000Z",
       ],
       [
         "COMPLETE skipped by bob at 10.0.0.9 at 1970-01-01T00:00:00.000Z",
@@ -117,7 +117,7 @@ test('shows the full backup before an upgrade if there is an archive', () => {
   `);
 });
 
-test('shows the current member, a skipped one, and who has paused it', () => {
+test('shows the member being updated, a skipped member, and who paused the plan', () => {
   const at = { by: 'bob at 10.0.0.9', atMs: 0 };
   const plans = {
     paused: [{ plan: 'update' as const, ...at }],
@@ -127,8 +127,8 @@ test('shows the current member, a skipped one, and who has paused it', () => {
   expect(treeOf(cluster([], { rollout: rollout({ step }), plans }))).toMatchInlineSnapshot(`
     "update (serial strategy) (WAITING)
     └─ etcd (serial strategy) (WAITING)
-       ├─ etcd-0:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no archive: no full backup is taken; paused by bob at 10.0.0.9 since 1970-01-01T00:00:00.000Z
-       ├─ etcd-1:[server] (STARTED): it is being updated, until it serves again
+       ├─ etcd-0:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no full backup will be taken because no archive is configured; paused by bob at 10.0.0.9 since 1970-01-01T00:00:00.000Z
+       ├─ etcd-1:[server] (STARTED): updating the member and waiting for it to become healthy
        └─ etcd-2:[server] (COMPLETE): skipped by bob at 10.0.0.9 at 1970-01-01T00:00:00.000Z
 
     Paused by bob at 10.0.0.9 since 1970-01-01T00:00:00.000Z
@@ -142,12 +142,12 @@ test('shows a failure', () => {
   expect(treeOf(ours)).toMatchInlineSnapshot(`
     "update (serial strategy) (ERROR)
     └─ etcd (serial strategy) (ERROR)
-       ├─ etcd-0:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no archive: no full backup is taken
+       ├─ etcd-0:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no full backup will be taken because no archive is configured
        ├─ etcd-1:[server] (ERROR): it did not serve again in 600 s: broken
-       └─ etcd-2:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no archive: no full backup is taken
+       └─ etcd-2:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no full backup will be taken because no archive is configured
 
     Errors:
-    - etcd-1: it did not serve again in 600 s: broken (1970-01-01T00:00:00.000Z); no other member is updated
+    - etcd-1: it did not serve again in 600 s: broken (1970-01-01T00:00:00.000Z); no further members will be updated
     "
   `);
   expect(planOf(ours).status).toBe('ERROR');
@@ -163,7 +163,7 @@ test('waits for an operator twice with a canary', () => {
   expect(planOf(held, 'update', { spec }).phases[0]?.steps[0]?.message).toContain('plan continue update');
 });
 
-test('shows who has paused it', () => {
+test('shows who paused the plan', () => {
   const ours = cluster([]);
   const paused = [{ plan: 'recovery' as const, by: 'bob', atMs: 0 }];
   const plans = { paused, forced: [] };

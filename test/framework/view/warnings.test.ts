@@ -32,7 +32,7 @@ describe('the warning about a majority in one zone or host', () => {
     expect(codesOf(inZones(size, zones))).toEqual(codes);
   });
 
-  it('also covers hosts, and has the numbers', () => {
+  it('also covers hosts, and includes the member counts', () => {
     expect(concentrationsOf(inZones(3, [null, null], { hostname: 'agent-1' }))).toEqual([
       {
         code: 'host-holds-majority',
@@ -41,7 +41,7 @@ describe('the warning about a majority in one zone or host', () => {
     ]);
   });
 
-  it('does not count seats that are given up', () => {
+  it('does not count abandoned seats', () => {
     const lost = { lost: { cause: 'agent-gone', message: 'gone' } } as const;
     expect(codesOf(inZones(3, ['z1', 'z1'], lost))).toEqual([]);
   });
@@ -73,22 +73,22 @@ function warningsAt(percent: number, uncompactedHours: number): readonly string[
 }
 
 describe('the warning about the quota', () => {
-  it('comes early if nobody compacts the history, and names the option that does', () => {
+  it('is raised early if the history is not compacted, and suggests auto-compaction', () => {
     expect(warningsAt(49, 100)).toEqual([]);
     expect(warningsAt(50, 23)).toEqual([]);
     expect(warningsAt(50, 30)).toEqual([
-      'history-not-compacted: etcd-0 uses 50 % of its quota, and nobody has compacted its history for 30 hours: ' +
+      'history-not-compacted: etcd-0 uses 50 % of its quota, and its history has not been compacted for 30 hours: ' +
         'set --auto-compaction-retention',
     ]);
   });
 
-  it('comes at 80 % in any case', () => {
+  it('is always raised at 80 %', () => {
     const text =
       'nearly-full: etcd-0 uses 80 % of its quota; at 100 % etcd rejects writes: see etcd-mesos space';
     expect(warningsAt(79, 0)).toEqual([]);
     expect(warningsAt(80, 0)).toEqual([text]);
     expect(warningsAt(80, 30)).toEqual([
-      `${text}, and nobody has compacted its history for 30 hours: set --auto-compaction-retention`,
+      `${text}, and its history has not been compacted for 30 hours: set --auto-compaction-retention`,
     ]);
   });
 });
