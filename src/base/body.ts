@@ -4,7 +4,7 @@ export interface BodyText {
   readonly isComplete: boolean;
 }
 
-/** Reads a UTF-8 text of at most `bytesMax` bytes. The rest is not read. Rejects if the body does. */
+/** Reads up to `bytesMax` bytes of the body as UTF-8 and leaves the rest unread. Rejects if the stream fails. */
 export async function readBody(body: AsyncIterable<Uint8Array>, bytesMax: number): Promise<BodyText> {
   const decoder = new TextDecoder();
   let text = '';
@@ -18,7 +18,7 @@ export async function readBody(body: AsyncIterable<Uint8Array>, bytesMax: number
   return { text: text + decoder.decode(), isComplete: true };
 }
 
-/** Parses JSON. Returns `undefined`, which no schema accepts, if the text is not JSON. */
+/** Parses JSON. Returns `undefined` for invalid JSON, so that schema validation of the result fails. */
 export function jsonOf(text: string): unknown {
   try {
     return JSON.parse(text);

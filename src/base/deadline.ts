@@ -1,27 +1,27 @@
 import { CodedError } from './errors.ts';
 import type { Clock } from './ports.ts';
 
-/** A time limit has passed. */
+/** Thrown when a deadline expires. */
 export class DeadlineError extends CodedError<'deadline-passed'> {}
 
-/** A signal that aborts when the time has passed, or when the caller's signal aborts. */
+/** Provides a signal that aborts when the deadline expires or the caller's signal aborts. */
 export interface Deadline {
-  /** Its reason is a {@link DeadlineError}, or the reason of the caller's signal. */
+  /** The abort reason is either a {@link DeadlineError} or the abort reason of the caller's signal. */
   readonly signal: AbortSignal;
-  /** Whether the time passed before {@link lift} was called. */
+  /** Whether the deadline expired before {@link lift} was called. */
   readonly passed: boolean;
   /**
-   * Removes the time limit, for example when the head of an endless answer has arrived. The caller's signal still
-   * counts.
+   * Removes the time limit, for example once the headers of a streaming response have arrived. The caller can still
+   * abort through its own signal.
    */
   lift(): void;
   /** Aborts immediately. */
   cancel(): void;
-  /** Removes the timer and the listener on the caller's signal. Always call this or `cancel` in the end. */
+  /** Removes the timer and the listener on the caller's signal. Always call `release` or `cancel` when done. */
   release(): void;
 }
 
-/** Starts a deadline of `durationMs` from now, within `signal`. */
+/** Starts a deadline that expires after `durationMs`, or aborts earlier if `signal` aborts. */
 export function startDeadline(clock: Clock, durationMs: number, signal: AbortSignal): Deadline {
   const controller = new AbortController();
   const timer = new AbortController();
@@ -35,7 +35,7 @@ export function startDeadline(clock: Clock, durationMs: number, signal: AbortSig
   void clock.sleep(durationMs, timer.signal).then(() => {
     if (timer.signal.aborted) return;
     passed = true;
-    controller.abort(new DeadlineError('deadline-passed', `${durationMs} ms have passed`));
+    controller.abort(new DeadlineError('deadline-passed', `timed out after ${durationMs} ms`));
   });
   const release = (): void => {
     timer.abort();
@@ -55,10 +55,7 @@ export function startDeadline(clock: Clock, durationMs: number, signal: AbortSig
   };
 }
 
-/**
- * Runs `work` for at most `durationMs`. Rejects when the time has passed or `signal` aborts, even if `work`
- * continues.
- */
+/** Runs `work` with a timeout. Rejects after `durationMs` or when `signal` aborts, even if `work` keeps running. */
 export async function withDeadline<T>(
   clock: Clock,
   durationMs: number,
@@ -73,7 +70,7 @@ export async function withDeadline<T>(
   }
 }
 
-/** Resolves or rejects like `promise`, or rejects with the reason of `signal` if that aborts first. */
+/** Waits for `promise`. If `signal` aborts first, rejects with the abort reason. */
 export async function orAborted<T>(signal: AbortSignal, promise: Promise<T>): Promise<T> {
   let listener = (): void => {};
   const aborted = new Promise<never>((_resolve, reject) => {

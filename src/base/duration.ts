@@ -12,8 +12,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 export const DURATION_MS_MAX = 366 * 86_400_000;
 
 /**
- * Parses `1500ms`, `240s`, `20m`, `1h30m`, `4w`. A number without a unit means seconds, as in the options of 2015.
- * @returns milliseconds, an integer from 0 to {@link DURATION_MS_MAX}; `null` if the text is not a duration
+ * Parses a duration such as `1500ms`, `240s`, `20m`, `1h30m` or `4w`. A number without a unit means seconds, for
+ * compatibility with the original etcd-mesos.
+ * @returns the milliseconds as an integer from 0 to {@link DURATION_MS_MAX}, or `null` if the text is invalid
  */
 export function parseDurationMs(text: string): number | null {
   const trimmed = text.trim();
@@ -27,7 +28,7 @@ export function parseDurationMs(text: string): number | null {
 
 const ROUND_MS = [604_800_000, 86_400_000, 3_600_000, 60_000, 1000] as const;
 
-/** Uses the two largest units and rounds down, such as `3d4h` or `2m5s`. Below a second it uses milliseconds. */
+/** Formats a duration rounded down to its two largest units (`3d4h`, `2m5s`), or in ms if under a second. */
 export function formatAge(durationMs: number): string {
   if (durationMs < 1000) return formatDuration(Math.max(0, Math.round(durationMs)));
   const largest = ROUND_MS.findIndex((unitMs) => durationMs >= unitMs);
@@ -35,7 +36,7 @@ export function formatAge(durationMs: number): string {
   return formatDuration(Math.floor(durationMs / leastMs) * leastMs);
 }
 
-/** The shortest exact text that {@link parseDurationMs} accepts: `20m`, `1h30m`, `1500ms`, `0s`. */
+/** Formats a duration exactly, in a form that {@link parseDurationMs} accepts, such as `1h30m` or `1500ms`. */
 export function formatDuration(durationMs: number): string {
   if (durationMs === 0) return '0s';
   if (durationMs % 1000 !== 0) return `${Math.round(durationMs)}ms`;

@@ -1,11 +1,11 @@
 /**
- * The base class of all errors that this project throws on purpose. Each subclass has its own codes. Programs use
- * `code`, people read `message` and `hint`.
+ * The base class for all expected errors in this project. Each subclass defines its own codes. `code` is for programs,
+ * while `message` and `hint` are for users.
  */
 export abstract class CodedError<Code extends string> extends Error {
-  /** Stays the same in later releases. */
+  /** The error code, which is stable across releases. */
   readonly code: Code;
-  /** A sentence that says what to do. */
+  /** Tells the user how to fix the problem. */
   readonly hint: string | undefined;
 
   constructor(code: Code, message: string, options: { cause?: unknown; hint?: string } = {}) {
@@ -16,17 +16,17 @@ export abstract class CodedError<Code extends string> extends Error {
   }
 }
 
-/** The hint of the error, or `fallback` if it has none. */
+/** Returns the error's hint, or `fallback` if the error has no hint. */
 export function hintOf(error: unknown, fallback: string): string {
   return (error instanceof CodedError ? error.hint : undefined) ?? fallback;
 }
 
-/** Whether it is a system error with one of these codes, such as ENOENT. */
+/** Whether `error` is a system error with one of the given codes, such as ENOENT. */
 export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
   return error instanceof Error && 'code' in error && codes.includes(String(error.code));
 }
 
-/** The message and the messages of all causes in one line, without repetitions. */
+/** Joins the messages of an error and its causes into one line, skipping duplicates. */
 export function describeError(error: unknown): string {
   const parts: string[] = [];
   let current: unknown = error;

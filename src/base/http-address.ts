@@ -2,12 +2,12 @@ const SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
 const LOOPBACK = /^(localhost|127\.\d{1,3}\.\d{1,3}\.\d{1,3}|\[::1\])$/i;
 
 /**
- * Parses the address of an HTTP server as people type it. Without a scheme it uses `http` and `defaultPort`. Returns
- * `null` if the text is not exactly one HTTP address.
+ * Parses a user-supplied HTTP server address. An address without a scheme defaults to `http` and `defaultPort`. Returns
+ * `null` if the text is not a single valid HTTP address.
  */
 export function parseHttpAddress(text: string, defaultPort: number): URL | null {
   const trimmed = text.trim();
-  // URL would accept a number, and would read http:/host as the host "http".
+  // The URL parser would accept a bare number as a host, and would parse `http:/host` as the host "http".
   if (/^(\d+|https?:\/?[^/].*)$/i.test(trimmed)) return null;
   const hasScheme = SCHEME.test(trimmed);
   const url = /\s/.test(trimmed) ? null : URL.parse(hasScheme ? trimmed : `http://${trimmed}`);
@@ -17,7 +17,7 @@ export function parseHttpAddress(text: string, defaultPort: number): URL | null 
   return url;
 }
 
-/** Whether the text contains a port. URL does not show this, because it removes the default port of the scheme. */
+/** Whether the address has an explicit port. A parsed `URL` cannot show this because it drops default ports. */
 export function hasPort(text: string): boolean {
   return /^([a-z][a-z0-9+.-]*:\/\/)?(\[[^\]]*\]|[^/:]*):\d+(\/|$)/i.test(text.trim());
 }
@@ -27,12 +27,12 @@ export function baseOf(url: URL): string {
   return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`;
 }
 
-/** Whether the URL leads to this machine. */
+/** Whether the URL's host is a loopback address. */
 export function isLoopback({ hostname }: URL): boolean {
   return LOOPBACK.test(hostname);
 }
 
-/** A host and a port as in a URL: an IPv6 address is in brackets. */
+/** Formats `host:port` for a URL, with brackets around an IPv6 address. */
 export function hostPort(host: string, port: number): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }

@@ -8,7 +8,7 @@ export function keepNewest<Key>(entries: Map<Key, unknown> | Set<Key>, max: numb
 
 const REMEMBERED_MAX = 512;
 
-/** Adds an entry as the newest one, and keeps the newest 512. */
+/** Inserts or refreshes an entry, and evicts the oldest entries if there are more than 512. */
 export function remember<Key, Value>(entries: Map<Key, Value>, key: Key, value: Value): void {
   entries.delete(key);
   entries.set(key, value);

@@ -1,11 +1,11 @@
 import { CodedError } from './errors.ts';
 
 /*
- * Interfaces to the machine and the network. Each has a real implementation (`src/runtime`), a simulated one
- * (`test/sim`) and one test suite that both pass (`test/contract`).
+ * Interfaces to the operating system and the network. Each interface has a real implementation (`src/runtime`) and a
+ * simulated one (`test/sim`). Both must pass the same contract tests (`test/contract`).
  */
 
-/** Use wall time for people and records, and monotonic time to measure and to wait. */
+/** Use wall-clock time for displayed and stored timestamps, and monotonic time for durations and timeouts. */
 export interface Clock {
   /** Milliseconds since 1970. May jump forwards and backwards. */
   wallMs(): number;
@@ -18,19 +18,18 @@ export interface Clock {
   sleep(durationMs: number, signal?: AbortSignal): Promise<void>;
 }
 
-/** Random numbers for delays and choices, not for secrets. */
+/** A source of random numbers for jitter and random selection. Do not use it for secrets. */
 export interface Random {
   /** Uniform in [0, 1). */
   next(): number;
 }
 
-/** Unique identifiers. */
 export interface Ids {
   /** A new lower-case UUID. */
   uuid(): string;
 }
 
-/** Writes one line for each event. `event` is a constant text in lower case; variable parts are in `fields`. */
+/** Writes one log line per event. `event` must be a constant lower-case string. Put variable data in `fields`. */
 export interface Logger {
   debug(event: string, fields?: LogFields): void;
   info(event: string, fields?: LogFields): void;
@@ -41,52 +40,52 @@ export interface Logger {
 }
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** HTTP requests whose answers may be endless streams, as from Mesos masters. */
+/** An HTTP client that supports long-lived streaming responses, such as a Mesos master's event stream. */
 export interface HttpTransport {
   /**
-   * Resolves when the head of the response has arrived, or rejects with an `HttpTransportError`. Does not follow
-   * redirects. If `signal` aborts, it rejects; after the head has arrived, the body throws.
+   * Resolves when the response headers arrive, or rejects with an `HttpTransportError`. Does not follow redirects.
+   * Aborting `signal` rejects the promise, or makes the body stream throw if the headers have already arrived.
    */
   request(request: HttpRequest): Promise<HttpResponse>;
 }
 export interface HttpRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
-  /** Absolute, with a scheme. */
+  /** An absolute URL, including the scheme. */
   readonly url: string;
-  /** Lower-case names. */
+  /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
   readonly signal: AbortSignal;
 }
 export interface HttpResponse {
   readonly status: number;
-  /** Lower-case names. */
+  /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   /**
-   * Can be read once. Throws an `HttpTransportError` if the connection breaks. Leaving the loop closes the
-   * connection.
+   * The body can be read only once, and throws an `HttpTransportError` if the connection breaks. Stopping the iteration
+   * early closes the connection.
    */
   readonly body: AsyncIterable<Uint8Array>;
 }
 
-/** Stores the record of a cluster with compare-and-set, and small append-only logs. */
+/** Stores the cluster record using compare-and-set. Also stores a few small append-only logs. */
 export interface StateStore {
   /** Returns `null` if nothing is stored. Rejects with a `StateStoreError` if the stored data cannot be read. */
   load(): Promise<StoredState | null>;
   /**
-   * Resolves with the new version when the data is durable. `expectedVersion` is `null` for the first save. Rejects
-   * with code `conflict` if the stored version is different, because another process has written; with `too-large` if
-   * the record is too large.
+   * Resolves with the new version once the data is durable. Pass `null` as `expectedVersion` for the first save.
+   * Rejects with code `conflict` if another process has changed the stored version. Rejects with code `too-large` if
+   * the record exceeds the size limit.
    */
   save(bytes: Uint8Array, expectedVersion: string | null): Promise<string>;
   /**
-   * Adds an entry to a log, which keeps the newest {@link LOG_ENTRIES_MAX}. Rejects with code `too-large` if the
-   * entry has more than {@link LOG_ENTRY_BYTES_MAX} bytes as a JSON string.
+   * Appends an entry to a log. Each log keeps its newest {@link LOG_ENTRIES_MAX} entries. Rejects with code `too-large`
+   * if the JSON-encoded entry exceeds {@link LOG_ENTRY_BYTES_MAX} bytes.
    */
   append(kind: LogKind, entry: string): Promise<void>;
-  /** Oldest first. */
+  /** Returns the log entries, oldest first. */
   read(kind: LogKind): Promise<readonly string[]>;
-  /** Deletes the record and the logs: the next {@link load} returns `null`. Can be repeated. */
+  /** Deletes the record and the logs, so that the next {@link load} returns `null`. This call is idempotent. */
   clear(): Promise<void>;
 }
 export interface StoredState {
@@ -98,32 +97,32 @@ export type LogKind = (typeof LOG_KINDS)[number];
 export const LOG_ENTRIES_MAX = 200;
 export const LOG_ENTRY_BYTES_MAX = 64 * 1024;
 
-/** The election of one active scheduler. */
+/** Elects the active scheduler. */
 export interface Leadership {
   /**
-   * Resolves when this process becomes the leader. Rejects when `signal` aborts. Can be called again when the term is
-   * over.
+   * Resolves when this process becomes the active scheduler, or rejects if `signal` aborts. This method can be called
+   * again after the term has ended.
    */
   lead(signal: AbortSignal): Promise<LeadershipTerm>;
-  /** The API's base URL of the current leader, as far as known; `null` if there is none. */
+  /** Returns the last known API base URL of the active scheduler, or `null` if no scheduler is active. */
   leaderUrl(): string | null;
 }
-/** The time during which this process is the leader. */
+/** The period during which this process is the active scheduler. */
 export interface LeadershipTerm {
-  /** Aborts as soon as another process may be the leader. After that, nothing new may be started. */
+  /** Aborts as soon as another scheduler could have become active. Do not start any new work after the abort. */
   readonly over: AbortSignal;
   /**
-   * Whether this process is still the leader, according to the clock. Check it directly before every action that only
-   * a leader may do: after a process was stopped for a while, it may run for a moment before {@link over} aborts.
+   * Uses the clock to check that the term has not expired. Call this immediately before any action that only the active
+   * scheduler may take, because a process that resumes after a pause can run briefly before {@link over} aborts.
    */
   holds(): boolean;
-  /** Ends the term, so that the next leader does not have to wait until the session expires. */
+  /** Ends the term, so that a standby can take over without waiting for the session to expire. */
   resign(): Promise<void>;
 }
 
-/** Operating system processes. */
+/** Starts operating system processes. */
 export interface Processes {
-  /** Resolves when the process runs. Rejects with a `ProcessError` if it cannot be started. */
+  /** Resolves once the process is running. Rejects with a `ProcessError` if the process cannot be started. */
   start(spec: ProcessSpec): Promise<RunningProcess>;
 }
 export interface ProcessSpec {
@@ -131,29 +130,29 @@ export interface ProcessSpec {
   readonly args: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
-  /** Called for each line of stdout and stderr, without the line break, cut at 64 KiB. */
+  /** Called for each line of stdout and stderr. Lines exclude the newline and are truncated to 64 KiB. */
   readonly onLine?: (line: string, stream: 'stdout' | 'stderr') => void;
 }
 export interface RunningProcess {
   readonly pid: number;
-  /** Resolves when the process has ended and was reaped. */
+  /** Resolves once the process has exited and been reaped. */
   readonly exit: Promise<ProcessExit>;
-  /** Has no effect after the process has ended. */
+  /** Does nothing if the process has already exited. */
   signal(signal: 'SIGTERM' | 'SIGKILL' | 'SIGQUIT'): void;
 }
 export interface ProcessExit {
-  /** `null` if a signal ended it. */
+  /** The exit code, or `null` if the process was killed by a signal. */
   readonly code: number | null;
   readonly signal: string | null;
 }
 
-/** `untrusted`: the server's certificate is not valid. `malformed`: the answer is not HTTP. */
+/** `untrusted` means that the server's certificate is invalid. `malformed` means that the response is not HTTP. */
 export class HttpTransportError extends CodedError<
   'connect-failed' | 'untrusted' | 'connection-lost' | 'malformed' | 'aborted'
 > {}
-/** The record cannot be read or stored. `conflict`: another process has changed it. */
+/** Thrown if the record cannot be read or saved. `conflict` means that another process changed the record. */
 export class StateStoreError extends CodedError<
   'conflict' | 'unreadable' | 'corrupt' | 'unavailable' | 'too-large'
 > {}
-/** A program cannot be started. */
+/** Thrown if a program cannot be started. */
 export class ProcessError extends CodedError<'not-found' | 'not-executable' | 'start-failed'> {}

@@ -1,8 +1,8 @@
 const SHOWN_CHARACTERS_MAX = 200;
 
 /**
- * Makes untrusted text safe for a terminal: it replaces all characters that end a line, move the cursor, change
- * colours or reverse the direction of writing.
+ * Makes untrusted text safe to print on a terminal. Replaces every character that could break the line, move the
+ * cursor, change colours or reverse the text direction.
  */
 export function printable(text: string): string {
   return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, '�');
@@ -16,7 +16,7 @@ export function printableAll<T>(value: T): T {
   return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, printableAll(inner)])) as T;
 }
 
-/** The same JSON, but the characters that {@link printable} replaces are escaped, such as `\\u202e`. */
+/** Escapes unprintable characters in JSON text (for example as `\\u202e`). See {@link printable}. */
 export function printableJson(json: string): string {
   return json.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (found) =>
     found === '\n'
@@ -27,26 +27,23 @@ export function printableJson(json: string): string {
 
 const escapeOf = (unit: number): string => `\\u${unit.toString(16).padStart(4, '0')}`;
 
-/** The answer of a server in one line. For a web page, its first line of text. */
+/** Shortens a server's response to one line. If the response is HTML, returns its first line of text. */
 export function answerExcerpt(answer: string): string {
   const isPage = /^\s*<(!doctype|html)/i.test(answer);
   const lines = isPage ? answer.replace(/<[^<>]*>/g, ' ').split('\n') : [answer];
   return excerpt((lines.find((line) => /\w/.test(line)) ?? '').replace(/\s+/g, ' ').trim());
 }
 
-/** The beginning of an untrusted text, for a message. */
+/** Truncates and sanitizes untrusted text so that it can be quoted in a message. */
 export function excerpt(text: string): string {
   const rest = text.length - SHOWN_CHARACTERS_MAX;
-  return printable(rest <= 0 ? text : `${text.slice(0, SHOWN_CHARACTERS_MAX)}… (${rest} characters more)`);
+  return printable(rest <= 0 ? text : `${text.slice(0, SHOWN_CHARACTERS_MAX)}… (${rest} more characters)`);
 }
 
-/**
- * White space other than an ordinary space, and characters without a width. They are never part of a name or a
- * secret.
- */
+/** Matches unusual whitespace and zero-width characters, which never belong in a name or a secret. */
 const INVISIBLE = /[\p{Cf}\u00A0\u2000-\u200A\u2028\u2029\u202F\u205F\u3000]/u;
 
-/** The first invisible character in Unicode notation, such as `U+00A0`; `null` if there is none. */
+/** Returns the code point of the first invisible character, such as `U+00A0`, or `null` if there is none. */
 export function invisibleIn(text: string): string | null {
   const [found] = INVISIBLE.exec(text) ?? [];
   if (found === undefined) return null;

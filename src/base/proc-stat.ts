@@ -1,17 +1,17 @@
-/** The content of `/proc/<pid>/stat`. Only a PID and its start together identify a process, because PIDs are reused. */
+/** Fields of `/proc/<pid>/stat`. PIDs are reused, so a process is identified by its PID plus its start time. */
 export interface ProcStat {
-  /** `R`, `S`, `D`, `T` (stopped), `Z` (ended, but not reaped), `X` (ending) … */
+  /** The process state, such as `R`, `S`, `D`, `T` (stopped), `Z` (zombie) or `X` (dead). */
   readonly state: string;
   readonly parentPid: number;
   readonly groupId: number;
   readonly sessionId: number;
-  /** Clock ticks between the boot of the machine and the start of the process. */
+  /** The process start time, in clock ticks since boot. */
   readonly startTicks: number;
 }
 
-/** @param text decoded with any encoding that keeps ASCII */
+/** @param text the file contents, decoded with any ASCII-compatible encoding */
 export function parseProcStat(text: string): ProcStat {
-  // The name in parentheses may contain anything, even `) S 1`, so the other fields start after the last parenthesis.
+  // The command name is in parentheses and may itself contain `)`, so parse from the last closing parenthesis.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return {
     state: fields[0] ?? '',

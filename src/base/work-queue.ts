@@ -1,4 +1,4 @@
-/** Runs tasks one at a time, in the order of the calls. If one fails, the next one runs nevertheless. */
+/** Runs tasks one at a time, in the order they were submitted. A failed task does not block later tasks. */
 export type WorkQueue = <T>(work: () => Promise<T>) => Promise<T>;
 
 export function createWorkQueue(): WorkQueue {

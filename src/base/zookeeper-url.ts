@@ -3,24 +3,22 @@ import { hostPort } from './http-address.ts';
 /** A ZooKeeper ensemble and a path in it, such as `zk://10.0.0.1:2181,10.0.0.2:2181/mesos`. */
 export interface ZooKeeperUrl {
   readonly servers: readonly { readonly host: string; readonly port: number }[];
-  /** Absolute, without a trailing slash; `/` for the root. */
+  /** An absolute path without a trailing slash, or `/` for the root. */
   readonly path: string;
 }
 
-/** The default client port of ZooKeeper. */
 const PORT_DEFAULT = 2181;
 const SERVERS_MAX = 15;
 const PATH_LENGTH_MAX = 512;
-/** ZooKeeper also accepts characters that cannot be typed. */
+/** Allows only printable ASCII in a path component, which is stricter than ZooKeeper itself. */
 const PATH_PART = /^(?!\.\.?$)[\x21-\x7e]+$/;
 const HOST = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]{1,253})$/;
 
-/** Whether the text starts like a ZooKeeper URL. */
 export function isZooKeeperUrl(text: string): boolean {
   return /^zk:\/\//i.test(text.trim());
 }
 
-/** Returns `null` if it is not valid, or contains credentials, which must be in a file. */
+/** Returns `null` if the URL is invalid or contains credentials. Credentials must be supplied in a file. */
 export function parseZooKeeperUrl(text: string): ZooKeeperUrl | null {
   const match = /^zk:\/\/([^/@\s]+)(\/\S*)?$/i.exec(text.trim());
   const servers = match?.[1]?.split(',').map(parseServer) ?? [];

@@ -9,7 +9,7 @@ describe('a body', () => {
     expect(await readBody(streamOf([]), 0)).toEqual({ text: '', isComplete: true });
   });
 
-  test('is cut at the limit, and the rest is not read', async () => {
+  test('is truncated at the limit, and the rest is not read', async () => {
     let chunks = 0;
     async function* endless() {
       for (;;) {
@@ -21,7 +21,7 @@ describe('a body', () => {
     expect(chunks).toBe(3);
   });
 
-  test('that breaks rejects with its error', async () => {
+  test('rejects with the stream error if reading fails', async () => {
     async function* broken() {
       yield new Uint8Array(1);
       throw new Error('reset');

@@ -3,18 +3,21 @@ import { orAborted, startDeadline, withDeadline } from '../../src/base/deadline.
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 
 describe('a deadline', () => {
-  it('aborts when its time has passed', async () => {
+  it('aborts when it expires', async () => {
     const clock = createVirtualClock();
     const deadline = startDeadline(clock, 100, new AbortController().signal);
     await clock.advance(99);
     expect(deadline.signal.aborted).toBe(false);
     await clock.advance(1);
-    expect(deadline.signal.reason).toMatchObject({ code: 'deadline-passed', message: '100 ms have passed' });
+    expect(deadline.signal.reason).toMatchObject({
+      code: 'deadline-passed',
+      message: 'timed out after 100 ms',
+    });
     expect(deadline.passed).toBe(true);
     deadline.release();
   });
 
-  it('aborts with the caller’s signal, even if that aborted before', async () => {
+  it('aborts with the caller’s signal, even if the signal was already aborted', async () => {
     const clock = createVirtualClock();
     const controller = new AbortController();
     const deadline = startDeadline(clock, 100, controller.signal);
@@ -26,7 +29,7 @@ describe('a deadline', () => {
     expect(clock.pending).toBe(0);
   });
 
-  it('follows only the caller’s signal after lift, and nothing after release', async () => {
+  it('can be aborted only by the caller after lift(), and never aborts after release()', async () => {
     const clock = createVirtualClock();
     const controller = new AbortController();
     const lifted = startDeadline(clock, 100, controller.signal);
@@ -48,7 +51,7 @@ describe('a deadline', () => {
 });
 
 describe('withDeadline', () => {
-  it('returns the result or the error of work that ends in time', async () => {
+  it('returns the result or the error of work that finishes in time', async () => {
     const clock = createVirtualClock();
     const { signal } = new AbortController();
     expect(await withDeadline(clock, 100, signal, async () => await Promise.resolve(7))).toBe(7);

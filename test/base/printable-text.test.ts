@@ -26,7 +26,7 @@ describe('printable replaces', () => {
   });
 });
 
-test('printableJson keeps the value of the JSON and shows all characters', () => {
+test('printableJson escapes unprintable characters without changing the parsed value', () => {
   const value = { reason: 'a\u202eb \u{e0041} Zürich\n' };
   const json = printableJson(JSON.stringify(value, null, 2));
   expect(JSON.parse(json)).toEqual(value);
@@ -34,7 +34,7 @@ test('printableJson keeps the value of the JSON and shows all characters', () =>
 });
 
 test('an excerpt ends with the number of omitted characters', () => {
-  expect(excerpt('a'.repeat(1_000))).toBe(`${'a'.repeat(200)}… (800 characters more)`);
+  expect(excerpt('a'.repeat(1_000))).toBe(`${'a'.repeat(200)}… (800 more characters)`);
 });
 
 test.for([
@@ -50,6 +50,6 @@ test.for([
   ],
   ['two lines', 'Failed to validate\n  scheduler::Call', 'Failed to validate scheduler::Call'],
   ['nothing', ' \n', ''],
-] as const)('the excerpt of an answer with %s is one line of text', ([, answer, expected]) => {
+] as const)('the excerpt of a response with %s is one line of text', ([, answer, expected]) => {
   expect(answerExcerpt(answer)).toBe(expected);
 });
