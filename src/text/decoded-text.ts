@@ -1,22 +1,21 @@
 import { CodedError } from '../base/errors.ts';
 
-/** The bytes are not a text. */
+/** Thrown if a file cannot be decoded as text. */
 export class TextError extends CodedError<'not-text'> {}
 
 /**
- * Decodes a file from any editor: UTF-8 or UTF-16, with or without a byte order mark, and with line breaks of Unix or
- * Windows. In the result, lines end with `\n`. Throws a {@link TextError}, whose message contains no part of the
- * text.
- * @param name the name of the file for messages
+ * Decodes a UTF-8 or UTF-16 text file, with or without a byte order mark, and normalizes line endings to LF.
+ * Throws a {@link TextError} if the file is not valid text. The error message never quotes the file's text.
+ * @param name the file name to use in error messages
  */
 export function decodeText(bytes: Uint8Array, name: string): string {
   const decoded = decode(bytes);
   if ('problem' in decoded) {
     throw new TextError('not-text', `${name} contains ${decoded.problem}`, {
-      hint: 'Save it as UTF-8: most editors let you choose the encoding.',
+      hint: 'Save the file as UTF-8. Most editors let you choose the encoding.',
     });
   }
-  // Concatenated files contain the byte order marks of all their parts.
+  // Strip byte order marks on every line, because a concatenated file can contain several.
   return decoded.text.replace(/\r\n?/g, '\n').replace(/^\uFEFF/gm, '');
 }
 
@@ -33,17 +32,17 @@ function decode(bytes: Uint8Array): Decoded {
   const zero = text.indexOf('\0');
   return zero < 0
     ? { text }
-    : { problem: `a zero byte in ${placeAfter(text.slice(0, zero))}, which is not text` };
+    : { problem: `a zero byte in ${positionAfter(text.slice(0, zero))}, so it is not a text file` };
 }
 
 /**
- * Uses the byte order mark, or the zero bytes that UTF-16 has beside each ASCII letter. `null`: neither UTF-8 nor
- * UTF-16.
+ * Detects the encoding from the byte order mark, or from the zero bytes that ASCII characters have in UTF-16. Returns
+ * `null` if the data is neither UTF-8 nor UTF-16.
  */
 function encodingOf([first, second, third, fourth]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' | null {
-  const isMarkedLow = first === 0xff && second === 0xfe;
-  if ((isMarkedLow && third === 0 && fourth === 0) || (first === 0 && second === 0)) return null;
-  if (isMarkedLow || second === 0) return 'utf-16le';
+  const hasLittleEndianBom = first === 0xff && second === 0xfe;
+  if ((hasLittleEndianBom && third === 0 && fourth === 0) || (first === 0 && second === 0)) return null;
+  if (hasLittleEndianBom || second === 0) return 'utf-16le';
   return (first === 0xfe && second === 0xff) || first === 0 ? 'utf-16be' : 'utf-8';
 }
 
@@ -56,7 +55,7 @@ function decodeStrictly(encoding: string, bytes: Uint8Array): string | null {
   }
 }
 
-/** Describes the first byte that is not UTF-8. */
+/** Describes the first byte that is not valid UTF-8. */
 function firstInvalid(bytes: Uint8Array): string {
   const lossy = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);
   let offset = 0;
@@ -64,17 +63,17 @@ function firstInvalid(bytes: Uint8Array): string {
   for (const part of lossy.split('\uFFFD')) {
     before += part;
     offset += new TextEncoder().encode(part).length;
-    // The file may contain a valid U+FFFD.
+    // The decoder replaces invalid bytes with U+FFFD, but the file may also contain a real U+FFFD. Skip real ones.
     if (bytes[offset] !== 0xef || bytes[offset + 1] !== 0xbf || bytes[offset + 2] !== 0xbd) break;
     before += '\uFFFD';
     offset += 3;
   }
   const value = (bytes[offset] ?? 0).toString(16).toUpperCase().padStart(2, '0');
-  return `the byte 0x${value} in ${placeAfter(before)}, which is not UTF-8`;
+  return `the byte 0x${value} in ${positionAfter(before)}, which is not UTF-8`;
 }
 
-/** The position after this text, such as `line 3, column 7`. */
-function placeAfter(text: string): string {
+/** Returns the position just after the end of `text`, such as `line 3, column 7`. */
+function positionAfter(text: string): string {
   const lines = text.split(/\r\n?|\n/);
   return `line ${lines.length}, column ${(lines.at(-1) ?? '').length + 1}`;
 }

@@ -2,15 +2,15 @@ import { type DocumentNode, evaluate, parse, type StringNode, type ValueNode } f
 import { CodedError } from '../base/errors.ts';
 import { invisibleIn, printable } from '../base/printable-text.ts';
 
-/** The text is not valid JSON. Messages contain at most a key or one character of it, so they show no secret. */
+/** Thrown for invalid JSON. To avoid leaking secrets, a message quotes at most one key or one character. */
 export class JsonError extends CodedError<'malformed' | 'too-deep' | 'key-twice'> {}
 
 const DEPTH_MAX = 50;
 const KEY_CHARACTERS_SHOWN = 100;
 
 /**
- * Parses JSON that a person has written. It may contain comments, and a comma after the last item. Throws a {@link
- * JsonError} if it is not JSON, is nested too deeply, or contains a key twice.
+ * Parses hand-written JSON, allowing comments and trailing commas. Throws a {@link JsonError} if the text is malformed,
+ * is nested too deeply, or contains a duplicate key.
  */
 export function parseWrittenJson(text: string): unknown {
   let document: DocumentNode;
@@ -37,20 +37,21 @@ function firstMistake(text: string, error: unknown): string {
 function describeCharacter(found: string): string {
   const invisible = invisibleIn(found);
   if (invisible !== null) return `an invisible character, ${invisible}`;
-  if (/[\u2018-\u201F\u00AB\u00BB]/.test(found)) return `${found}, but the quotation mark of JSON is "`;
-  if (found === '#') return '#, but a comment starts with //';
+  if (/[\u2018-\u201F\u00AB\u00BB]/.test(found))
+    return `${found}, but JSON requires straight double quotes (")`;
+  if (found === '#') return '#, but comments must start with //';
   return `an unexpected ${printable(found)}`;
 }
 
-/** Checks what the parser accepts: depth, repeated keys and line breaks in strings. */
+/** Adds the checks that the parser lacks (nesting depth, duplicate keys, and line breaks in strings). */
 function checkValue(value: ValueNode, text: string): void {
-  const left = [{ node: value, depth: 1 }];
-  for (let next = left.pop(); next !== undefined; next = left.pop()) {
+  const stack = [{ node: value, depth: 1 }];
+  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
     const { node, depth } = next;
     if (node.type === 'String') assertOneLine(node, text);
     if (depth > DEPTH_MAX) throw tooDeep();
     if (node.type === 'Array') {
-      for (const { value } of node.elements) left.push({ node: value, depth: depth + 1 });
+      for (const { value } of node.elements) stack.push({ node: value, depth: depth + 1 });
     }
     if (node.type !== 'Object') continue;
     const lines = new Map<string, number>();
@@ -59,9 +60,9 @@ function checkValue(value: ValueNode, text: string): void {
       const key = name.type === 'String' ? name.value : name.name;
       const earlier = lines.get(key);
       const { line } = name.loc.start;
-      if (earlier !== undefined) throw twice(key, earlier, line);
+      if (earlier !== undefined) throw duplicateKey(key, earlier, line);
       lines.set(key, line);
-      left.push({ node: value, depth: depth + 1 });
+      stack.push({ node: value, depth: depth + 1 });
     }
   }
 }
@@ -77,14 +78,14 @@ function assertOneLine({ loc }: StringNode, text: string): void {
   );
 }
 
-function twice(key: string, first: number, second: number): JsonError {
+function duplicateKey(key: string, first: number, second: number): JsonError {
   const where = first === second ? `line ${first}` : `lines ${first} and ${second}`;
   const name = JSON.stringify(key.slice(0, KEY_CHARACTERS_SHOWN));
   return new JsonError('key-twice', `it contains ${name} twice, in ${where}`, {
-    hint: 'Remove one of them.',
+    hint: 'Remove the duplicate key.',
   });
 }
 
 function tooDeep(): JsonError {
-  return new JsonError('too-deep', `its objects and lists are nested deeper than ${DEPTH_MAX} levels`);
+  return new JsonError('too-deep', `objects and arrays are nested deeper than ${DEPTH_MAX} levels`);
 }

@@ -3,9 +3,9 @@ import { invisibleIn } from '../base/printable-text.ts';
 const CHARACTERS_MAX = 16 * 1024;
 
 /**
- * Explains why a text is not a valid secret, as the end of a sentence that starts with "it"; `null` if it is valid.
- * Shows nothing of the text but an invalid character.
- * @param use `header`: an HTTP header can only contain Latin-1
+ * Returns `null` if the secret is valid, or else a phrase such as "contains an invisible character". The phrase reveals
+ * at most one invalid character of the secret.
+ * @param use `header` if the secret is sent in an HTTP header, which allows only Latin-1 characters
  */
 export function secretProblem(text: string, use: 'any' | 'header'): string | null {
   if (text === '' || text.length > CHARACTERS_MAX || /\s/.test(text))
@@ -13,5 +13,5 @@ export function secretProblem(text: string, use: 'any' | 'header'): string | nul
   const invisible = invisibleIn(text);
   if (invisible !== null) return `contains an invisible character, ${invisible}`;
   const [foreign] = use === 'header' ? (/[^\x21-\xFF]/u.exec(text) ?? []) : [];
-  return foreign === undefined ? null : `contains ${foreign}, which an HTTP header cannot contain`;
+  return foreign === undefined ? null : `contains ${foreign}, which is not allowed in an HTTP header`;
 }

@@ -13,7 +13,7 @@ function problemOf(bytes: Uint8Array): string {
   }
 }
 
-describe('a text that a person has saved', () => {
+describe('a text file', () => {
   it.each(savedForms(TEXT))('is decoded from $form', ({ bytes }) => {
     expect(decodeText(bytes, 'the file').trimEnd()).toBe(TEXT.trimEnd());
   });

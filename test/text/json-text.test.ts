@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseWrittenJson } from '../../src/text/json-text.ts';
 
-describe('JSON that a person has written', () => {
+describe('hand-written JSON', () => {
   it('is parsed', () => {
     expect(parseWrittenJson('{"a": [1, {"b": "c"}, null], "b": {"a": 1}}')).toEqual({
       a: [1, { b: 'c' }, null],
@@ -9,7 +9,7 @@ describe('JSON that a person has written', () => {
     });
   });
 
-  it('may have comments, and commas after the last item', () => {
+  it('may contain comments and trailing commas', () => {
     const text = '{ // a name\n "a": "http://b", /* and\n more */ "c": [1, 2,], }';
     expect(parseWrittenJson(text)).toEqual({ a: 'http://b', c: [1, 2] });
   });
@@ -24,10 +24,10 @@ describe('JSON that a person has written', () => {
   });
 
   it.each([
-    ['{"a": 1 # one\n}', 'line 1 column 9 has #, but a comment starts with //'],
+    ['{"a": 1 # one\n}', 'line 1 column 9 has #, but comments must start with //'],
     ['{"a": 1,, "b": 2}', 'line 1 column 9 has an unexpected ,'],
     ['{\u00a0"a": 1}', 'line 1 column 2 has an invisible character, U+00A0'],
-    ['{"a": \u201cb\u201d}', 'line 1 column 7 has \u201c, but the quotation mark of JSON is "'],
+    ['{"a": \u201cb\u201d}', 'line 1 column 7 has \u201c, but JSON requires straight double quotes (")'],
     ['{"a": "b\nc"}', 'line 1 column 9 has a control character'],
     ['{"a\nb": 1}', 'line 1 column 4 has a control character'],
     ['{"a": 1', 'it ends in line 1, but'],
