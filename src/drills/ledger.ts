@@ -3,38 +3,41 @@ import type { Clock } from '../base/ports.ts';
 import type { KvClient } from '../etcd/port.ts';
 
 /**
- * A steady writer that remembers what was acknowledged to it. What it was not told of may or may not be there;
- * what it was told of must be, whatever happened since.
+ * Writes to etcd continuously and records which writes were acknowledged. An acknowledged write must survive any
+ * failure. An unacknowledged write may or may not have been applied.
  */
 export interface Ledger {
-  /** Writes one entry after another until `signal` aborts; never rejects. */
+  /** Writes entries sequentially until `signal` aborts. Never rejects. */
   run(signal: AbortSignal): Promise<void>;
-  /** Entries acknowledged so far. */
+  /** Returns the number of acknowledged writes. */
   acknowledged(): number;
-  /** Milliseconds, monotonic, of the last acknowledgement; the start where there was none yet. */
+  /** Returns the monotonic time of the last acknowledgement. The initial value is the ledger's creation time. */
   lastAckAtMs(): number;
-  /** The longest time without an acknowledgement that ended, or still lasts, after `sinceMs` (monotonic). */
+  /**
+   * Returns the longest gap between acknowledgements. Considers the current gap and all gaps that ended after `sinceMs`
+   * (monotonic time).
+   */
   longestGapMs(sinceMs: number): number;
-  /** Reads every entry that is acknowledged by now back through one member and returns what is missing or altered. */
+  /** Reads back all acknowledged entries from one member, and returns the keys that are missing or altered. */
   missingFrom(client: KvClient, signal: AbortSignal): Promise<readonly string[]>;
 }
 
 export interface LedgerOptions {
   readonly clock: Clock;
-  /** Client URLs to write through, asked anew for every try. */
+  /** Returns the client URLs to write to. Called before every write. */
   readonly endpoints: () => readonly string[];
   readonly open: (url: string) => KvClient;
-  /** Under which the entries are written. */
+  /** The key prefix for the entries. */
   readonly prefix: string;
   /** Milliseconds between two writes. Default 5. */
   readonly intervalMs?: number;
 }
 
-/** A write that is not acknowledged within this time counts as unknown; the next goes through another member. */
+/** The write timeout. After a timeout the write's outcome is unknown, and the next write uses another member. */
 const WRITE_MS_MAX = 1_000;
-/** Gaps that are remembered, the newest; a gap is noted when it is longer than {@link GAP_NOTED_MS}. */
+/** The number of recent gaps to keep. Only gaps longer than {@link GAP_RECORDED_MS_MIN} are recorded. */
 const GAPS_MAX = 10_000;
-const GAP_NOTED_MS = 20;
+const GAP_RECORDED_MS_MIN = 20;
 const PAGE_KEYS = 1_000;
 
 export function createLedger(options: LedgerOptions): Ledger {
@@ -55,16 +58,16 @@ export function createLedger(options: LedgerOptions): Ledger {
       await withDeadline(clock, WRITE_MS_MAX, signal, (limit) => client.put(key, value, limit));
       return true;
     } catch {
-      // Its outcome is open. Another member may know better.
+      // The outcome of this write is unknown. Send the next write to a different member.
       turn += 1;
       return false;
     }
   };
 
-  const note = (): void => {
+  const recordAck = (): void => {
     const nowMs = clock.monotonicMs();
     const durationMs = nowMs - lastAckAtMs;
-    if (durationMs > GAP_NOTED_MS) gaps.push({ endedAtMs: nowMs, durationMs });
+    if (durationMs > GAP_RECORDED_MS_MIN) gaps.push({ endedAtMs: nowMs, durationMs });
     if (gaps.length > GAPS_MAX) gaps.shift();
     lastAckAtMs = nowMs;
   };
@@ -76,7 +79,7 @@ export function createLedger(options: LedgerOptions): Ledger {
         const value = `entry ${entry}`;
         if (await write(key, value, signal)) {
           acknowledged.set(key, value);
-          note();
+          recordAck();
         }
         await clock.sleep(options.intervalMs ?? 5, signal);
       }
@@ -89,7 +92,7 @@ export function createLedger(options: LedgerOptions): Ledger {
       return Math.max(0, clock.monotonicMs() - lastAckAtMs, ...ended);
     },
     missingFrom: async (client, signal) => {
-      // What is acknowledged while it reads need not be in what it has read.
+      // Copy the entries first, because the read may miss writes that are acknowledged while it is in progress.
       const entries = [...acknowledged];
       const found = await readAll(client, prefix, signal);
       return entries.filter(([key, value]) => found.get(key) !== value).map(([key]) => key);

@@ -3,10 +3,7 @@ import { createLedger } from '../../src/drills/ledger.ts';
 import type { KvClient } from '../../src/etcd/port.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 
-/**
- * A store in which every third write fails after it was stored, and which does not answer while `stuck` is
- * set.
- */
+/** A fake store that reports every third write as failed after applying it, and hangs while `stuck` is set. */
 function createStore() {
   const entries = new Map<string, string>();
   let writes = 0;
