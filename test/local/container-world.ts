@@ -17,12 +17,12 @@ const ids = createSystemIds();
 
 export const ENTRY = join(import.meta.dirname, '../../src/cli/main.ts');
 
-/** Waits as long as something on a busy machine may take. */
-export async function until<T>(what: string, look: () => T | null | undefined | false): Promise<T> {
-  return await untilWithin(what, 30_000, look);
+/** Polls until `check` returns a value. The timeout is generous enough for a busy machine. */
+export async function until<T>(what: string, check: () => T | null | undefined | false): Promise<T> {
+  return await untilWithin(what, 30_000, check);
 }
 
-/** A work directory with container runtimes on it, and an end that leaves no process. */
+/** Creates a work directory for container runtimes, with a cleanup function that kills all leftover processes. */
 export function createContainerWorld() {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-containers-'));
   const marker = ids.uuid();
@@ -65,7 +65,7 @@ export function createContainerWorld() {
       );
       await http.close();
       rmSync(directory, { recursive: true, force: true });
-      if (left.size > 0) throw new Error(`processes ${[...left].join(', ')} could not be ended`);
+      if (left.size > 0) throw new Error(`processes ${[...left].join(', ')} could not be killed`);
     },
   };
 }

@@ -15,31 +15,31 @@ import {
   type TestStream,
 } from './test-scheduler.ts';
 
-/** A master machine and agent machines in memory, linked without delay. The test moves the time. */
+/** In-memory master and agent state machines, connected with no latency. The test controls the clock. */
 export interface Machines {
   readonly agents: readonly TestAgent[];
   nowMs(): number;
-  /** Lets everything happen that is due in the next `ms`. */
+  /** Advances the clock by `ms` and fires all timers that become due. */
   advance(ms: number): void;
   subscribe(info?: Partial<FrameworkInfo>, suppressedRoles?: readonly string[]): TestScheduler;
   request(request: TestRequest): TestAnswer;
-  /** A POST of JSON to the operator API. */
+  /** Posts a JSON call to the operator API. */
   operator(body: unknown): TestAnswer;
   /**
-   * Another master process starts. The agents connect to it: all of them, or only `returning`. One of several masters
-   * continues with the registry of the last.
+   * Starts a new master. The agents in `returning` (by default, all agents) reconnect. If `severalMasters` is set, the
+   * new master recovers the previous master's registry.
    */
   restartMaster(returning?: readonly TestAgent[]): void;
 }
 
 export interface MachinesOptions {
-  /** The master is one of several, of which one runs at a time. */
+  /** Simulates a cluster with multiple masters. Only one master runs at a time. */
   readonly severalMasters?: boolean;
-  /** Default: everything is allowed. */
+  /** By default, all actions are allowed. */
   readonly authorize?: Authorizer;
 }
 
-/** A scheduler on a Mesos with one agent, and its first offer. */
+/** Subscribes a scheduler to a one-agent cluster, and returns the scheduler with its first offer. */
 export function subscribed() {
   const machines = createMachines();
   const [agent] = machines.agents as [TestAgent];
@@ -47,7 +47,7 @@ export function subscribed() {
   return { machines, agent, scheduler, offer: firstOffer(scheduler) };
 }
 
-/** A task `t` runs on the first of two agents, everything is acknowledged, and the rest of the agent is offered again. */
+/** Runs task `t` on the first of two agents, acknowledges all updates, and waits for the next offer. */
 export function runningTask(options?: MachinesOptions) {
   const machines = createMachines([describeAgent(1), describeAgent(2)], options);
   const scheduler = machines.subscribe();
@@ -59,7 +59,7 @@ export function runningTask(options?: MachinesOptions) {
   return { machines, scheduler, agent, agentId: agent.agentId() ?? '' };
 }
 
-/** @param hostname default: that of any agent */
+/** @param hostname the agent whose offer to return. Defaults to any agent. */
 export function firstOffer(scheduler: TestScheduler, hostname?: string): Offer {
   const offer = scheduler.offers().find((one) => hostname === undefined || one.hostname === hostname);
   if (offer === undefined) throw new Error('no offer was made');
@@ -164,7 +164,7 @@ export function createMachines(
       const stream = streams.get(output.exchange);
       if (stream !== undefined) stream.ended = true;
     } else if (output.kind === 'store') {
-      // As JSON, because that is what is stored.
+      // Round-trip through JSON, as real storage does.
       registry = JSON.parse(JSON.stringify(output.registry)) as Registry;
     } else if (output.kind === 'send') {
       agents.find((agent) => agent.linkName() === output.link)?.receive(output.message);
@@ -183,7 +183,7 @@ export function createMachines(
   }
 }
 
-/** UUIDs of version 4 that count. */
+/** Generates sequential IDs in UUID version 4 format. */
 function countingIds(): Ids {
   let count = 0;
   return {

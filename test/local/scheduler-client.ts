@@ -65,14 +65,14 @@ export function startScheduler(
       else executorsEnded.push({ executorId: executor_id.value, status });
     }
     if (event.type !== 'UPDATE') return;
-    // What the local Mesos sends is not newer than we are.
+    // The cast is safe because the local Mesos sends only task states that this build knows.
     const status = event.update.status as TaskStatus;
     const { uuid, agent_id } = status;
-    // An update that was not acknowledged when its agent died comes again, under the same name.
-    const isAgain = uuid !== undefined && updates.some((earlier) => earlier.uuid === uuid);
-    if (!isAgain) updates.push({ ...status, atMs: clock.monotonicMs() });
+    // A restarted agent resends unacknowledged updates with the same UUID.
+    const isDuplicate = uuid !== undefined && updates.some((earlier) => earlier.uuid === uuid);
+    if (!isDuplicate) updates.push({ ...status, atMs: clock.monotonicMs() });
     if (uuid === undefined || agent_id === undefined) return;
-    // One that is lost is asked for again by the same update.
+    // A lost acknowledgement is harmless, because the agent resends the update.
     connection
       .call({ type: 'ACKNOWLEDGE', acknowledge: { agent_id, task_id: status.task_id, uuid } })
       .catch(() => undefined);
@@ -128,7 +128,7 @@ export function startScheduler(
     call: (call: Call) => connection.call(call),
     launch,
     statesOf: (taskId: string) => of(taskId).map(({ state }) => state),
-    /** The newest update of the task, once it is the one that is waited for. */
+    /** Waits for a task update that matches `wanted`, and returns that update. */
     awaitUpdate: (taskId: string, wanted: Partial<TaskStatus>, sinceMs = 0) =>
       until(`${JSON.stringify(wanted)} of ${taskId}; there was ${JSON.stringify(of(taskId).slice(-3))}`, () =>
         of(taskId).find(

@@ -15,10 +15,10 @@ import type { MasterInput } from '../../src/local/master/state/master-io.ts';
 import type { Instant } from '../../src/local/messages/instant.ts';
 import type { AgentDescription, MasterToAgent } from '../../src/local/messages/messages.ts';
 
-/** An agent machine that is linked to a master machine without delay. */
+/** An agent state machine, connected to a master state machine with no latency. */
 export interface TestAgent {
   readonly description: AgentDescription;
-  /** The oldest first. */
+  /** The launched containers, oldest first. */
   readonly launched: ContainerSpec[];
   readonly launchedGroups: GroupSpec[];
   readonly kills: { readonly containerId: string; readonly graceMs: number }[];
@@ -27,26 +27,26 @@ export interface TestAgent {
   readonly sent: { readonly kind: string; readonly atMs: number }[];
   checkpoint(): AgentCheckpoint | null;
   agentId(): string | null;
-  /** An event of the newest container, or of the one at `index`. */
+  /** Emits an event for the container at `index`. Defaults to the newest container. */
   containerEvent(event: ContainerEvent, index?: number): void;
-  /** The container starts and runs. */
+  /** Emits the `starting` and `running` events for a container. */
   runContainer(index?: number): void;
   handle(input: AgentInput): void;
   unlink(): void;
   link(): void;
-  /** The agent's process is killed. Its containers continue. */
+  /** Simulates an agent crash. The agent's containers keep running. */
   crash(): void;
   start(): void;
   wipe(): void;
   readonly exited: string | null;
-  /** SIGSTOP and SIGCONT. */
+  /** Set this to simulate SIGSTOP, and clear it to simulate SIGCONT. */
   paused: boolean;
-  /** While this is set, messages of the master are on their way. */
+  /** While this is set, messages from the master are held in flight. */
   holding: boolean;
 }
 
 export interface LinkedTestAgent extends TestAgent {
-  /** A message of the master. */
+  /** Delivers a message from the master. */
   receive(message: MasterToAgent): void;
   linkName(): string | null;
   wakeMs(): number | null;
@@ -55,7 +55,7 @@ export interface LinkedTestAgent extends TestAgent {
 export interface TestAgentWorld {
   readonly ids: Ids;
   readonly now: () => Instant;
-  /** Returns a new one. */
+  /** Returns a new connection ID. */
   readonly linkName: () => string;
   readonly toMaster: (input: MasterInput) => void;
 }
@@ -138,7 +138,7 @@ export function createTestAgent(description: AgentDescription, world: TestAgentW
 
   function carryOut(output: AgentOutput): void {
     if (output.kind === 'persist') {
-      // As JSON, because that is what is stored.
+      // Round-trip through JSON, as real storage does.
       checkpoint = JSON.parse(JSON.stringify(output.checkpoint)) as AgentCheckpoint;
     } else if (output.kind === 'send') {
       agent.sent.push({ kind: output.message.kind, atMs: now().monotonicMs });

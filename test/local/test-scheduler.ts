@@ -27,11 +27,11 @@ export interface TestScheduler {
   readonly events: SchedulerEvent[];
   readonly ended: boolean;
   call(body: Record<string, unknown>): TestAnswer;
-  /** Closes its stream. */
+  /** Closes the scheduler's event stream. */
   drop(): void;
   /** Subscribes again with the same framework ID. */
   failOver(): TestScheduler;
-  /** All that were made. */
+  /** Returns all offers received so far. */
   offers(): readonly Offer[];
   updates(): readonly TaskStatus[];
   operations(): readonly OperationStatus[];

@@ -1,26 +1,26 @@
 import type { FrameworkInfo, Resource, TaskInfo, TaskStatus } from '../../mesos/wire.ts';
 import type { AgentExecutor, AgentOperation } from '../messages/messages.ts';
 
-/** What a restarted agent needs, as plain JSON. */
+/** The state that an agent recovers after a restart, as plain JSON. */
 export interface AgentCheckpoint {
   readonly schemaVersion: 1;
   readonly agentId: string | null;
-  /** All its resources, with dynamic reservations and volumes. */
+  /** The agent's total resources, including dynamic reservations and volumes. */
   readonly totalResources: readonly Resource[];
   readonly tasks: readonly CheckpointedTask[];
-  /** The frameworks of these tasks; `id` is set. */
+  /** The frameworks that own the tasks. Every entry has its `id` set. */
   readonly frameworks: readonly FrameworkInfo[];
   readonly operations: readonly AgentOperation[];
   readonly drain?: AgentDrain;
-  /** Executors of task groups. Absent in a checkpoint of an agent that could not run them. */
+  /** The executors of task groups. Absent in checkpoints written by agents without task group support. */
   readonly executors?: readonly CheckpointedExecutor[];
 }
 
-/** Kept until the agent has no tasks and operations any more. */
+/** A drain in progress. The drain is complete when the agent has no tasks or operations left. */
 export interface AgentDrain {
-  /** The longest time from SIGTERM to SIGKILL; `null`: each task has its own. */
+  /** The maximum grace period between SIGTERM and SIGKILL, or `null` to use each task's own grace period. */
   readonly maxGraceMs: number | null;
-  /** The drained agent is marked gone. */
+  /** Whether to mark the agent as gone once it is drained. */
   readonly markGone: boolean;
 }
 
@@ -32,14 +32,14 @@ export interface CheckpointedTask {
   readonly frameworkId: string;
   readonly role: string;
   readonly task: TaskInfo;
-  /** The executor of its group; absent for a command task. */
+  /** The ID of the task group's executor. Absent for a command task. */
   readonly executorId?: string;
   readonly containerId: string;
   readonly executorPid: number | null;
   readonly state: TaskStatus['state'];
-  /** Its health check has killed it. */
+  /** Whether the task was killed for failing its health check. */
   readonly killedUnhealthy: boolean;
-  /** Updates that are not acknowledged, the oldest first. Only the first was sent. */
+  /** The unacknowledged status updates, oldest first. Only the oldest update has been sent. */
   readonly pending: readonly TaskStatus[];
   /** The newest update, acknowledged or not. */
   readonly latest: TaskStatus | null;

@@ -20,38 +20,38 @@ import {
 import { UPDATE_RETRY_FIRST_MS, UPDATE_RETRY_MAX_MS } from './update-queue.ts';
 
 /**
- * An agent of the local Mesos as a machine without I/O: every input returns what has to be done, in order. Its driver
- * delivers messages, runs containers, keeps volumes and stores checkpoints.
+ * A local Mesos agent, implemented as a state machine without I/O. Each input produces an ordered list of actions. The
+ * caller performs these actions by sending messages, running containers, managing volumes and saving checkpoints.
  */
 export interface AgentMachine {
-  /** The outputs must be carried out in their order. */
+  /** The caller must execute the returned outputs in order. */
   handle(input: AgentInput, now: Instant): readonly AgentOutput[];
-  /** The monotonic time at which a `tick` is due; `null` for none. */
+  /** Returns the monotonic time at which the next `tick` is due, or `null` if no timer is pending. */
   nextWakeMs(): number | null;
-  /** `null` until the master has given it one. */
+  /** Returns `null` until the master has assigned an agent ID. */
   agentId(): string | null;
 }
 
 export interface AgentMachineOptions {
   readonly description: AgentDescription;
-  /** Absolute. Volumes are in `<workDirectory>/volumes/roles/<role>/<id>`. */
+  /** An absolute path. Volumes are stored in `<workDirectory>/volumes/roles/<role>/<id>`. */
   readonly workDirectory: string;
   readonly ids: Ids;
-  /** The last checkpoint of an earlier process of this agent; `null` for a new agent. */
+  /** The last checkpoint saved before the agent restarted, or `null` for a new agent. */
   readonly recovered: AgentCheckpoint | null;
-  /** The isolator `volume/sandbox_path`: tasks of groups find their volumes in their own sandbox. Default no. */
+  /** Enables the `volume/sandbox_path` isolator, which exposes volumes to tasks in a task group. Off by default. */
   readonly sandboxPathVolumes?: boolean;
 }
 
 export type AgentInput =
-  /** It is connected to a master, and registers. */
+  /** The agent has connected to a master and should now register. */
   | { readonly kind: 'link-up' }
   | { readonly kind: 'link-down' }
   | { readonly kind: 'message'; readonly message: MasterToAgent }
-  /** Also what happened to containers while no process of the agent ran. A repeated event has no effect. */
+  /** A container event, which may have occurred while the agent was down. Duplicate events are ignored. */
   | { readonly kind: 'container'; readonly containerId: string; readonly event: ContainerEvent }
   | { readonly kind: 'tick' }
-  /** The operator ends this agent and its tasks (SIGUSR1). */
+  /** The operator has sent SIGUSR1 to shut down the agent and its tasks. */
   | { readonly kind: 'shutdown' };
 
 export function createAgentMachine(options: AgentMachineOptions): AgentMachine {
@@ -102,7 +102,7 @@ function handleInput(agent: Agent, input: AgentInput): void {
       return;
     case 'shutdown':
       if (agent.agentId !== null) sendToMaster(agent, { kind: 'unregister', agentId: agent.agentId });
-      end(agent, 'the agent was shut down');
+      shutDown(agent, 'the agent was shut down');
   }
 }
 
@@ -120,7 +120,7 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
       sendToMaster(agent, { kind: 'pong' });
       return;
     case 'shutdown':
-      end(agent, message.message);
+      shutDown(agent, message.message);
       return;
     case 'launch':
       launchTask(agent, message);
@@ -138,7 +138,7 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
       acknowledgeUpdate(agent, message);
       return;
     case 'apply-operation':
-      // The master has converted the resources already. The registration has those of the agent.
+      // The master assumes that the operation succeeded. If it failed, re-register to report the actual resources.
       if (!applyOperation(agent, message)) register(agent);
       return;
     case 'acknowledge-operation':
@@ -152,8 +152,8 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
   }
 }
 
-/** The tasks end. Reservations and volumes stay for an agent that is started here later. */
-function end(agent: Agent, message: string): void {
+/** Kills all tasks and exits. Reservations and volumes are kept for the next agent that uses this directory. */
+function shutDown(agent: Agent, message: string): void {
   shutDownFrameworks(agent, null);
   agent.isChanged = true;
   agent.hasEnded = true;

@@ -4,8 +4,8 @@ import { type Agent, newUpdateUuid, pendingOperation } from './agent-state.ts';
 import { volumePath } from './volumes.ts';
 
 /**
- * Converts the agent's resources, with the directories of volumes. Returns `false` where they do not allow it. A
- * repeated operation has no effect.
+ * Applies an operation to the agent's resources, and creates or removes volume directories as needed. Returns `false`
+ * if the operation cannot be applied. Duplicate operations are ignored.
  */
 export function applyOperation(
   agent: Agent,
@@ -33,7 +33,7 @@ export function acknowledgeOperation(agent: Agent, operationUuid: string): void 
   agent.isChanged = agent.operations.delete(operationUuid) || agent.isChanged;
 }
 
-/** A volume's directory may have been lost with the host. */
+/** Recreates any volume directories that were lost in a host failure. */
 export function createMissingVolumes(agent: Agent): void {
   for (const volume of volumesAmong(agent.total)) {
     agent.outputs.push({ kind: 'create-volume', hostPath: volumePath(agent.workDirectory, volume) });

@@ -2,10 +2,9 @@ import type { MasterToAgent } from '../messages/messages.ts';
 import { type Agent, sendToMaster } from './agent-state.ts';
 import { dropUnknownTask } from './agent-tasks.ts';
 
-/** Between two tries to register. */
 const REGISTER_RETRY_MS = 1000;
 
-/** Sends the master all that it may not know of the agent. */
+/** Registers or re-registers with the master, sending the agent's full state. */
 export function register(agent: Agent): void {
   agent.isRegistered = false;
   agent.registerDueMs = agent.now.monotonicMs + REGISTER_RETRY_MS;
@@ -33,7 +32,7 @@ export function register(agent: Agent): void {
   });
 }
 
-/** The master may be another one: everything that was not acknowledged is sent again. */
+/** Completes the registration. Resends all unacknowledged updates, because the master may have changed. */
 export function becomeRegistered(
   agent: Agent,
   message: Extract<MasterToAgent, { kind: 'registered' | 'reregistered' }>,

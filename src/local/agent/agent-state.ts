@@ -8,53 +8,53 @@ import type { AgentCheckpoint, AgentDrain, CheckpointedExecutor } from './agent-
 import { createUpdateQueue, type UpdateQueue } from './update-queue.ts';
 
 export type AgentOutput =
-  /** Must be durable before the outputs after it are carried out. */
+  /** The checkpoint must be durable before any later output is executed. */
   | { readonly kind: 'persist'; readonly checkpoint: AgentCheckpoint }
   | { readonly kind: 'send'; readonly message: AgentToMaster }
   | { readonly kind: 'launch'; readonly spec: ContainerSpec }
   | { readonly kind: 'launch-group'; readonly spec: GroupSpec }
   | { readonly kind: 'kill'; readonly containerId: string; readonly graceMs: number }
   | { readonly kind: 'destroy'; readonly containerId: string }
-  /** Makes the directory at this absolute path, unless it is there. */
+  /** Creates the directory at this absolute path if it does not exist. */
   | { readonly kind: 'create-volume'; readonly hostPath: string }
   /** Removes the directory and everything in it. */
   | { readonly kind: 'remove-volume'; readonly hostPath: string }
-  /** The agent's process ends, and nothing is handled any more. */
+  /** The agent process must exit. All further input is ignored. */
   | { readonly kind: 'exit'; readonly message: string };
 
-/** The state of an agent. Functions in several files change it, each a part. */
+/** The mutable state of an agent, shared by the modules in this directory. */
 export interface Agent {
   readonly description: AgentDescription;
   readonly workDirectory: string;
   readonly sandboxPathVolumes: boolean;
   readonly ids: Ids;
-  /** `null` until the master has given it one. */
+  /** `null` until the master has assigned an agent ID. */
   agentId: string | null;
-  /** All its resources, with dynamic reservations and volumes. */
+  /** The agent's total resources, including dynamic reservations and volumes. */
   total: Resources;
   drain: AgentDrain | null;
-  /** By {@link keyOf}. */
+  /** The agent's tasks, keyed by {@link keyOf}. */
   readonly tasks: Map<string, Task>;
-  /** Executors of task groups, by {@link keyOf}. */
+  /** The executors of task groups, keyed by {@link keyOf}. */
   readonly executors: Map<string, CheckpointedExecutor>;
-  /** By ID: the frameworks of the tasks. */
+  /** The frameworks that have tasks on this agent, keyed by framework ID. */
   readonly frameworks: Map<string, FrameworkInfo>;
-  /** By UUID: operations whose outcome was not acknowledged. */
+  /** The operations whose outcome has not been acknowledged yet, keyed by UUID. */
   readonly operations: Map<string, PendingOperation>;
-  /** It is connected to a master. */
+  /** Whether the agent is connected to a master. */
   isLinked: boolean;
-  /** The master has accepted its registration. */
+  /** Whether the master has accepted the agent's registration. */
   isRegistered: boolean;
-  /** When it registers again: a while after the last try, or after the last ping. */
+  /** The time of the next registration attempt. Each ping from the master postpones this time. */
   registerDueMs: number;
   pingTimeoutMs: number;
-  /** Nothing is handled any more. */
+  /** Whether the agent has shut down and ignores all further input. */
   hasEnded: boolean;
-  /** The time of the input that is being handled. */
+  /** The time at which the current input arrived. */
   now: Instant;
-  /** Those of the input that is being handled. */
+  /** The outputs produced by the current input. */
   outputs: AgentOutput[];
-  /** The input has changed what the checkpoint holds. */
+  /** Whether the current input has changed any checkpointed state. */
   isChanged: boolean;
 }
 
@@ -62,35 +62,35 @@ export interface Task {
   readonly frameworkId: string;
   readonly role: string;
   readonly info: TaskInfo;
-  /** The executor of its group; `null` for a command task. */
+  /** The ID of the task group's executor, or `null` for a command task. */
   readonly executorId: string | null;
   readonly containerId: string;
   readonly updates: UpdateQueue;
   executorPid: number | null;
   state: TaskStatus['state'];
-  /** Its health check has killed it. */
+  /** Whether the task was killed for failing its health check. */
   killedUnhealthy: boolean;
   latest: TaskStatus | null;
 }
 
 export interface PendingOperation {
   readonly outcome: AgentOperation;
-  /** When the outcome is sent again. */
+  /** The time at which to resend the outcome. */
   dueMs: number;
   timesSent: number;
 }
 
-/** @param id of a task or an executor */
+/** @param id a task ID or an executor ID */
 export function keyOf(frameworkId: string, id: string): string {
   return `${frameworkId} ${id}`;
 }
 
-/** The message is lost while the agent is not connected. */
+/** Drops the message if the agent is not connected. */
 export function sendToMaster(agent: Agent, message: AgentToMaster): void {
   if (agent.isLinked) agent.outputs.push({ kind: 'send', message });
 }
 
-/** The 16 bytes of a new UUID in base64, as updates have it. */
+/** Returns a new UUID in the format that status updates use (16 bytes, base64-encoded). */
 export function newUpdateUuid({ ids }: Agent): string {
   return Buffer.from(ids.uuid().replaceAll('-', ''), 'hex').toString('base64');
 }
@@ -113,7 +113,7 @@ export function checkpointOf(agent: Agent): AgentCheckpoint {
   };
 }
 
-/** @param checkpoint the last one of an earlier process; `null`: the agent is new */
+/** @param checkpoint the last checkpoint saved before the agent restarted, or `null` for a new agent */
 export function createAgent(
   options: Pick<Agent, 'description' | 'workDirectory' | 'sandboxPathVolumes' | 'ids'>,
   checkpoint: AgentCheckpoint | null,

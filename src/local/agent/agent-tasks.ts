@@ -31,7 +31,7 @@ export function launchTask(agent: Agent, { framework, role, task: info }: Messag
   agent.outputs.push({ kind: 'launch', spec: { ...specOf(task), volumes } });
 }
 
-/** Launches the tasks of a group under their executor, which is started unless it runs. */
+/** Launches a task group, starting the group's executor if it is not already running. */
 export function launchGroup(agent: Agent, message: Message<'launch-group'>): void {
   const { framework, role, executor: info } = message;
   const frameworkId = framework.id?.value ?? '';
@@ -71,7 +71,7 @@ function dropDuringDrain(agent: Agent, task: Task): void {
   });
 }
 
-/** Reports a task that the master has launched here and that has never arrived. */
+/** Reports TASK_DROPPED for a task whose launch message never reached this agent. */
 export function dropUnknownTask(agent: Agent, { frameworkId, role, task, executorId }: AgentTask): void {
   if (agent.tasks.has(keyOf(frameworkId, task.task_id.value))) return;
   updateTask(agent, addTask(agent, { frameworkId, role, info: task, executorId: executorId ?? null }), {
@@ -146,7 +146,7 @@ export function handleContainerEvent(agent: Agent, containerId: string, event: C
   if (outcome !== null) updateTask(agent, task, outcome);
 }
 
-/** The running tasks of an executor end with it. */
+/** Handles an executor's exit, which also terminates the executor's running tasks. */
 function endExecutor(agent: Agent, containerId: string, status: number): void {
   const found = [...agent.executors].find(([, executor]) => executor.containerId === containerId);
   if (found === undefined) return;
@@ -172,7 +172,7 @@ export function acknowledgeUpdate(agent: Agent, { frameworkId, taskId, uuid }: M
   if (!isUsed) agent.frameworks.delete(frameworkId);
 }
 
-/** Another scheduler has subscribed: updates that were not acknowledged are sent again at once. */
+/** Handles a scheduler failover by immediately resending the framework's unacknowledged updates. */
 export function updateFramework(agent: Agent, framework: FrameworkInfo): void {
   const frameworkId = framework.id?.value ?? '';
   if (!agent.frameworks.has(frameworkId)) return;
@@ -185,28 +185,28 @@ export function updateFramework(agent: Agent, framework: FrameworkInfo): void {
 }
 
 /**
- * Ends and forgets what the frameworks have here.
- * @param frameworkId `null`: those of all frameworks
+ * Kills a framework's tasks and executors on this agent, and discards the framework's state.
+ * @param frameworkId the framework to shut down, or `null` for all frameworks
  */
 export function shutDownFrameworks(agent: Agent, frameworkId: string | null): void {
-  const isMeant = (owner: { readonly frameworkId: string }): boolean =>
+  const isAffected = (owner: { readonly frameworkId: string }): boolean =>
     frameworkId === null || owner.frameworkId === frameworkId;
   for (const [key, task] of agent.tasks) {
-    if (!isMeant(task)) continue;
-    // A task of a group ends with its executor.
+    if (!isAffected(task)) continue;
+    // Tasks in a task group are killed below, when their executor is destroyed.
     if (!isTerminal(task.state) && task.executorId === null) destroy(agent, task.containerId);
     agent.tasks.delete(key);
     agent.frameworks.delete(task.frameworkId);
     agent.isChanged = true;
   }
   for (const [key, executor] of agent.executors) {
-    if (!isMeant(executor)) continue;
+    if (!isAffected(executor)) continue;
     destroy(agent, executor.containerId);
     agent.executors.delete(key);
     agent.isChanged = true;
   }
   for (const [uuid, { outcome }] of agent.operations) {
-    if (isMeant(outcome)) agent.isChanged = agent.operations.delete(uuid) || agent.isChanged;
+    if (isAffected(outcome)) agent.isChanged = agent.operations.delete(uuid) || agent.isChanged;
   }
 }
 

@@ -1,10 +1,10 @@
 import type { KillPolicy, TaskInfo } from '../../mesos/wire.ts';
 import type { AgentDrain } from './agent-checkpoint.ts';
 
-/** Mesos's default from SIGTERM to SIGKILL. */
+/** Mesos's default grace period between SIGTERM and SIGKILL. */
 const GRACE_MS_DEFAULT = 3000;
 
-/** From SIGTERM to SIGKILL: that of `policy` or else the task's own, and during a drain at most that of the drain. */
+/** Returns the grace period before SIGKILL. `policy` overrides the task's kill policy. A drain can cap the result. */
 export function killGraceMs(
   { kill_policy: own }: TaskInfo,
   policy: KillPolicy | null = null,

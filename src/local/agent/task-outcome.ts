@@ -4,7 +4,7 @@ import { isTerminal } from '../messages/terminal-states.ts';
 import type { AgentDrain } from './agent-checkpoint.ts';
 import type { Task } from './agent-state.ts';
 
-/** The part of an update that depends on what has happened. */
+/** The fields of a status update that depend on the event being reported. */
 export type Outcome = Pick<
   TaskStatus,
   'state' | 'source' | 'reason' | 'message' | 'healthy' | 'check_status'
@@ -13,8 +13,8 @@ export type Outcome = Pick<
 type TaskProgress = Pick<Task, 'state' | 'killedUnhealthy'>;
 
 /**
- * What a container's event changes for its task; `null` for nothing, as with a repeated event. States, sources, reasons
- * and messages are those of the recordings.
+ * Maps a container event to a status update, or returns `null` if no update is needed (for example, for a duplicate
+ * event). The states, sources, reasons and messages match those recorded from Apache Mesos.
  */
 export function outcomeOf(event: ContainerEvent, task: TaskProgress): Outcome | null {
   if (isTerminal(task.state)) return null;
@@ -86,7 +86,7 @@ function exitOutcome(event: Extract<ContainerEvent, { kind: 'exited' }>, task: T
   return { state: finished ? 'TASK_FINISHED' : 'TASK_FAILED', source: 'SOURCE_EXECUTOR', message };
 }
 
-/** As `strsignal` of the C library names them. */
+/** Signal descriptions, as returned by the C library's `strsignal`. */
 const SIGNAL_NAMES: Readonly<Record<string, string>> = {
   SIGHUP: 'Hangup',
   SIGINT: 'Interrupt',
@@ -108,8 +108,8 @@ const SIGNAL_NAMES: Readonly<Record<string, string>> = {
 };
 
 /**
- * The outcome during a drain. On an agent that will be gone, killed tasks are reported as gone as soon as the kill
- * begins, while they still run.
+ * Adjusts a status update for a draining agent. If the drain will mark the agent as gone, a task is reported as
+ * TASK_GONE_BY_OPERATOR as soon as the kill starts, even though the task is still running.
  */
 export function drainOutcome({ markGone }: AgentDrain, outcome: Outcome): Outcome {
   if (outcome.state !== 'TASK_KILLING' && outcome.state !== 'TASK_KILLED') return outcome;

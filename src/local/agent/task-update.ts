@@ -4,7 +4,7 @@ import { EMPTY_CHECK_STATUS } from '../containers/health-check.ts';
 import { type Agent, newUpdateUuid, type Task } from './agent-state.ts';
 import { drainOutcome, type Outcome } from './task-outcome.ts';
 
-/** Adds an update to those that are sent to the master. */
+/** Queues a status update to be sent to the master. */
 export function updateTask(agent: Agent, task: Task, outcome: Outcome): void {
   const reported = agent.drain === null ? outcome : drainOutcome(agent.drain, outcome);
   const status = statusOf(agent, task, reported);
@@ -41,7 +41,7 @@ function containerStatus({ containerId, executorId, executorPid }: Task, ip: str
       parent === null
         ? { value: containerId }
         : { value: containerId.slice(parent.length + 1), parent: { value: parent } },
-    // In a group both are known only while the task's process runs.
+    // A task in a task group reports its IP address and PID only while its process is running.
     ...(executorId !== null && executorPid === null ? {} : { network_infos: [{ ip_addresses: [address] }] }),
     ...(executorPid === null ? {} : { executor_pid: executorPid }),
   };

@@ -1,24 +1,24 @@
 import { backoffMs } from '../../base/backoff.ts';
 import type { TaskStatus } from '../../mesos/wire.ts';
 
-/** Until an update that was not acknowledged is sent again. Doubles each time. */
+/** The initial delay before an unacknowledged update is resent. The delay doubles with each retry. */
 export const UPDATE_RETRY_FIRST_MS = 10_000;
 export const UPDATE_RETRY_MAX_MS = 600_000;
-/** Beyond this, the newest update of a task replaces the one before if both have the same state. */
+/** Once the queue is this long, a new update replaces the last queued update if both have the same state. */
 export const UPDATES_MAX = 1000;
 
-/** The updates of one task. Each is sent only when the one before was acknowledged. */
+/** The status updates of one task. An update is sent only after the previous update has been acknowledged. */
 export interface UpdateQueue {
-  /** Those that are not acknowledged, the oldest first. */
+  /** Returns the unacknowledged updates, oldest first. */
   pending(): readonly TaskStatus[];
   add(status: TaskStatus): void;
-  /** Returns the oldest if it has to be sent now. It counts as sent then. */
+  /** Returns the oldest update if it is due, and marks that update as sent. */
   takeDue(nowMs: number): TaskStatus | null;
-  /** When the oldest has to be sent; `null` where there is none. */
+  /** Returns the time at which the oldest update is due, or `null` if the queue is empty. */
   dueMs(): number | null;
-  /** The oldest is sent again at once, because its receiver is new. */
+  /** Makes the oldest update due immediately. Call this after a master or scheduler failover. */
   resend(): void;
-  /** Removes and returns the oldest if it has that UUID. */
+  /** Removes and returns the oldest update if its UUID matches. */
   acknowledge(uuid: string): TaskStatus | null;
 }
 

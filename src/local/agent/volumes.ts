@@ -2,11 +2,11 @@ import type { Resource, TaskInfo } from '../../mesos/wire.ts';
 import type { ContainerSpec } from '../containers/container-runtime.ts';
 import { volumesAmong } from '../resources/operations.ts';
 
-/** The host directory of a persistent volume. On a MOUNT disk it is the disk's own. */
+/** Returns the host directory of a persistent volume. A volume on a MOUNT disk uses the disk's root directory. */
 export function volumePath(workDirectory: string, volume: Resource): string {
   const mount = volume.disk?.source?.mount?.root;
   if (mount !== undefined) return mount;
-  // One folder for each role: its slashes become spaces, which no role has.
+  // Replace slashes with spaces to get one directory per role. Names cannot collide, as roles never contain spaces.
   const role = (volume.reservations?.at(-1)?.role ?? '*').replaceAll('/', ' ');
   return `${workDirectory}/volumes/roles/${role}/${volume.disk?.persistence?.id ?? ''}`;
 }
@@ -19,8 +19,8 @@ export function volumesOf(workDirectory: string, { resources }: TaskInfo): Conta
 }
 
 /**
- * The paths in its executor's sandbox that a task of a group has in its own where the agent has the isolator
- * `volume/sandbox_path`: persistent volumes, and the task's SANDBOX_PATH volumes of type PARENT.
+ * Returns the paths in the executor's sandbox that the `volume/sandbox_path` isolator exposes to a task in a task
+ * group. These paths are the task's persistent volumes and its SANDBOX_PATH volumes of type PARENT.
  */
 export function parentPathsOf(info: TaskInfo): NonNullable<ContainerSpec['parentPaths']> {
   const persistent = volumesAmong(info.resources).map(({ disk }) => {

@@ -16,28 +16,28 @@ export interface LocalAgentOptions {
   readonly cpus: number;
   readonly memMb: number;
   readonly diskMb: number;
-  /** First and last. Default: 100 free ones. */
+  /** The inclusive port range that the agent offers. Defaults to 100 free ports. */
   readonly ports?: readonly [begin: number, end: number];
   readonly attributes?: Readonly<Record<string, string>>;
-  /** The zone of its fault domain, in the region `local`. */
+  /** The zone of the agent's fault domain. The region is always `local`. */
   readonly zone?: string;
-  /** The isolator `volume/sandbox_path`: tasks of groups find their persistent volumes. Default no. */
+  /** Enables the `volume/sandbox_path` isolator, which exposes volumes to tasks in a task group. Off by default. */
   readonly sandboxPathVolumes?: boolean;
 }
 
 export interface LocalClusterOptions extends LocalMastersOptions {
   /**
-   * Made if it is missing. On the directory of an earlier cluster, agents have their IDs, ports, reservations and volumes
-   * again, and their tasks have failed.
+   * The cluster directory, created if missing. If the directory of a previous cluster is reused, the agents recover
+   * their IDs, ports, reservations and volumes, and report their old tasks as failed.
    */
   readonly directory: string;
   readonly agents: readonly LocalAgentOptions[];
 }
 
 export interface LocalClusterWorld extends RoleWorld {
-  /** How `etcd-mesos` is started: a program and its first arguments. */
+  /** The command that runs `etcd-mesos`, as an executable followed by any leading arguments. */
   readonly program: readonly [string, ...string[]];
-  /** Default: those of the local Mesos. */
+  /** The master and agent programs to run. Defaults to the built-in local Mesos. */
   readonly programs?: MesosPrograms;
   readonly random: Random;
   readonly ids: Ids;
@@ -47,71 +47,71 @@ export interface LocalClusterWorld extends RoleWorld {
 export interface LocalAgent {
   readonly hostname: string;
   readonly ip: string;
-  /** That of the agent's address in offers. */
+  /** The agent's own port, as advertised in offers. */
   readonly port: number;
   readonly ports: readonly [begin: number, end: number];
-  /** Its work directory. */
+  /** The agent's work directory. */
   readonly directory: string;
 }
 
-/** Masters and agents as processes of this machine. An agent is named by its index in `agents`. */
+/** A cluster of masters and agents that run as local processes. Agents are identified by their index in `agents`. */
 export interface LocalCluster {
-  /** The first master's. */
+  /** The URL of the first master. */
   readonly masterUrl: string;
   readonly masterUrls: readonly string[];
-  /** Where schedulers find the leading master: its URL, or `zk://…` of several masters. */
+  /** The master address to pass to schedulers. This is a `zk://…` URL if the masters use ZooKeeper. */
   readonly masterAddress: string;
   readonly directory: string;
   readonly agents: readonly LocalAgent[];
-  /** The newest ID of the agent, also after its directory was removed; `null` before the first. */
+  /** Returns the agent's most recent ID, even after a wipe. Returns `null` if the agent has never registered. */
   agentId(index: number): string | null;
-  /** Pauses the agent's process (SIGSTOP). Its tasks continue. */
+  /** Pauses the agent process with SIGSTOP. The agent's tasks keep running. */
   stopAgent(index: number): void;
   resumeAgent(index: number): void;
-  /** Ends the agent's process. Its tasks continue. */
+  /** Terminates the agent process. The agent's tasks keep running. */
   terminateAgent(index: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
-  /** Starts the agent's process on its directory, after ending the running one. */
+  /** Restarts the agent process with the same work directory. */
   restartAgent(index: number): Promise<void>;
   /** Kills the agent, its executors and tasks, and all their descendants. */
   killHost(index: number): Promise<void>;
-  /** Removes the agent's directory with its volumes. Its host must have been killed. */
+  /** Deletes the agent's work directory, including its volumes. Call {@link killHost} first. */
   wipe(index: number): void;
   /** Kills the host, and starts an agent at the same address with an empty directory. */
   rebuildAgent(index: number): Promise<void>;
-  /** Ends the agent and its tasks, as an operator does with SIGUSR1. */
+  /** Shuts down the agent and its tasks by sending SIGUSR1, as an operator would. */
   shutDownAgent(index: number): Promise<void>;
   /** Reports to the master that the agent will never come back. */
   markGone(index: number): Promise<void>;
-  /** Ends the agent's tasks. Its resources are not offered until it is reactivated. */
+  /** Kills the agent's tasks, and stops offering the agent's resources until it is reactivated. */
   drainAgent(index: number, drain?: DrainOptions): Promise<void>;
-  /** The agent's resources are not offered any more. Its tasks continue. */
+  /** Stops offering the agent's resources. The agent's tasks keep running. */
   deactivateAgent(index: number): Promise<void>;
   reactivateAgent(index: number): Promise<void>;
-  /** Replaces the maintenance schedule; without `indexes` there is none. */
+  /** Replaces the maintenance schedule. An empty `indexes` array clears the schedule. */
   scheduleMaintenance(indexes: readonly number[], plan: MaintenancePlan): Promise<void>;
-  /** The index of the leading master; `null` while there is none. */
+  /** Returns the index of the leading master, or `null` if there is no leader. */
   leadingMaster(): Promise<number | null>;
-  /** {@link leadingMaster}, as soon as there is one. */
+  /** Waits until a master is elected, and returns its index. */
   awaitLeadingMaster(): Promise<number>;
   /**
-   * Ends a master until it is restarted; default the first, by SIGTERM. One of several that ends by itself, because it has
-   * lost the leadership, is restarted at once.
+   * Terminates a master, which stays down until {@link restartMaster} is called. By default, sends SIGTERM to the first
+   * master. A master that exits on its own after losing leadership is restarted automatically.
    */
   terminateMaster(index?: number, signal?: 'SIGTERM' | 'SIGKILL'): Promise<void>;
-  /** Restarts a master at its address; default the first. */
+  /** Restarts a master at the same address. Defaults to the first master. */
   restartMaster(index?: number): Promise<void>;
   /** Pauses the master's process (SIGSTOP). */
   stopMaster(index: number): void;
   resumeMaster(index: number): void;
-  /** The tasks that the agent has on disk. */
+  /** Returns the tasks that the agent has checkpointed to disk. */
   tasks(index: number): readonly LocalTask[];
-  /** Ends all processes and waits for it. Files stay. */
+  /** Kills all processes of the cluster and waits for them to exit. Does not delete any files. */
   close(): Promise<void>;
 }
 
 /**
- * Starts masters and agents and waits until all agents are registered. A reaper ends all processes after the one that
- * called this. Rejects with a {@link LocalMesosError}; then nothing is left running.
+ * Starts the masters and agents, and waits until all agents have registered. A reaper process kills the cluster when
+ * the calling process exits. If startup fails, kills all started processes and rejects with a {@link LocalMesosError}.
  */
 export async function startLocalCluster(
   options: LocalClusterOptions,
@@ -130,7 +130,7 @@ export async function startLocalCluster(
     masters.close();
     await killAll(world, (table) => markedProcesses(table, CLUSTER_VARIABLE, mark));
     for (const host of hosts) host.release();
-    await endReaper(reaper);
+    await stopReaper(reaper);
   };
   try {
     const hostWorld = { ...world, programs, masters, directory, variables };
@@ -145,7 +145,7 @@ export async function startLocalCluster(
   const hostAt = (index: number): LocalHost => {
     const host = hosts[index];
     if (host !== undefined) return host;
-    const message = `there is no agent ${index}; there are 0 to ${hosts.length - 1}`;
+    const message = `there is no agent ${index}; valid indexes are 0 to ${hosts.length - 1}`;
     throw new LocalMesosError('bad-agent', message);
   };
   const operator = createLocalOperator(masters.ask, world.clock);
@@ -208,10 +208,10 @@ function assertAgents(agents: readonly LocalAgentOptions[]): void {
   if (repeated !== undefined) throw new LocalMesosError('bad-agent', `two agents are called '${repeated}'`);
   for (const { hostname, ports } of agents) {
     if (!/^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$/.test(hostname)) {
-      throw new LocalMesosError('bad-agent', `'${hostname}' is no host name`);
+      throw new LocalMesosError('bad-agent', `'${hostname}' is not a valid host name`);
     }
     if (ports === undefined || ports[0] <= ports[1]) continue;
-    const message = `the ports ${ports[0]}-${ports[1]} of ${hostname} end before they begin`;
+    const message = `invalid port range ${ports[0]}-${ports[1]} for ${hostname}: the start is greater than the end`;
     throw new LocalMesosError('bad-agent', message);
   }
 }
@@ -229,7 +229,7 @@ function startReaper({ program, environment }: LocalClusterWorld, mark: string):
   return child;
 }
 
-async function endReaper(reaper: ChildProcess): Promise<void> {
+async function stopReaper(reaper: ChildProcess): Promise<void> {
   if (reaper.exitCode !== null || reaper.signalCode !== null) return;
   reaper.ref();
   const ended = new Promise<void>((resolve) => reaper.once('exit', () => resolve()));

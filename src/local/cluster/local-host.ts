@@ -18,41 +18,44 @@ import {
 import type { LocalTask, MesosPrograms } from './mesos-programs.ts';
 import { claimPortRange, claimPorts, type PortRange } from './port-range.ts';
 
-/** Ports of an agent whose options have none. */
+/** The number of ports that an agent offers if no port range is configured. */
 const PORTS_DEFAULT = 100;
 
 export interface LocalHostWorld extends RoleWorld {
   readonly random: Random;
   readonly programs: MesosPrograms;
   readonly masters: LocalMasters;
-  /** The cluster's. */
+  /** The cluster directory. */
   readonly directory: string;
-  /** Marks the processes of the cluster. */
+  /** Environment variables that identify the cluster's processes. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** An agent with everything that runs on it. */
+/** A simulated host, consisting of an agent and its executors and tasks. */
 export interface LocalHost {
   readonly agent: LocalAgent;
-  /** The newest ID of the agent, also after its directory was removed; `null` before the first. */
+  /** Returns the agent's most recent ID, even after a wipe. Returns `null` if the agent has never registered. */
   agentId(): string | null;
   /** Starts the agent's process, and waits until the agent is registered. */
   start(): Promise<void>;
   signal(signal: NodeJS.Signals): void;
-  /** Ends the agent's process alone. */
+  /** Terminates the agent process but leaves its tasks running. */
   terminate(signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
-  /** Waits for the end of the agent's process. */
+  /** Waits for the agent process to exit. */
   awaitEnd(): Promise<void>;
   /** Kills all processes of the host. */
   kill(): Promise<void>;
-  /** Removes the agent's directory. Its process must have ended. */
+  /** Deletes the agent's work directory. The agent process must have exited. */
   wipe(): void;
   tasks(): readonly LocalTask[];
-  /** Frees the ports, and what the processes have left on the machine. All must have ended. */
+  /** Releases the port range and any leftover mounts. All processes of the host must have exited. */
   release(): void;
 }
 
-/** @param options.index that of the agent in the cluster @param options.mark a new UUID */
+/**
+ * @param options.index the agent's index in the cluster
+ * @param options.mark a new UUID that identifies the host's processes
+ */
 export async function createLocalHost(
   options: LocalAgentOptions & { readonly index: number; readonly mark: string },
   world: LocalHostWorld,
@@ -81,7 +84,7 @@ export async function createLocalHost(
       const started = startRole(world, { command, home: directory, variables: marks });
       identity = started;
       await awaitStart(clock, { identity: started, what: `agent ${hostname}`, home: directory }, async () => {
-        // Not an earlier ID: after its directory was removed, an agent gets another.
+        // Do not use the cached ID here, because an agent gets a new ID after its directory is wiped.
         const id = programs.agentId(directory);
         if (id === null || !(await isRegistered(masters, id))) return false;
         newestId = id;
@@ -99,7 +102,7 @@ export async function createLocalHost(
     wipe: () => {
       agentId();
       if (identity !== null && isAlive(identity)) {
-        const message = `agent ${hostname} runs on what is to be removed`;
+        const message = `cannot remove the work directory of agent ${hostname} while the agent is running`;
         throw new LocalMesosError('work-directory-in-use', message);
       }
       programs.release?.(directory);
@@ -120,10 +123,10 @@ export async function killAll(
 ): Promise<void> {
   const left = await endAll(find, () => clock.sleep(LOOK_MS));
   if (left.size === 0) return;
-  throw new LocalMesosError('processes-left', `processes ${[...left].join(', ')} do not end`);
+  throw new LocalMesosError('processes-left', `processes ${[...left].join(', ')} could not be killed`);
 }
 
-/** The agent of an earlier cluster has promised its ports to tasks, so it keeps them. */
+/** Chooses the agent's port range. Reuses the previous run's range, because reservations may refer to it. */
 async function choosePorts(
   hostname: string,
   { directory, random }: Pick<LocalHostWorld, 'directory' | 'random'>,
@@ -132,8 +135,8 @@ async function choosePorts(
   const earlier = readPorts(path);
   const range = earlier === null ? await claimPortRange(PORTS_DEFAULT, random) : await claimPorts(...earlier);
   if (range === null) {
-    const message = `the ports ${earlier?.join('-')} of the earlier agent ${hostname} are in use`;
-    const hint = 'end what listens there, or take another directory';
+    const message = `agent ${hostname} needs its previous ports ${earlier?.join('-')}, but they are in use`;
+    const hint = 'stop the processes that listen on these ports, or use a different cluster directory';
     throw new LocalMesosError('no-free-ports', message, { hint });
   }
   mkdirSync(join(directory, 'agents'), { recursive: true });
@@ -149,11 +152,11 @@ function readPorts(path: string): readonly [number, number] | null {
   }
 }
 
-/** Deactivated agents are registered, too. */
+/** A deactivated agent also counts as registered. */
 async function isRegistered(masters: LocalMasters, agentId: string): Promise<boolean> {
-  const answer = await masters.ask('GET', '/slaves', null).catch(() => null);
-  if (answer?.status !== 200) return false;
-  const { slaves } = JSON.parse(answer.body) as {
+  const response = await masters.ask('GET', '/slaves', null).catch(() => null);
+  if (response?.status !== 200) return false;
+  const { slaves } = JSON.parse(response.body) as {
     slaves: readonly { id: string; active: boolean; deactivated: boolean }[];
   };
   return slaves.some(({ id, active, deactivated }) => id === agentId && (active || deactivated));

@@ -6,29 +6,29 @@ import { awaitStart, type RoleWorld, signalRole, startRole, terminate } from './
 import type { Command } from './mesos-programs.ts';
 import { isPortFree } from './port-range.ts';
 
-/** Before a master that has ended by itself is restarted, as by a service manager. */
+/** The delay before restarting a master that exited on its own. This imitates a service manager. */
 const RESTART_MS = 500;
 const CALL_MS_MAX = 10_000;
-/** For a master's port to become free after the end of its process. */
+/** How long to wait for a master's port to become free after the master exits. */
 const CLOSING_MS_MAX = 5000;
-const LOOK_MS = 50;
-/** For a master to answer whether it leads: a paused one does not. */
+const POLL_MS = 50;
+/** The timeout for the leadership check. It is short because a paused master never responds. */
 const LEADING_MS_MAX = 1000;
-const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface LocalMasterOptions {
   readonly port: number;
   readonly home: string;
   readonly command: Command;
-  /** Restarts it when it ends by itself. */
+  /** Whether to restart the master if it exits on its own. */
   readonly restarts: boolean;
-  /** Those of requests beside the usual ones. */
+  /** Extra headers to send with every request. */
   readonly headers: Readonly<Record<string, string>>;
 }
 
 export interface LocalMasterWorld extends RoleWorld {
   readonly http: HttpTransport;
-  /** Marks its processes. */
+  /** Environment variables that identify the cluster's processes. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
@@ -37,16 +37,16 @@ export interface MasterAnswer {
   readonly body: string;
 }
 
-/** The process of a master. */
+/** Controls one master process. */
 export interface LocalMaster {
   readonly url: string;
-  /** Resolves when it answers. Rejects with a {@link LocalMesosError}. */
+  /** Resolves once the master responds to requests. Rejects with a {@link LocalMesosError} if startup fails. */
   start(): Promise<void>;
   signal(signal: NodeJS.Signals): void;
   terminate(signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
   isLeading(): Promise<boolean>;
   ask(method: 'GET' | 'POST', path: string, body: object | null): Promise<MasterAnswer>;
-  /** It is not restarted any more. */
+  /** Disables automatic restarts. */
   abandon(): void;
 }
 
@@ -55,7 +55,7 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
   const { port, home, command } = options;
   const url = `http://127.0.0.1:${port}`;
   let identity: ProcessIdentity | null = null;
-  let isWanted = false;
+  let shouldRun = false;
 
   const ask = (method: 'GET' | 'POST', path: string, body: object | null, limitMs = CALL_MS_MAX) =>
     request(world, { method, url: `${url}${path}`, headers: options.headers, body, limitMs });
@@ -73,18 +73,18 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
 
   async function restart(ended: ProcessIdentity): Promise<void> {
     await clock.sleep(RESTART_MS);
-    if (isWanted && identity === ended) spawn();
+    if (shouldRun && identity === ended) spawn();
   }
 
   return {
     url,
     start: async () => {
-      // Another server there could answer like a master that has started.
+      // Check the port first, because another server listening on it could be mistaken for the new master.
       if (!(await isPortFree(port))) {
         const message = `port ${port} of 127.0.0.1 is in use`;
         throw new LocalMesosError('port-in-use', message, { hint: 'choose another port for the master' });
       }
-      isWanted = true;
+      shouldRun = true;
       await awaitStart(clock, { identity: spawn(), what: 'the master', home }, async () => {
         const answer = await ask('GET', '/health', null).catch(() => null);
         return answer?.status === 200;
@@ -92,12 +92,12 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
     },
     signal: (signal) => signalRole(identity, signal),
     terminate: async (signal) => {
-      isWanted = false;
+      shouldRun = false;
       await terminate(clock, identity, signal);
-      // The threads of an ended process can still be closing its sockets.
+      // Wait for the port to become free, because the terminated process's threads may still be closing sockets.
       const startedMs = clock.monotonicMs();
       while (clock.monotonicMs() - startedMs < CLOSING_MS_MAX && !(await isPortFree(port))) {
-        await clock.sleep(LOOK_MS);
+        await clock.sleep(POLL_MS);
       }
     },
     isLeading: async () => {
@@ -107,12 +107,12 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
     },
     ask,
     abandon: () => {
-      isWanted = false;
+      shouldRun = false;
     },
   };
 }
 
-/** A standby redirects, or answers that no master leads. */
+/** Whether the leader sent the response. A standby responds with a redirect, or with 503 if there is no leader. */
 export function isOfLeader({ status }: MasterAnswer): boolean {
   return status !== 307 && status !== 503;
 }
@@ -140,9 +140,12 @@ async function request(
       body: body === null ? undefined : JSON.stringify(body),
       signal: deadline.signal,
     });
-    const answer = await readBody(response.body, ANSWER_BYTES_MAX);
+    const answer = await readBody(response.body, RESPONSE_BYTES_MAX);
     if (answer.isComplete) return { status: response.status, body: answer.text };
-    throw new LocalMesosError('operator-call-failed', `${url} answered more than ${ANSWER_BYTES_MAX} bytes`);
+    throw new LocalMesosError(
+      'operator-call-failed',
+      `the response from ${url} exceeds ${RESPONSE_BYTES_MAX} bytes`,
+    );
   } finally {
     answered.abort();
   }

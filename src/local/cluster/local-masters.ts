@@ -13,20 +13,20 @@ import {
 import type { MasterAccessFiles, MesosPrograms } from './mesos-programs.ts';
 import { findFreePort } from './port-range.ts';
 
-/** For one of several masters to be elected. */
+/** How long to wait for the masters to elect a leader. */
 const ELECTION_MS_MAX = 60_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 export interface LocalMastersOptions {
-  /** It has `master/`, or `master-0/`, `master-1/` … and what several masters share. */
+  /** Holds the masters' shared files, and one subdirectory per master (`master/`, or `master-0/`, `master-1/` …). */
   readonly directory: string;
-  /** Default 1. More need {@link zookeeper}. */
+  /** The number of masters. Defaults to 1. Multiple masters require {@link zookeeper}. */
   readonly masters?: number;
-  /** `zk://127.0.0.1:2181/mesos`: where masters are elected and found. Default: one master without. */
+  /** The URL for leader election, such as `zk://127.0.0.1:2181/mesos`. By default, ZooKeeper is not used. */
   readonly zookeeper?: string;
   /** How long a killed master still counts as the leader. Default 10 s, as in Mesos. */
   readonly zookeeperSessionMs?: number;
-  /** The first master's. The others have free ports. Default: a free one. */
+  /** The port of the first master. Defaults to a free port. Additional masters always use free ports. */
   readonly masterPort?: number;
   /** Default 1000. */
   readonly agentPingTimeoutMs?: number;
@@ -34,19 +34,19 @@ export interface LocalMastersOptions {
   readonly agentPingTimeoutsMax?: number;
   /** Default 200. */
   readonly allocationIntervalMs?: number;
-  /** Default: everything is allowed without credentials. */
+  /** By default, all requests are allowed without credentials. */
   readonly access?: LocalAccess;
 }
 
-/** Who may do what. */
+/** Authentication and authorization settings. */
 export interface LocalAccess {
-  /** Secrets by principal. The first is the cluster's own operator. */
+  /** Secrets, keyed by principal. The local cluster uses the first principal for its own operator API calls. */
   readonly credentials: Readonly<Record<string, string>>;
-  /** A file with a token and its principal on each line, read for every request. */
+  /** A file with one token and its principal per line. The master re-reads the file for every request. */
   readonly tokensFile?: string;
-  /** The realms that need credentials. Default all. */
+  /** The realms that require authentication. Defaults to all realms. */
   readonly realms?: readonly Realm[];
-  /** The JSON of `mesos-master --acls`. */
+  /** ACLs in the JSON format of `mesos-master --acls`. */
   readonly acls?: object;
 }
 
@@ -57,23 +57,23 @@ export interface LocalMastersWorld extends LocalMasterWorld {
 
 export interface LocalMasters {
   readonly urls: readonly string[];
-  /** Where agents and schedulers find the leading master: its URL, or `zk://…` of several. */
+  /** The master address to pass to agents and schedulers. This is a `zk://…` URL if the masters use ZooKeeper. */
   readonly address: string;
   start(): Promise<void>;
-  /** The index of the leading one; `null` while there is none. */
+  /** Returns the index of the leading master, or `null` if there is no leader. */
   leading(): Promise<number | null>;
-  /** {@link leading}, as soon as there is one. */
+  /** Waits until a master is elected, and returns its index. */
   awaitLeader(): Promise<number>;
   signal(index: number, signal: NodeJS.Signals): void;
   terminate(index: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
   restart(index: number): Promise<void>;
-  /** Asks the leading one. */
+  /** Sends a request to the leading master. */
   ask(method: 'GET' | 'POST', path: string, body: object | null): Promise<MasterAnswer>;
-  /** None is restarted any more. */
+  /** Disables automatic restarts for all masters. */
   close(): void;
 }
 
-/** Chooses the ports of the masters. `start` starts them. */
+/** Configures the masters and chooses their ports. The masters do not run until `start` is called. */
 export async function createLocalMasters(
   options: LocalMastersOptions,
   world: LocalMastersWorld,
@@ -82,13 +82,16 @@ export async function createLocalMasters(
   const { zookeeper, masters: count = 1 } = options;
   assertMasters(count, zookeeper);
   const masters = await createMasters(options, count, world);
-  /** At the last look. */
+  /** The index of the last known leader. */
   let leader = 0;
 
   const masterAt = (index: number): LocalMaster => {
     const master = masters[index];
     if (master !== undefined) return master;
-    throw new LocalMesosError('bad-masters', `there is no master ${index}; there are 0 to ${count - 1}`);
+    throw new LocalMesosError(
+      'bad-masters',
+      `there is no master ${index}; valid indexes are 0 to ${count - 1}`,
+    );
   };
   const leading = async (): Promise<number | null> => {
     const index = (await Promise.all(masters.map((master) => master.isLeading()))).indexOf(true);
@@ -102,9 +105,9 @@ export async function createLocalMasters(
       const index = await leading();
       if (index !== null) return index;
       if (clock.monotonicMs() - startedMs > ELECTION_MS_MAX) {
-        throw new LocalMesosError('start-failed', `no master leads after ${ELECTION_MS_MAX} ms`);
+        throw new LocalMesosError('start-failed', `no master was elected within ${ELECTION_MS_MAX} ms`);
       }
-      await clock.sleep(LOOK_MS);
+      await clock.sleep(POLL_MS);
     }
   };
   return {
@@ -124,10 +127,10 @@ export async function createLocalMasters(
     },
     ask: async (method, path, body) => {
       if (count === 1) return await masterAt(0).ask(method, path, body);
-      const answer = await masterAt(leader)
+      const response = await masterAt(leader)
         .ask(method, path, body)
         .catch(() => null);
-      if (answer !== null && isOfLeader(answer)) return answer;
+      if (response !== null && isOfLeader(response)) return response;
       return await masterAt(await awaitLeader()).ask(method, path, body);
     },
     close: () => {
@@ -149,7 +152,7 @@ async function createMasters(
     const port = index === 0 && masterPort !== undefined ? masterPort : await findFreePort(world.random);
     const home = join(directory, zookeeper === undefined ? 'master' : `master-${index}`);
     const command = world.programs.master({ ...options, port, home, count, access: accessFiles });
-    // One of several ends by itself when it has lost the leadership.
+    // With ZooKeeper, a master exits when it loses leadership, so it needs automatic restarts.
     masters.push(
       createLocalMaster({ port, home, command, headers, restarts: zookeeper !== undefined }, world),
     );
@@ -157,7 +160,7 @@ async function createMasters(
   return masters;
 }
 
-/** Secrets reach the masters in files. */
+/** Writes the credentials and ACLs to files for the masters to read. */
 function writeAccess(directory: string, access: LocalAccess): MasterAccessFiles {
   const write = (name: string, content: object): string => {
     const path = join(directory, name);
@@ -185,11 +188,14 @@ function authorizationOf(access: LocalAccess | undefined): Readonly<Record<strin
 
 function assertMasters(count: number, zookeeper: string | undefined): void {
   if (!Number.isInteger(count) || count < 1) {
-    throw new LocalMesosError('bad-masters', `${count} is no number of masters: at least 1`);
+    throw new LocalMesosError(
+      'bad-masters',
+      `the number of masters must be a positive integer, got ${count}`,
+    );
   }
   if (count > 1 && zookeeper === undefined) {
-    throw new LocalMesosError('bad-masters', `${count} masters need a ZooKeeper to elect one of them`, {
-      hint: 'name one: zk://127.0.0.1:2181/mesos',
+    throw new LocalMesosError('bad-masters', `${count} masters need ZooKeeper to elect a leader`, {
+      hint: 'specify a ZooKeeper URL, such as zk://127.0.0.1:2181/mesos',
     });
   }
 }

@@ -4,36 +4,35 @@ import { LocalMesosError } from '../processes/local-error.ts';
 import type { LocalMasters } from './local-masters.ts';
 
 export interface DrainOptions {
-  /** The longest time from SIGTERM to SIGKILL, in whole seconds. Default: each task has its own. */
+  /** The maximum kill grace period, rounded to seconds. By default, each task uses its own grace period. */
   readonly maxGraceMs?: number;
-  /** The drained agent is marked gone. Default no. */
+  /** Whether to mark the agent as gone once it is drained. Defaults to `false`. */
   readonly markGone?: boolean;
 }
 
 export interface MaintenancePlan {
-  /** From now. */
   readonly startInMs: number;
   readonly durationMs: number;
 }
 
-/** Calls of the leading master's operator API. They reject with a {@link LocalMesosError}. */
+/** A client for the leading master's operator API. Failed calls reject with a {@link LocalMesosError}. */
 export interface LocalOperator {
   markGone(agentId: string | null): Promise<void>;
   drain(agentId: string | null, options: DrainOptions): Promise<void>;
   deactivate(agentId: string | null): Promise<void>;
   reactivate(agentId: string | null): Promise<void>;
-  /** Replaces the schedule; without machines there is none. */
+  /** Replaces the maintenance schedule. An empty `machines` array clears the schedule. */
   schedule(machines: readonly MachineId[], plan: MaintenancePlan): Promise<void>;
 }
 
 const NS_PER_MS = 1e6;
 
 export function createLocalOperator(ask: LocalMasters['ask'], clock: Clock): LocalOperator {
-  /** The body of `MARK_AGENT_GONE` is the field `mark_agent_gone`. */
+  /** Sends a call. The body goes in a field named after the call type in lower case, such as `mark_agent_gone`. */
   async function call(type: string, body: object): Promise<void> {
-    const answer = await ask('POST', '/api/v1', { type, [type.toLowerCase()]: body });
-    if (answer.status >= 200 && answer.status < 300) return;
-    const message = `${type} ${JSON.stringify(body)} was refused: ${answer.status} ${answer.body}`;
+    const response = await ask('POST', '/api/v1', { type, [type.toLowerCase()]: body });
+    if (response.status >= 200 && response.status < 300) return;
+    const message = `${type} ${JSON.stringify(body)} was refused: ${response.status} ${response.body}`;
     throw new LocalMesosError('operator-call-failed', message);
   }
   const agent = (agentId: string | null) => ({ agent_id: { value: agentId } });

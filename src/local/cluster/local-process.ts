@@ -6,9 +6,9 @@ import { identify, isAlive, type ProcessIdentity, sendSignal } from '../containe
 import { LocalMesosError } from '../processes/local-error.ts';
 import type { Command } from './mesos-programs.ts';
 
-/** For a process to serve after its start, and to end without a signal. */
+/** How long to wait for a process to become ready, or to exit on its own. */
 const START_MS_MAX = 30_000;
-/** From SIGTERM to SIGKILL. */
+/** The grace period between SIGTERM and SIGKILL. */
 const STOP_MS_MAX = 3000;
 export const LOOK_MS = 10;
 
@@ -19,14 +19,14 @@ export interface RoleWorld {
 
 export interface RoleSpec {
   readonly command: Command;
-  /** Made if it is missing. The process prints into its file `log`. */
+  /** The process's directory, created if missing. Output is written to the `log` file in this directory. */
   readonly home: string;
-  /** Beside those of the world. */
+  /** Environment variables to set in addition to {@link RoleWorld.environment}. */
   readonly variables: Readonly<Record<string, string>>;
   readonly onEnd?: () => void;
 }
 
-/** Starts a process in a session of its own, which a terminal's signals do not reach. */
+/** Starts a process in its own session, so that it does not receive signals from the terminal. */
 export function startRole(world: RoleWorld, { command, home, variables, onEnd }: RoleSpec): ProcessIdentity {
   mkdirSync(home, { recursive: true });
   const log = openSync(join(home, 'log'), 'a');
@@ -45,7 +45,7 @@ export function startRole(world: RoleWorld, { command, home, variables, onEnd }:
   throw new LocalMesosError('start-failed', `'${command.words.join(' ')}' could not be started`);
 }
 
-/** Waits until a started process serves. Rejects with a {@link LocalMesosError} `start-failed`. */
+/** Waits until a new process is ready. Rejects with code `start-failed` if the process exits or takes too long. */
 export async function awaitStart(
   clock: Clock,
   process: { readonly identity: ProcessIdentity; readonly what: string; readonly home: string },
@@ -60,14 +60,14 @@ export async function awaitStart(
       await clock.sleep(LOOK_MS);
       continue;
     }
-    const how = isAlive(identity) ? `is not up after ${Math.round(waitedMs)} ms` : 'ended while it started';
+    const how = isAlive(identity) ? `is not up after ${Math.round(waitedMs)} ms` : 'exited during startup';
     throw new LocalMesosError('start-failed', `${what} ${how}; its log ends with: ${lastLine(logPath)}`, {
       hint: `see ${logPath}`,
     });
   }
 }
 
-/** Ends a process and waits for it. One that ignores SIGTERM gets SIGKILL. */
+/** Terminates a process and waits for it to exit. Sends SIGKILL if the process ignores SIGTERM. */
 export async function terminate(
   clock: Clock,
   identity: ProcessIdentity | null,
@@ -80,7 +80,7 @@ export async function terminate(
     const wanted = clock.monotonicMs() - startedMs > STOP_MS_MAX ? 'SIGKILL' : signal;
     if (sent !== wanted) {
       sendSignal(identity.pid, wanted);
-      // A paused process gets SIGTERM only when it continues.
+      // A paused process cannot handle SIGTERM until it is resumed.
       sendSignal(identity.pid, 'SIGCONT');
       sent = wanted;
     }
@@ -88,12 +88,11 @@ export async function terminate(
   }
 }
 
-/** Waits for a process that ends by itself. */
 export async function awaitEnd(clock: Clock, identity: ProcessIdentity | null): Promise<void> {
   const startedMs = clock.monotonicMs();
   while (identity !== null && isAlive(identity)) {
     if (clock.monotonicMs() - startedMs > START_MS_MAX) {
-      throw new LocalMesosError('processes-left', `process ${identity.pid} did not end by itself`);
+      throw new LocalMesosError('processes-left', `process ${identity.pid} did not exit on its own`);
     }
     await clock.sleep(LOOK_MS);
   }
@@ -103,7 +102,7 @@ export function signalRole(identity: ProcessIdentity | null, signal: NodeJS.Sign
   if (identity !== null && isAlive(identity)) sendSignal(identity.pid, signal);
 }
 
-/** The error with which the process has ended, or else the last line of its log. */
+/** Returns the fatal error from a process's log, or the last log line if there is no such error. */
 function lastLine(path: string): string {
   try {
     const text = readFileSync(path, 'utf8').trimEnd();

@@ -7,12 +7,12 @@ import type { Realm } from '../master/access/authentication.ts';
 import { readStoredAgent } from '../processes/agent-files.ts';
 import type { AgentSettings, LocalTask, MasterSettings, MesosPrograms } from './mesos-programs.ts';
 
-/** @param program how `etcd-mesos` is started: a program and its first arguments */
+/** @param program the command that runs `etcd-mesos`, as an executable followed by any leading arguments */
 export function createLocalPrograms(program: readonly [string, ...string[]]): MesosPrograms {
   return {
     master: (master) => ({ words: [...program, ...masterArguments(master)] }),
     agent: (agent) => ({ words: [...program, ...agentArguments(agent)] }),
-    // Only a name: nothing listens there.
+    // The port only identifies the agent. Nothing listens on this port.
     agentPort: ({ index }) => Promise.resolve(5051 + index),
     agentId: (workDirectory) => readStoredAgent(workDirectory)?.checkpoint.agentId ?? null,
     tasks: readTasks,

@@ -2,43 +2,41 @@ import type { Random } from '../../base/ports.ts';
 import type { Realm } from '../master/access/authentication.ts';
 
 /**
- * The programs of a cluster on this machine, and what their agents have on disk: those of the local Mesos, or in tests
- * those of an Apache Mesos.
+ * Describes how to run masters and agents, and how to read an agent's state from disk. The default implementation runs
+ * the built-in local Mesos. Tests can substitute Apache Mesos.
  */
 export interface MesosPrograms {
-  /** The command that runs a master. */
   master(master: MasterSettings): Command;
-  /** The command that runs an agent. */
   agent(agent: AgentSettings): Command;
-  /** The port of an agent's address in offers. On the directory of an earlier cluster it is the same again. */
+  /** Returns the agent's own port, as advertised in offers. The port stays the same if a work directory is reused. */
   agentPort(
     agent: { readonly index: number; readonly workDirectory: string },
     random: Random,
   ): Promise<number>;
-  /** The ID of the agent with this directory; `null` before it has one. */
+  /** Returns the agent ID stored in the work directory, or `null` if the agent has no ID yet. */
   agentId(workDirectory: string): string | null;
-  /** The tasks that the agent has on disk. */
+  /** Returns the tasks that the agent has checkpointed to disk. */
   tasks(workDirectory: string): readonly LocalTask[];
-  /** Removes what the ended processes of an agent have left beside files, such as mounts. */
+  /** Cleans up mounts and similar leftovers after an agent's processes have exited. Does not delete files. */
   release?(workDirectory: string): void;
 }
 
 export interface Command {
   /** Program and arguments. */
   readonly words: readonly [string, ...string[]];
-  /** Beside those of every process of the cluster. */
+  /** Extra environment variables for this command. */
   readonly variables?: Readonly<Record<string, string>>;
 }
 
 export interface MasterSettings {
   readonly port: number;
-  /** The master's own. */
+  /** This master's private directory. */
   readonly home: string;
-  /** Shared by all masters. */
+  /** The directory shared by all masters. */
   readonly directory: string;
-  /** How many masters there are. */
+  /** The total number of masters. */
   readonly count: number;
-  /** `zk://127.0.0.1:2181/mesos`: where they are elected. */
+  /** The ZooKeeper URL for leader election, such as `zk://127.0.0.1:2181/mesos`. */
   readonly zookeeper?: string | undefined;
   readonly zookeeperSessionMs?: number | undefined;
   readonly agentPingTimeoutMs?: number | undefined;
@@ -47,12 +45,12 @@ export interface MasterSettings {
   readonly access: MasterAccessFiles | null;
 }
 
-/** Who may do what. */
+/** The paths of a master's authentication and authorization files. */
 export interface MasterAccessFiles {
   readonly credentials: string;
   readonly tokens: string | null;
   readonly acls: string | null;
-  /** Those that need credentials. */
+  /** The realms that require authentication. */
   readonly realms: readonly Realm[];
 }
 
@@ -62,17 +60,17 @@ export interface AgentSettings {
   readonly port: number;
   readonly ports: readonly [begin: number, end: number];
   readonly workDirectory: string;
-  /** The one master's URL, or `zk://…`. */
+  /** The URL of a single master, or a `zk://…` URL. */
   readonly masterAddress: string;
   readonly cpus: number;
   readonly memMb: number;
   readonly diskMb: number;
   readonly attributes?: Readonly<Record<string, string>>;
-  /** The zone of its fault domain, in the region `local`. */
+  /** The zone of the agent's fault domain. The region is always `local`. */
   readonly zone?: string;
-  /** The isolator `volume/sandbox_path`. */
+  /** Enables the `volume/sandbox_path` isolator. */
   readonly sandboxPathVolumes?: boolean;
-  /** The variables that mark the processes of the agent's host. */
+  /** Environment variables that identify the processes on this agent's simulated host. */
   readonly marks: Readonly<Record<string, string>>;
 }
 
@@ -80,7 +78,7 @@ export interface LocalTask {
   readonly taskId: string;
   readonly containerId: string;
   readonly executorPid: number | null;
-  /** The first process of the task; `null` before it runs. */
+  /** The PID of the task's main process, or `null` if the task has not started yet. */
   readonly taskPid: number | null;
   readonly sandbox: string;
 }

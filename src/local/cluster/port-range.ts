@@ -7,7 +7,7 @@ import type { Random } from '../../base/ports.ts';
 import { ownerOf, writeOwner } from '../containers/process-table.ts';
 import { LocalMesosError } from '../processes/local-error.ts';
 
-/** Above the well-known ports, below those of outgoing connections in Linux (32768 and up). */
+/** This range is above the well-known ports and below Linux's ephemeral ports (32768 and up). */
 const FIRST_PORT = 15_000;
 const LAST_PORT = 31_999;
 const TRIES_MAX = 200;
@@ -19,35 +19,36 @@ export interface PortRange {
 }
 
 /**
- * Finds ports of 127.0.0.1 without a listener. A file reserves them among the local clusters of this machine, until this
- * process ends. Rejects with {@link LocalMesosError} `no-free-ports`.
+ * Finds a range of free ports on 127.0.0.1. Lock files keep other local clusters from using the range until this
+ * process exits. Rejects with code `no-free-ports` if no range is available.
  */
 export async function claimPortRange(count: number, random: Random): Promise<PortRange> {
-  const places = Math.floor((LAST_PORT - FIRST_PORT + 1) / count);
+  const rangeCount = Math.floor((LAST_PORT - FIRST_PORT + 1) / count);
   for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
-    const begin = FIRST_PORT + Math.floor(random.next() * places) * count;
+    const begin = FIRST_PORT + Math.floor(random.next() * rangeCount) * count;
     const found = await claimPorts(begin, begin + count - 1);
     if (found !== null) return found;
   }
   throw noFreePorts(count);
 }
 
-/** Reserves these ports; `null` where one has a listener or is reserved. */
+/** Reserves the given port range. Returns `null` if any port in the range is in use or already reserved. */
 export async function claimPorts(begin: number, end: number): Promise<PortRange | null> {
-  // Ranges of different lengths can overlap, so every hundred is reserved that has a port of the range.
-  const hundreds = range(Math.floor(begin / 100), Math.floor(end / 100)).map(claimFile);
+  // Lock every block of 100 ports that the range touches, so that overlapping ranges always conflict.
+  const lockFiles = range(Math.floor(begin / 100), Math.floor(end / 100)).map(claimFile);
   const claimed: string[] = [];
   const release = () => {
     for (const path of claimed) rmSync(path, { force: true });
   };
-  const isOurs = hundreds.every((path) => claim(path) && claimed.push(path) > 0);
+  const isOurs = lockFiles.every((path) => claim(path) && claimed.push(path) > 0);
   if (isOurs && (await areFree(range(begin, end)))) return { begin, end, release };
   release();
   return null;
 }
 
 /**
- * A port without a listener. The kernel uses it for no outgoing connection, so it is free when a process restarts. Rejects with {@link LocalMesosError} `no-free-ports`.
+ * Finds a free port outside the ephemeral range, so that no outgoing connection can take the port while a process
+ * restarts. Rejects with code `no-free-ports` if no port is available.
  */
 export async function findFreePort(random: Random): Promise<number> {
   for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
@@ -62,7 +63,6 @@ async function areFree(ports: readonly number[]): Promise<boolean> {
   return true;
 }
 
-/** Whether the port has no listener at this moment. */
 export function isPortFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -71,7 +71,7 @@ export function isPortFree(port: number): Promise<boolean> {
   });
 }
 
-/** In a directory that all users may write, because each can have clusters. */
+/** Lock files are in the shared temporary directory because any user on the machine can run a local cluster. */
 const claimFile = (hundred: number): string => join(tmpdir(), `etcd-mesos-local-ports-${hundred}`);
 
 function claim(path: string): boolean {
@@ -80,16 +80,16 @@ function claim(path: string): boolean {
       writeOwner(path, { flag: 'wx' });
       return true;
     } catch (error) {
-      if (ownerOf(path) !== null || !isRemoved(path)) return false;
-      // A full disk, for example, is an error.
+      if (ownerOf(path) !== null || !tryRemove(path)) return false;
+      // Rethrow unexpected errors, such as a full disk.
       if (!hasCode(error, 'EEXIST')) throw error;
     }
   }
   return false;
 }
 
-/** A file of another user cannot be removed. */
-function isRemoved(path: string): boolean {
+/** Returns `false` if the file cannot be removed, for example because another user owns it. */
+function tryRemove(path: string): boolean {
   try {
     rmSync(path, { force: true });
     return true;
@@ -103,8 +103,8 @@ function range(begin: number, end: number): number[] {
 }
 
 function noFreePorts(count: number): LocalMesosError {
-  const message = `no ${count} free ports in a row between ${FIRST_PORT} and ${LAST_PORT} after ${TRIES_MAX} tries`;
+  const message = `could not find ${count} consecutive free ports in ${FIRST_PORT}-${LAST_PORT} (${TRIES_MAX} tries)`;
   return new LocalMesosError('no-free-ports', message, {
-    hint: 'end what listens there, or name the ports',
+    hint: 'stop the processes that listen on these ports, or specify the ports to use',
   });
 }

@@ -1,4 +1,4 @@
 import { CodedError } from '../../base/errors.ts';
 
-/** Why a task could not be started; its framework reads the message in the task's update. */
+/** Thrown if a task cannot be started. The framework receives the error message in the task's status update. */
 export class ContainerError extends CodedError<'executor-start-failed' | 'bad-volume' | 'too-many-uris'> {}

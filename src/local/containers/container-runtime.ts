@@ -1,26 +1,26 @@
 import type { CheckInfo, CheckStatusInfo, CommandInfo, HealthCheck } from '../../mesos/wire.ts';
 
 /**
- * Runs tasks for an agent of the local Mesos. Each has an executor that outlives the agent's process. The real runtime
- * starts operating system processes, the simulated one models.
+ * Runs tasks for a local Mesos agent. Each task runs under an executor that survives agent restarts. The real runtime
+ * starts operating system processes, while the simulated runtime only models them.
  */
 export interface ContainerRuntime {
   /**
-   * Fetches the URIs and starts an executor, which starts the command. What happens is reported by events, never from
-   * within a call. The last one is `fetch-failed`, `exited` or `executor-terminated`.
+   * Fetches the URIs and starts an executor, which runs the command. Progress is always reported asynchronously,
+   * through events. The final event is `fetch-failed`, `exited` or `executor-terminated`.
    */
   launch(spec: ContainerSpec): void;
   /**
-   * Launches tasks that live and die together. Several groups can have the same executor, which is started with the
-   * first. Events of a task have the task's container ID. The executor has one event, `executor-ended`, the last of all.
+   * Launches a task group. Several groups can share an executor, which is started for the first group. Task events
+   * carry the task's container ID. The executor itself emits only `executor-ended`, after all task events.
    */
   launchGroup(spec: GroupSpec): void;
   /**
-   * Sends SIGTERM to every process of the task at once, and SIGKILL to the remaining ones after `graceMs`. A second call
-   * can only shorten the time. Has no effect on a container that has ended or never was.
+   * Immediately sends SIGTERM to all of the task's processes, then SIGKILL to any that remain after `graceMs`. A second
+   * call can only shorten the grace period. Does nothing if the container is unknown or has exited.
    */
   kill(containerId: string, graceMs: number): void;
-  /** Kills executor and task at once. Has no effect on a container that has ended. */
+  /** Kills the executor and its task immediately. Does nothing if the container has already exited. */
   destroy(containerId: string): void;
 }
 
@@ -30,59 +30,59 @@ export interface ContainerSpec {
   readonly command: CommandInfo;
   readonly healthCheck: HealthCheck | null;
   readonly check?: CheckInfo;
-  /** From SIGTERM to SIGKILL when the health check kills the task. */
+  /** The grace period between SIGTERM and SIGKILL when the task is killed for failing its health check. */
   readonly killGraceMs: number;
-  /** Persistent volumes: path in the sandbox → directory on the host. */
+  /** The persistent volumes. Each entry maps a sandbox path to a host directory. */
   readonly volumes: readonly { readonly containerPath: string; readonly hostPath: string }[];
-  /** Of a task in a group: path in its sandbox → path in its executor's. */
+  /** Maps paths in the task's sandbox to paths in the executor's sandbox. Used only in task groups. */
   readonly parentPaths?: readonly { readonly containerPath: string; readonly parentPath: string }[];
 }
 
 export interface GroupSpec {
-  /** The executor's. Those of the tasks are below it: {@link nestedContainer}. */
+  /** The executor's container ID. Task containers are nested in this container (see {@link nestedContainer}). */
   readonly containerId: string;
   readonly executorId: string;
-  /** Persistent volumes of these tasks. They appear in the executor's sandbox. */
+  /** The tasks' persistent volumes, which are linked into the executor's sandbox. */
   readonly volumes: ContainerSpec['volumes'];
   readonly tasks: readonly ContainerSpec[];
 }
 
-/** The ID of a task's container below its executor's, in the form of Mesos. */
+/** Returns the ID of a nested container, in Mesos's `<parent>.<child>` format. */
 export function nestedContainer(executorContainer: string, own: string): string {
   return `${executorContainer}.${own}`;
 }
 
-/** The container of the executor that a task's container is below; `null` for a command task. */
+/** Returns the ID of the parent (executor) container, or `null` for a command task, which is not nested. */
 export function parentContainer(containerId: string): string | null {
   const dot = containerId.indexOf('.');
   return dot < 0 ? null : containerId.slice(0, dot);
 }
 
 export type ContainerEvent =
-  /** The task could not be prepared. `message` is that of its update. */
+  /** The task could not be prepared. `message` is copied into the status update. */
   | { readonly kind: 'fetch-failed'; readonly message: string }
-  /** The executor runs (TASK_STARTING). `null` where several tasks share it. */
+  /** The executor is running (TASK_STARTING). `executorPid` is `null` for a task in a task group. */
   | { readonly kind: 'starting'; readonly executorPid: number | null }
-  /** The command runs (TASK_RUNNING). In a group `executorPid` is that of the command. */
+  /** The command is running (TASK_RUNNING). In a task group, `executorPid` holds the command's PID. */
   | { readonly kind: 'running'; readonly executorPid: number }
   | { readonly kind: 'health'; readonly healthy: boolean }
   /** The outcome of the check has changed. */
   | { readonly kind: 'check'; readonly status: CheckStatusInfo }
   /**
-   * SIGTERM is sent now, after a call or too many failures of the health check. Reported once. `containerIsGone`: a task
-   * of a group had ended before this was reported.
+   * The task is being sent SIGTERM because of a kill request or too many failed health checks. This event is reported
+   * only once. `containerIsGone` is set if a task in a task group had already exited when the event was reported.
    */
   | { readonly kind: 'killing'; readonly becauseUnhealthy: boolean; readonly containerIsGone?: boolean }
-  /** `killed`: it ended after SIGTERM or SIGKILL of the executor. */
+  /** The task exited. `killed` is true if the executor had sent it SIGTERM or SIGKILL. */
   | {
       readonly kind: 'exited';
       readonly code: number | null;
       readonly signal: string | null;
       readonly killed: boolean;
     }
-  /** The executor ended before the task: its processes may still run. */
+  /** The executor exited before the task did. The task's processes may still be running. */
   | { readonly kind: 'executor-terminated' }
-  /** Of a shared executor. `status` is its wait status, 0 when its last task has ended. */
+  /** A task group executor exited. `status` is the wait status, which is 0 for a normal exit after the last task. */
   | { readonly kind: 'executor-ended'; readonly status: number };
 
 export type OnContainerEvent = (containerId: string, event: ContainerEvent) => void;

@@ -14,31 +14,31 @@ import { createJournalReader } from './journal.ts';
 import { ownerOf, signalTree } from './process-table.ts';
 
 export interface ExecutorConnectionOptions {
-  /** The executor's. It may be made later, before {@link ExecutorConnection.open}. */
+  /** The executor's directory. It does not need to exist until {@link ExecutorConnection.open} is called. */
   readonly directory: string;
-  /** Events that an earlier process of the agent has handled. */
+  /** The number of events that the agent handled before it restarted. */
   readonly handled: number;
   readonly logger: Logger;
-  /** @param containerId that of a task in a group; `null`: the executor's own */
+  /** @param containerId the nested container ID of a task, or `null` for the executor's own container */
   readonly onEvent: (containerId: string | null, event: ContainerEvent) => void;
-  /** The executor has ended, and its last events were reported. */
+  /** Called after the executor has exited and its remaining events have been reported. */
   readonly onEnd: () => void;
 }
 
-/** Sends orders to an executor and reports the events in its journal. */
+/** Sends requests to an executor, and reports the events that the executor writes to its journal. */
 export interface ExecutorConnection {
-  /** Orders wait until the connection is open. */
+  /** Requests are queued until the connection is open. */
   send(order: ExecutorOrder): void;
   open(): void;
-  /** Events that were handled, the one that is being reported included. */
+  /** Returns the number of events handled so far, including the event currently being reported. */
   handled(): number;
   /** Kills the executor and its tasks. */
   kill(): void;
-  /** Kills the tasks that have not ended, after the end of the executor. */
+  /** Kills any tasks that are still running after the executor has exited. */
   killTasks(): void;
-  /** No event is reported any more. */
+  /** Closes the connection and stops reporting events. */
   close(): void;
-  /** Removes the files of an executor that has ended. */
+  /** Deletes the executor's files. The executor must have exited. */
   remove(): void;
 }
 
@@ -46,7 +46,7 @@ export function createExecutorConnection(options: ExecutorConnectionOptions): Ex
   const { directory, logger, onEvent, onEnd } = options;
   const readJournal = createJournalReader(join(directory, EXECUTOR_JOURNAL));
   const waiting: ExecutorOrder[] = [];
-  /** The first process of each running task, by container. */
+  /** The main PID of each running task, keyed by container ID. */
   const taskPids = new Map<string | null, number>();
   let toSkip = options.handled;
   let handled = options.handled;
@@ -68,17 +68,17 @@ export function createExecutorConnection(options: ExecutorConnectionOptions): Ex
   }
 
   function open(): void {
-    const folder = openSync(directory, 'r');
-    // The path of a socket has at most 107 bytes. That of the open directory is short.
-    const opened = connect(`/proc/self/fd/${folder}/${EXECUTOR_SOCKET}`);
+    const directoryFd = openSync(directory, 'r');
+    // Socket paths are limited to 107 bytes, so shorten the path by using the directory's file descriptor.
+    const opened = connect(`/proc/self/fd/${directoryFd}/${EXECUTOR_SOCKET}`);
     socket = opened;
     for (const order of waiting.splice(0)) opened.write(toJsonLine(order));
-    // First the events before there was a connection, then those that the executor announces.
+    // Read the journal on connect to catch up, and again whenever the executor announces a new event.
     opened.once('connect', reportEvents);
     opened.on('data', reportEvents);
     opened.once('error', (error) => logger.debug('executor connection failed', { directory, error }));
     opened.once('close', () => {
-      closeSync(folder);
+      closeSync(directoryFd);
       socket = null;
       if (!isClosed) reportEvents();
       if (!isClosed) onEnd();

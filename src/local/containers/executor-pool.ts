@@ -5,19 +5,18 @@ import type { Clock, Ids } from '../../base/ports.ts';
 import { ContainerError } from './container-error.ts';
 import { EXECUTOR_READY } from './executor-protocol.ts';
 
-/** An executor that is not ready after this time does not start. */
+/** How long to wait for a new executor to become ready. */
 const START_MS_MAX = 30_000;
 
-/** An executor without a task. */
 export interface IdleExecutor {
   readonly directory: string;
   readonly process: ChildProcess;
 }
 
 export interface ExecutorPoolOptions {
-  /** Each executor has a directory in it. */
+  /** The parent directory of all executor directories. */
   readonly directory: string;
-  /** How an executor is started; `--directory <path>` is added. */
+  /** The command that starts an executor. `--directory <path>` is appended to this command. */
   readonly executorCommand: readonly [string, ...string[]];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
@@ -27,7 +26,7 @@ export interface ExecutorPoolOptions {
 /** Keeps one executor ready, because a Node process takes a while to start. */
 export interface ExecutorPool {
   take(): Promise<IdleExecutor>;
-  /** Starts the next one, unless there is one. */
+  /** Starts a spare executor if the pool is empty. */
   fill(): void;
   discard(executor: IdleExecutor): void;
   close(): void;
@@ -70,7 +69,7 @@ async function startExecutor(options: ExecutorPoolOptions): Promise<IdleExecutor
   const logPath = join(directory, 'log');
   const log = openSync(logPath, 'a');
   const child = spawn(program, [...args, '--directory', directory], {
-    // The end of its stdin reports the end of the agent to an executor without a task.
+    // The stdin pipe closes when the agent exits, which tells an idle executor to exit too.
     stdio: ['pipe', 'pipe', log],
     detached: true,
     env: options.environment,

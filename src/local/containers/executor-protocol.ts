@@ -1,39 +1,37 @@
 import type { ContainerEvent, ContainerSpec } from './container-runtime.ts';
 
-/*
- * What an agent and its executors agree on.
- */
+/* The protocol between an agent and its executors. */
 
-/** Files of an executor in its directory. */
+/** The names of the files in an executor's directory. */
 export const EXECUTOR_SOCKET = 'socket';
 export const EXECUTOR_JOURNAL = 'journal';
 export const EXECUTOR_IDENTITY = 'executor.json';
 /** An executor prints this when its socket is open. */
 export const EXECUTOR_READY = 'ready\n';
 
-/** Sent over the socket, a line of JSON each. The executor sends an empty line after every event. */
+/** A request to an executor, sent as one JSON line. The executor sends back an empty line after each event. */
 export type ExecutorOrder =
   | (PreparedTask & { readonly kind: 'launch' })
-  /** An executor with groups ends when all tasks of all groups have ended. */
+  /** Launches a task group. The executor exits once the tasks in all of its groups have exited. */
   | { readonly kind: 'launch-group'; readonly tasks: readonly PreparedTask[] }
   | { readonly kind: 'kill'; readonly containerId: string; readonly graceMs: number };
 
 export interface PreparedTask {
   readonly spec: ContainerSpec;
-  /** An absolute path. The directory is there, with what was fetched. */
+  /** The absolute path of the sandbox, which already exists and contains the fetched files. */
   readonly sandbox: string;
-  /** Variables beside the task's own. */
+  /** Environment variables to set in addition to those in the task's command. */
   readonly environment: Readonly<Record<string, string>>;
 }
 
 /**
- * An event in the executor's journal, a file with a line of JSON for each. The file outlives both processes, and the
- * socket only says that there is something new: so no event is lost or comes twice when either process dies.
+ * One event in the executor's journal, which is a JSON Lines file. The socket only notifies the agent of new entries.
+ * Because events are stored in a file, none are lost or duplicated if the agent or the executor crashes.
  */
 export interface JournalEntry {
   readonly event: ContainerEvent;
-  /** The container of a task in a group; absent for the executor's own. */
+  /** The nested container ID of a task in a task group. Absent for events of the executor's own container. */
   readonly containerId?: string;
-  /** Present from `running` on: the first process of the task, which leads a session of its own. */
+  /** The PID of the task's main process, which is a session leader. Absent before the `running` event. */
   readonly taskPid?: number;
 }

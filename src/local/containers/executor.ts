@@ -16,15 +16,16 @@ import { type RunningTask, startTask } from './running-task.ts';
 import { createTaskGroups } from './task-groups.ts';
 
 export interface ExecutorOptions {
-  /** Becomes the working directory, because the agent renames it. */
+  /** The executor changes into this directory and uses relative paths, because the agent renames the directory. */
   readonly directory: string;
   readonly clock: Clock;
 }
 
 /**
- * A process for one task, like Mesos's command executor, or for groups of tasks, like its default executor. It waits for
- * a launch, runs, checks and kills the tasks, and writes every event to its journal. It outlives its agent, and ends when
- * the first process of the last task has ended. Other processes of the tasks continue, as under the posix launcher.
+ * Runs either one task (like Mesos's command executor) or task groups (like Mesos's default executor). The executor
+ * starts, checks and kills tasks on request, and writes every event to its journal. The executor survives agent
+ * restarts, and exits when the main process of its last task exits. Any other task processes keep running, as they do
+ * with Mesos's posix launcher.
  */
 export async function runExecutor({ directory, clock }: ExecutorOptions): Promise<void> {
   process.chdir(directory);
@@ -36,8 +37,8 @@ export async function runExecutor({ directory, clock }: ExecutorOptions): Promis
     for (const agent of agents) agent.write('\n');
   };
   const tasks = createTasks(clock, write, ended.resolve);
-  // One without a task was kept ready for an agent that has gone.
-  const endIfUnused = (): void => {
+  // A spare executor that never received a task exits when its agent disconnects.
+  const exitIfUnused = (): void => {
     if (!tasks.isUsed()) ended.resolve();
   };
   const server = createServer((agent) => {
@@ -53,10 +54,10 @@ export async function runExecutor({ directory, clock }: ExecutorOptions): Promis
     agent.on('error', () => agent.destroy());
     agent.on('close', () => {
       agents.delete(agent);
-      endIfUnused();
+      exitIfUnused();
     });
   });
-  process.stdin.on('end', endIfUnused).on('error', endIfUnused).resume();
+  process.stdin.on('end', exitIfUnused).on('error', exitIfUnused).resume();
   server.listen(EXECUTOR_SOCKET, () => {
     writeOwner(EXECUTOR_IDENTITY);
     process.stdout.write(EXECUTOR_READY);

@@ -8,26 +8,26 @@ import { CodedError } from '../../base/errors.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
 import type { CommandUri } from '../../mesos/wire.ts';
 
-/** Of one URI. */
+/** The size limit for a single URI. */
 const FETCH_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 const FETCH_DEADLINE_MS = 300_000;
 const REDIRECTS_MAX = 5;
 
-/** Names of files that Mesos's fetcher unpacks. */
+/** The file extensions that Mesos's fetcher unpacks. */
 const ARCHIVE = /\.(tar|tgz|tar\.bz2|tbz2|tar\.xz|txz|gz|zip)$/;
 
-/** Why a URI of a task did not reach its sandbox; said in the sandbox's `stderr`. */
+/** Thrown if a task's URI cannot be fetched. The message is written to the sandbox's `stderr` file. */
 export class FetchError extends CodedError<
   'bad-uri' | 'not-there' | 'too-large' | 'timeout' | 'unpack-failed'
 > {}
 
 export interface FetchOptions {
   readonly uri: CommandUri;
-  /** A directory that exists. */
+  /** The sandbox directory, which must already exist. */
   readonly sandbox: string;
   readonly http: HttpTransport;
   readonly clock: Clock;
-  /** Rejects with its reason when it aborts. */
+  /** Cancels the fetch, which then rejects with the abort reason. */
   readonly signal: AbortSignal;
   /** Default {@link FETCH_BYTES_MAX}. */
   readonly bytesMax?: number;
@@ -36,8 +36,8 @@ export interface FetchOptions {
 }
 
 /**
- * Copies one URI of a task into its sandbox: `http:`, `https:`, `file:` or an absolute path. Rejects with a
- * {@link FetchError}.
+ * Fetches one URI into a task's sandbox. Supports `http:`, `https:` and `file:` URIs, and absolute paths. Rejects with
+ * a {@link FetchError} on failure.
  */
 export async function fetchUri(options: FetchOptions): Promise<void> {
   const { uri, sandbox } = options;
@@ -49,7 +49,7 @@ export async function fetchUri(options: FetchOptions): Promise<void> {
   const done = new AbortController();
   void options.clock.sleep(deadlineMs, done.signal).then(() => {
     if (!done.signal.aborted)
-      limit.abort(new FetchError('timeout', `'${uri.value}' took over ${deadlineMs} ms`));
+      limit.abort(new FetchError('timeout', `fetching '${uri.value}' timed out after ${deadlineMs} ms`));
   });
   try {
     await mkdir(dirname(target), { recursive: true });
@@ -69,7 +69,7 @@ export async function fetchUri(options: FetchOptions): Promise<void> {
 function assertNotUnpacked(uri: CommandUri, target: string): void {
   if (uri.executable === true || uri.extract === false || !ARCHIVE.test(target)) return;
   throw new FetchError('unpack-failed', `the local Mesos does not unpack '${uri.value}'`, {
-    hint: 'set extract to false, and unpack it in the command',
+    hint: 'set extract to false, and unpack the file in the task command',
   });
 }
 
@@ -78,9 +78,13 @@ function targetName(uri: CommandUri): string {
   const name = uri.output_file ?? basename(path);
   const clean = normalize(name);
   if (clean === '.' || clean.endsWith('/') || clean.startsWith('..') || isAbsolute(clean)) {
-    throw new FetchError('bad-uri', `'${uri.value}' names no file to make in the sandbox: '${name}'`, {
-      hint: 'set output_file to a plain file name',
-    });
+    throw new FetchError(
+      'bad-uri',
+      `cannot save '${uri.value}' in the sandbox: invalid file name '${name}'`,
+      {
+        hint: 'set output_file to a plain file name',
+      },
+    );
   }
   return clean;
 }
@@ -89,7 +93,7 @@ async function openSource(value: string, http: HttpTransport, signal: AbortSigna
   if (/^https?:\/\//.test(value)) return await openHttp(value, http, signal);
   const path = value.startsWith('file://') ? fileURLToPath(value) : value;
   if (!isAbsolute(path)) {
-    throw new FetchError('bad-uri', `'${value}' is no http:, https: or file: URI and no absolute path`);
+    throw new FetchError('bad-uri', `'${value}' must be an absolute path or an http:, https: or file: URI`);
   }
   if (!(await stat(path)).isFile()) throw new FetchError('bad-uri', `'${path}' is not a file`);
   return createReadStream(path);
@@ -103,7 +107,7 @@ async function openHttp(value: string, http: HttpTransport, signal: AbortSignal)
     for await (const _ of response.body) break;
     const location = response.headers['location'];
     if (response.status < 300 || response.status >= 400 || location === undefined) {
-      throw new FetchError('not-there', `'${url}' answered ${response.status}`);
+      throw new FetchError('not-there', `'${url}' returned HTTP ${response.status}`);
     }
     url = new URL(location, url).href;
   }
@@ -116,7 +120,7 @@ function limitBytes(name: string, bytesMax: number): Transform {
     transform(chunk: Buffer, _encoding, callback) {
       sizeBytes += chunk.length;
       if (sizeBytes <= bytesMax) return callback(null, chunk);
-      return callback(new FetchError('too-large', `'${name}' has more than ${bytesMax} bytes`));
+      return callback(new FetchError('too-large', `'${name}' is larger than ${bytesMax} bytes`));
     },
   });
 }

@@ -8,27 +8,27 @@ const TIMEOUT_SECONDS = 20;
 const GRACE_PERIOD_SECONDS = 10;
 const CONSECUTIVE_FAILURES = 3;
 
-/** Whether something accepts connections at the port of the check; `false` also after the timeout. */
+/** Resolves to whether the checked port accepts a TCP connection within the timeout. */
 export type Probe = (timeoutMs: number, signal: AbortSignal) => Promise<boolean>;
 
 interface Checking<Check> {
   readonly check: Check;
   readonly clock: Clock;
-  /** Ends the checks. */
+  /** Stops the checks when aborted. */
   readonly signal: AbortSignal;
   readonly probe: Probe;
 }
 
 export interface HealthCheckOptions extends Checking<HealthCheck> {
-  /** Called after every failure, and after a success that follows a failure or is the first. */
+  /** Called after every failure, after the first success, and whenever the task recovers. */
   readonly onHealth: (healthy: boolean) => void;
-  /** Called after the `onHealth` of the last failure that is allowed. */
+  /** Called after `onHealth` when the limit on consecutive failures is reached. */
   readonly onTooManyFailures: () => void;
 }
 
 /**
- * Checks the health of a task like Mesos's executors: first after the delay, then an interval after each outcome.
- * Failures within the grace period are ignored until an outcome has counted.
+ * Runs a task's health check the way Mesos's executors do. Waits for the initial delay, then probes repeatedly with an
+ * interval between probes. Failures during the grace period are ignored until the first success.
  */
 export async function runHealthCheck(options: HealthCheckOptions): Promise<void> {
   const { check, clock } = options;
@@ -54,7 +54,7 @@ export async function runHealthCheck(options: HealthCheckOptions): Promise<void>
   });
 }
 
-/** The status of a check without an outcome yet. */
+/** The status of a check that has not produced a result yet. */
 export const EMPTY_CHECK_STATUS: CheckStatusInfo = { type: 'TCP', tcp: {} };
 
 export interface CheckOptions extends Checking<CheckInfo> {
@@ -62,7 +62,7 @@ export interface CheckOptions extends Checking<CheckInfo> {
   readonly onStatus: (status: CheckStatusInfo) => void;
 }
 
-/** Runs a check, whose outcome is only reported. */
+/** Runs a Mesos check. Unlike a health check, it only reports results and never kills the task. */
 export async function runCheck(options: CheckOptions): Promise<void> {
   let last: boolean | null = null;
   await repeat(options, (succeeded) => {
@@ -72,23 +72,23 @@ export async function runCheck(options: CheckOptions): Promise<void> {
   });
 }
 
-/** @param onOutcome returns whether the checks continue */
+/** @param onOutcome receives each result, and returns `false` to stop checking */
 async function repeat(
   { check, clock, signal, probe }: Checking<HealthCheck | CheckInfo>,
   onOutcome: (succeeded: boolean) => boolean,
 ): Promise<void> {
   const intervalMs = (check.interval_seconds ?? INTERVAL_SECONDS) * 1000;
-  // In Mesos a timeout of zero is none. Here everything has a limit.
+  // Mesos treats a timeout of zero as unlimited. Use the default instead, so that a probe cannot hang.
   const timeoutMs = (check.timeout_seconds || TIMEOUT_SECONDS) * 1000;
   for (let waitMs = (check.delay_seconds ?? DELAY_SECONDS) * 1000; ; waitMs = intervalMs) {
     await clock.sleep(waitMs, signal);
-    if (hasEnded(signal)) return;
+    if (isAborted(signal)) return;
     const succeeded = await probe(timeoutMs, signal);
-    if (hasEnded(signal) || !onOutcome(succeeded)) return;
+    if (isAborted(signal) || !onOutcome(succeeded)) return;
   }
 }
 
-/** A function, because the compiler believes that a flag stays the same over an `await`. */
-function hasEnded(signal: AbortSignal): boolean {
+/** Avoids TypeScript's type narrowing, which assumes that `signal.aborted` cannot change across an `await`. */
+function isAborted(signal: AbortSignal): boolean {
   return signal.aborted;
 }

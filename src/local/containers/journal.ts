@@ -2,7 +2,7 @@ import { openSync, readFileSync, writeSync } from 'node:fs';
 import { hasCode } from '../../base/errors.ts';
 import type { JournalEntry } from './executor-protocol.ts';
 
-/** Returns what appends an entry. */
+/** Returns a function that appends an entry to the journal. */
 export function createJournalWriter(path: string): (entry: JournalEntry) => void {
   const file = openSync(path, 'a', 0o600);
   return (entry) => {
@@ -10,7 +10,7 @@ export function createJournalWriter(path: string): (entry: JournalEntry) => void
   };
 }
 
-/** Returns what reads the entries since its last call, none while there is no file. */
+/** Returns a function that reads the entries added since its last call. A missing file is treated as empty. */
 export function createJournalReader(path: string): () => readonly JournalEntry[] {
   let offset = 0;
   return () => {

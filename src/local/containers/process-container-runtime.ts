@@ -17,47 +17,47 @@ import { ownerOf } from './process-table.ts';
 import { removeOldSandboxes, sandboxOf } from './sandbox.ts';
 import { prepareGroup, prepareTask, type TaskPreparationOptions } from './task-preparation.ts';
 
-/** The wait status of a killed process: Mesos reports it of an executor that did not end by itself. */
+/** The wait status that Mesos reports for an executor that was killed (SIGKILL). */
 const KILLED_STATUS = 9;
 
 export interface ProcessContainerRuntimeOptions
   extends TaskPreparationOptions,
     Omit<ExecutorPoolOptions, 'directory'> {
   /**
-   * Absolute. `sandboxes/<task>/<container>/` has the files of a task, `containers/<container>/` the socket and the
-   * journal of a running executor.
+   * An absolute path. Task files are stored in `sandboxes/<task>/<container>/`. The socket and journal of a running
+   * executor are stored in `containers/<container>/`.
    */
   readonly workDirectory: string;
   readonly logger: Logger;
-  /** {@link ProcessContainerRuntime.handledEvents} counts the event already when this is called. */
+  /** When this callback runs, {@link ProcessContainerRuntime.handledEvents} already includes the event. */
   readonly onEvent: OnContainerEvent;
 }
 
 export interface RecoveredContainer {
   readonly containerId: string;
-  /** Events that an earlier process of the agent has handled. */
+  /** The number of events that the agent handled before it restarted. */
   readonly handled: number;
-  /** An executor of task groups. */
+  /** Whether the container's executor runs task groups. */
   readonly isShared: boolean;
 }
 
 export interface ProcessContainerRuntime extends ContainerRuntime {
-  /** Connects to the executors of an earlier process of the agent. What has happened since is reported later. */
+  /** Reconnects to the executors after an agent restart. Missed events are reported asynchronously. */
   recover(containers: readonly RecoveredContainer[]): void;
   /**
-   * How many events of each container were handled. An agent that stores this together with their results handles every
-   * event exactly once.
+   * Returns the number of handled events per container. The agent saves these counts together with its checkpoint, so
+   * that it handles every event exactly once across restarts.
    */
   handledEvents(): Readonly<Record<string, number>>;
-  /** The directory of a command task's files. */
+  /** Returns the sandbox directory of a command task. */
   sandboxDirectory(taskId: string, containerId: string): string;
-  /** Ends the runtime alone. The containers continue. */
+  /** Shuts down the runtime but leaves the containers running. */
   close(): void;
 }
 
 interface Runtime {
   readonly options: ProcessContainerRuntimeOptions;
-  /** A directory for each container. */
+  /** Holds one subdirectory per container. */
   readonly directory: string;
   readonly pool: ExecutorPool;
   readonly containers: Map<string, Container>;
@@ -67,13 +67,13 @@ interface Runtime {
 interface Container {
   readonly id: string;
   readonly connection: ExecutorConnection;
-  /** An executor of task groups. */
+  /** Whether the container's executor runs task groups. */
   readonly isShared: boolean;
-  /** Those that the executor does not have yet. */
+  /** The launches that have not been sent to the executor yet. */
   readonly launches: Set<Launch>;
   /** `null` before the executor is started. */
   starting: Promise<void> | null;
-  /** The executor has had a launch. */
+  /** Whether at least one launch has been sent to the executor. */
   isUsed: boolean;
 }
 
@@ -82,7 +82,7 @@ interface Launch {
   readonly preparing: AbortController;
 }
 
-/** Runs containers as processes of this machine, without isolation, like Mesos under the posix launcher. */
+/** Runs containers as local processes without isolation, like Mesos's posix launcher. */
 export function createProcessContainerRuntime(
   options: ProcessContainerRuntimeOptions,
 ): ProcessContainerRuntime {
@@ -135,7 +135,7 @@ export function createProcessContainerRuntime(
     },
     recover: (found) => {
       for (const container of found) recoverContainer(runtime, container);
-      // The others are of executors that were kept ready, and of tasks whose end was handled.
+      // Delete stale directories left behind by spare executors and by finished tasks.
       for (const name of inherited) {
         const path = join(directory, name);
         if (containers.has(name) || ownerOf(join(path, EXECUTOR_IDENTITY)) !== null) continue;
@@ -170,7 +170,7 @@ function addContainer(
       if (event.kind === 'running') pool.fill();
       if (event.kind === (isShared ? 'executor-ended' : 'exited')) forget(runtime, container);
     },
-    onEnd: () => endKilled(runtime, container),
+    onEnd: () => handleExecutorKilled(runtime, container),
   });
   const container: Container = {
     id,
@@ -191,12 +191,12 @@ function recoverContainer(runtime: Runtime, recovered: RecoveredContainer): void
   setImmediate(() => {
     if (runtime.isClosed) return;
     const path = join(runtime.directory, container.id);
-    if (statSync(path, { throwIfNoEntry: false }) === undefined) endKilled(runtime, container);
+    if (statSync(path, { throwIfNoEntry: false }) === undefined) handleExecutorKilled(runtime, container);
     else container.connection.open();
   });
 }
 
-/** @param prepare resolves with the order for the executor */
+/** @param prepare prepares the sandbox and returns the launch request for the executor */
 function launch(
   runtime: Runtime,
   container: Container,
@@ -213,7 +213,10 @@ function launch(
     await container.starting;
     if (signal.aborted) return;
     if (runtime.containers.get(container.id) !== container) {
-      throw new ContainerError('executor-start-failed', 'the executor has ended meanwhile');
+      throw new ContainerError(
+        'executor-start-failed',
+        'the executor exited before the task could be launched',
+      );
     }
     container.launches.delete(launching);
     container.isUsed = true;
@@ -237,11 +240,11 @@ async function startExecutor(runtime: Runtime, container: Container): Promise<vo
   container.connection.open();
 }
 
-/** Reports `event` for all tasks of a launch that the executor does not get. */
+/** Cancels a launch that has not been sent to the executor, and reports `event` for each of its tasks. */
 function cancel(runtime: Runtime, container: Container, launching: Launch, event: ContainerEvent): void {
   launching.preparing.abort();
   container.launches.delete(launching);
-  // Never from within a call.
+  // Events must be reported asynchronously.
   setImmediate(() => {
     for (const { containerId } of launching.tasks) report(runtime, containerId, event);
     if (container.isUsed || container.launches.size > 0 || !runtime.containers.has(container.id)) return;
@@ -250,11 +253,11 @@ function cancel(runtime: Runtime, container: Container, launching: Launch, event
   });
 }
 
-/** The executor has ended without a last event. */
-function endKilled(runtime: Runtime, container: Container): void {
+/** Handles an executor that exited without writing a final event. */
+function handleExecutorKilled(runtime: Runtime, container: Container): void {
   runtime.options.logger.warn('executor terminated', { container: container.id });
   if (container.isShared) {
-    // In Mesos the processes of nested containers end with the container, also under the posix launcher.
+    // Mesos kills nested containers together with their parent container, even with the posix launcher.
     container.connection.killTasks();
     report(runtime, container.id, { kind: 'executor-ended', status: KILLED_STATUS });
   } else report(runtime, container.id, { kind: 'executor-terminated' });

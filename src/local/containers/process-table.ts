@@ -5,7 +5,7 @@ export interface ProcessEntry extends ProcStat {
   readonly pid: number;
 }
 
-/** A PID can be used again, but not with the same start. */
+/** Identifies a process uniquely. The start time is included because PIDs are reused. */
 export interface ProcessIdentity {
   readonly pid: number;
   readonly startTicks: number;
@@ -13,12 +13,12 @@ export interface ProcessIdentity {
 
 export type ProcessTable = ReadonlyMap<number, ProcessEntry>;
 
-/** A tree can fork while it is being stopped: how often it is read again. */
+/** The maximum number of scans while stopping a process tree. Rescans catch newly forked children. */
 const STOP_ROUNDS_MAX = 10;
-/** How often processes are killed that start again and again. */
-const END_ROUNDS_MAX = 50;
+/** The maximum number of kill rounds, in case processes keep respawning. */
+const KILL_ROUNDS_MAX = 50;
 
-/** `null` where there is no such process. */
+/** Returns `null` if the process does not exist. */
 function readProcess(pid: number): ProcessEntry | null {
   let text: string;
   try {
@@ -29,35 +29,34 @@ function readProcess(pid: number): ProcessEntry | null {
   return { pid, ...parseProcStat(text) };
 }
 
-/** Every process of this machine that has not ended. */
+/** Returns all processes on this machine, excluding zombies. */
 export function readProcessTable(): ProcessTable {
   const table = new Map<number, ProcessEntry>();
   for (const name of readdirSync('/proc')) {
     if (!/^\d+$/.test(name)) continue;
     const entry = readProcess(Number(name));
-    if (entry !== null && !hasEnded(entry)) table.set(entry.pid, entry);
+    if (entry !== null && !hasExited(entry)) table.set(entry.pid, entry);
   }
   return table;
 }
 
-/** Whether this process has not ended. */
 export function isAlive(identity: ProcessIdentity): boolean {
   const entry = readProcess(identity.pid);
-  return entry !== null && !hasEnded(entry) && entry.startTicks === identity.startTicks;
+  return entry !== null && !hasExited(entry) && entry.startTicks === identity.startTicks;
 }
 
-/** `null` where there is no such process. */
+/** Returns `null` if the process does not exist. */
 export function identify(pid: number): ProcessIdentity | null {
   const entry = readProcess(pid);
   return entry === null ? null : { pid, startTicks: entry.startTicks };
 }
 
-/** Writes the identity of this process for {@link ownerOf}. With the flag `wx` it throws where the file exists. */
+/** Records this process as the file's owner (see {@link ownerOf}). With flag `wx`, throws if the file exists. */
 export function writeOwner(file: string, options: { readonly flag?: 'wx' } = {}): void {
   writeFileSync(file, JSON.stringify(identify(process.pid)), options);
 }
 
-/** The process that has called {@link writeOwner} with this file; `null` if it has ended or there is none. */
+/** Returns the process recorded by {@link writeOwner}, or `null` if the file is missing or the process has exited. */
 export function ownerOf(file: string): ProcessIdentity | null {
   try {
     const owner = JSON.parse(readFileSync(file, 'utf8')) as ProcessIdentity;
@@ -68,9 +67,9 @@ export function ownerOf(file: string): ProcessIdentity | null {
 }
 
 /**
- * The processes of `roots`: they, their descendants, and all processes in the groups and sessions of these, with their
- * descendants and so on. A root that has ended still has its group and session. The caller, its session and PID 1 never
- * belong.
+ * Collects the process trees of `roots` by recursively following children, process groups and sessions. A root's group
+ * and session are searched even if the root has exited. The result never includes PID 1 or any process in the caller's
+ * session.
  */
 export function processTree(table: ProcessTable, roots: Iterable<number>): ReadonlySet<number> {
   const children = groupBy(table, (entry) => entry.parentPid);
@@ -96,8 +95,8 @@ export function processTree(table: ProcessTable, roots: Iterable<number>): Reado
 }
 
 /**
- * Signals all processes of `roots` at once. They are stopped first, so that none forks in the meantime, then signalled,
- * then continued.
+ * Sends a signal to every process in the trees of `roots`. The processes are paused while the signal is sent, so that
+ * none of them can fork a child that misses the signal.
  */
 export function signalTree(roots: readonly number[], signal: 'SIGTERM' | 'SIGKILL'): void {
   const stopped = new Set<number>();
@@ -116,19 +115,19 @@ export function signalTree(roots: readonly number[], signal: 'SIGTERM' | 'SIGKIL
 }
 
 /**
- * Kills the processes that `find` returns until it returns none.
- * @returns those that did not end, because they hang in the kernel or belong to another user
+ * Kills the processes that `find` returns until none are left.
+ * @returns the PIDs that survived, for example because they are stuck in the kernel or belong to another user
  */
 export async function endAll(
   find: (table: ProcessTable) => ReadonlySet<number>,
   pause: () => Promise<void>,
 ): Promise<ReadonlySet<number>> {
   let found: ReadonlySet<number> = new Set();
-  for (let round = 0; round < END_ROUNDS_MAX; round += 1) {
+  for (let round = 0; round < KILL_ROUNDS_MAX; round += 1) {
     found = find(readProcessTable());
     if (found.size === 0) return found;
     for (const pid of found) sendSignal(pid, 'SIGSTOP');
-    // Also those that were forked before all had stopped.
+    // Scan again to include children that were forked before their parents stopped.
     for (const pid of find(readProcessTable())) sendSignal(pid, 'SIGKILL');
     await pause();
   }
@@ -144,7 +143,7 @@ export function processesWithVariable(table: ProcessTable, line: string): Readon
   return found;
 }
 
-/** Returns `false` where the process has ended or belongs to another user. */
+/** Returns `false` if the process has exited or belongs to another user. */
 export function sendSignal(pid: number, signal: NodeJS.Signals): boolean {
   try {
     return process.kill(pid, signal);
@@ -162,7 +161,7 @@ function hasVariable(pid: number, line: string): boolean {
   }
 }
 
-function hasEnded(entry: ProcessEntry): boolean {
+function hasExited(entry: ProcessEntry): boolean {
   return entry.state === 'Z' || entry.state === 'X';
 }
 

@@ -1,25 +1,25 @@
 import type { Clock } from '../../base/ports.ts';
 import { endAll, type ProcessTable, processesWithVariable, processTree } from './process-table.ts';
 
-/** Between two tries to kill the processes. */
+/** The delay between attempts to kill the processes. */
 const PAUSE_MS = 10;
 
-/** Marks every process of a local cluster. Descendants inherit it. */
+/** The environment variable that identifies all processes of a local cluster. Child processes inherit it. */
 export const CLUSTER_VARIABLE = 'ETCD_MESOS_LOCAL_CLUSTER';
-/** Marks every process of a host in it. */
+/** The environment variable that identifies all processes of one simulated host. */
 export const HOST_VARIABLE = 'ETCD_MESOS_LOCAL_HOST';
 
 /**
- * The processes with a mark and the processes of their trees. So a daemon that has cleared its environment is found as
- * long as its parent runs or its session has a marked process.
+ * Returns the processes that have the given environment variable, plus their process trees. A daemon that has cleared
+ * its environment can therefore still be found through its parent or its session.
  */
 export function markedProcesses(table: ProcessTable, variable: string, value: string): ReadonlySet<number> {
   return processTree(table, processesWithVariable(table, `${variable}=${value}`));
 }
 
 /**
- * Waits until its owner has ended, which closes stdin, and then kills all remaining processes of the owner's cluster. It
- * is a process in a session of its own, so that it also works when the owner was killed.
+ * Waits for the parent process to exit (which closes stdin), then kills the cluster's remaining processes. The reaper
+ * runs in its own session so that it can clean up even if the parent is killed.
  */
 export async function runReaper(options: { readonly cluster: string; readonly clock: Clock }): Promise<void> {
   const { stdin } = process;

@@ -10,7 +10,6 @@ import { signalTree } from './process-table.ts';
 import { linkVolumes } from './sandbox.ts';
 import { createTaskKill } from './task-kill.ts';
 
-/** A task's processes, with the checks of the task. */
 export interface RunningTask {
   kill(graceMs: number): void;
 }
@@ -18,9 +17,9 @@ export interface RunningTask {
 export interface TaskOptions {
   readonly task: PreparedTask;
   readonly clock: Clock;
-  /** `null` where several tasks share the executor: then events have the PID of the task. */
+  /** `null` for a task in a task group. In that case, events carry the task's PID instead. */
   readonly executorPid: number | null;
-  /** The last event is `exited`. It may come before {@link startTask} returns. */
+  /** The final event is always `exited`, and may be emitted before {@link startTask} returns. */
   readonly onEvent: (event: ContainerEvent, taskPid?: number) => void;
 }
 
@@ -64,7 +63,7 @@ export function startTask({ task, clock, executorPid, onEvent }: TaskOptions): R
   });
   return { kill: (graceMs) => kill(graceMs, false) };
 
-  /** As with Mesos's launcher, the command "ran" and exited with 1, and its stderr has the reason. */
+  /** Reports a failed start like Mesos does, by writing the reason to stderr and reporting exit code 1. */
   function failToStart(error: unknown): RunningTask {
     writeSync(
       stderr,
@@ -84,11 +83,11 @@ function spawnCommand({ spec, sandbox, environment }: PreparedTask, stdout: numb
     cwd: sandbox,
     env: { ...environment, ...Object.fromEntries(own) },
     stdio: ['ignore', stdout, stderr] as ['ignore', number, number],
-    // A session of its own, by which all its processes are found.
+    // Give the task its own session, so that all of its processes can be found by session ID.
     detached: true,
   };
   if (command.shell !== false) return spawn('/bin/sh', ['-c', command.value ?? ''], options);
-  // In Mesos the arguments begin with argv[0].
+  // In Mesos, the argument list includes argv[0].
   const [argv0, ...args] = command.arguments ?? [];
   return spawn(command.value ?? '', args, argv0 === undefined ? options : { ...options, argv0 });
 }
@@ -111,7 +110,7 @@ function startChecks({ healthCheck, check }: ContainerSpec, context: CheckContex
   }
 }
 
-/** Connects to a port of 127.0.0.1. */
+/** Creates a probe that connects to the given port on 127.0.0.1. */
 export function createTcpProbe(port: number, clock: Clock): Probe {
   return async (timeoutMs, signal) => {
     const settled = new AbortController();

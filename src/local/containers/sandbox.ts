@@ -3,10 +3,10 @@ import { readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type ContainerSpec, parentContainer } from './container-runtime.ts';
 
-/** Sandboxes of ended tasks that are kept, for people to read. The oldest are removed. */
+/** The number of finished tasks whose sandboxes are kept for debugging. The oldest sandboxes are deleted first. */
 const ENDED_SANDBOXES_MAX = 50;
 
-/** The directory of a task's files. Those of tasks in groups are below their executor's. */
+/** Returns a task's sandbox directory. In a task group, this directory is inside the executor's sandbox. */
 export function sandboxOf(
   workDirectory: string,
   task: { readonly taskId: string; readonly executorId?: string | undefined; readonly containerId: string },
@@ -18,12 +18,12 @@ export function sandboxOf(
   return join(sandboxes, executorId, parent, 'containers', containerId.slice(parent.length + 1));
 }
 
-/** In the sandbox a volume is a link to its directory. */
+/** Creates a symlink in the sandbox for each volume. */
 export function linkVolumes(volumes: ContainerSpec['volumes'], sandbox: string): void {
   for (const { containerPath, hostPath } of volumes) link(hostPath, join(sandbox, containerPath));
 }
 
-/** Links paths of the executor's sandbox into the task's. Like Mesos it makes those that are missing. */
+/** Links directories from the executor's sandbox into the task's sandbox, creating them if needed as Mesos does. */
 export function linkParentPaths(
   paths: NonNullable<ContainerSpec['parentPaths']>,
   parentSandbox: string,

@@ -4,15 +4,15 @@ import type { JournalEntry, PreparedTask } from './executor-protocol.ts';
 import { type RunningTask, startTask } from './running-task.ts';
 
 export interface TaskGroupsOptions {
-  /** By container. It holds the tasks of the groups while they run. */
+  /** The running tasks of all groups, keyed by container ID. */
   readonly tasks: Map<string, RunningTask>;
   readonly clock: Clock;
   readonly write: (entry: JournalEntry) => void;
-  /** The last task of all groups has ended. */
+  /** Called when all tasks in all groups have exited. */
   readonly onEnd: () => void;
 }
 
-/** Returns what launches a group. As in Mesos, when a task fails or is killed, the others of its group are killed. */
+/** Returns a function that launches a task group. If a task fails or is killed, its entire group is killed. */
 export function createTaskGroups({ tasks, clock, write, onEnd }: TaskGroupsOptions) {
   function endTask(
     group: readonly PreparedTask[],
@@ -31,7 +31,7 @@ export function createTaskGroups({ tasks, clock, write, onEnd }: TaskGroupsOptio
       const { containerId } = task.spec;
       const onEvent = (event: ContainerEvent, taskPid?: number): void => {
         write({ event, containerId, ...(taskPid === undefined ? {} : { taskPid }) });
-        // Later, because a task can end before all of the group have started.
+        // Defer this call, because a task can exit before the rest of its group has started.
         if (event.kind === 'exited') setImmediate(() => endTask(group, containerId, event));
       };
       tasks.set(containerId, startTask({ task, clock, executorPid: null, onEvent }));

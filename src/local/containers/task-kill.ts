@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/ports.ts';
 
-/** Sends SIGTERM at once, and SIGKILL after the grace period. */
+/** Sends SIGTERM immediately, and SIGKILL after the grace period. */
 export interface TaskKill {
-  /** A second call can only shorten the time. */
+  /** A second call can only shorten the grace period. */
   start(graceMs: number): void;
-  /** The task has ended: no signal is sent any more. */
+  /** Cancels the pending SIGKILL. Call this when the task has exited. */
   stop(): void;
 }
 

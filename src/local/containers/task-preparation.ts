@@ -8,12 +8,12 @@ import type { PreparedTask } from './executor-protocol.ts';
 import { fetchUri } from './fetcher.ts';
 import { linkParentPaths, linkVolumes, sandboxOf } from './sandbox.ts';
 
-/** URIs of one command. */
+/** The maximum number of URIs per command. */
 const URIS_MAX = 64;
 const PATH_DEFAULT = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
-/** The variables of the agent that a task gets. */
+/** The environment variables that a task inherits from the agent. */
 const INHERITED = ['PATH', 'HOME', 'LANG', 'LC_ALL', 'TZ', 'TMPDIR'];
-/** Variables that mark the processes of a local cluster and of its hosts. All descendants have them. */
+/** The prefix of the variables that identify a process's cluster and host. Tasks inherit these variables too. */
 const MARK_PREFIX = 'ETCD_MESOS_LOCAL_';
 
 export interface TaskPreparationOptions {
@@ -23,7 +23,7 @@ export interface TaskPreparationOptions {
   readonly clock: Clock;
 }
 
-/** Makes the sandbox of a task. Rejects with the message of the task's update. */
+/** Creates and fills a task's sandbox. On failure, the error message is used in the task's status update. */
 export async function prepareTask(
   options: TaskPreparationOptions,
   spec: ContainerSpec,
@@ -34,7 +34,7 @@ export async function prepareTask(
   return await prepareIn(sandbox, options, spec, signal);
 }
 
-/** The same for all tasks of a group, and for the sandbox of their executor. */
+/** Creates the sandboxes for a task group's executor and for each task in the group. */
 export async function prepareGroup(
   options: TaskPreparationOptions,
   { containerId, executorId, volumes, tasks }: GroupSpec,
@@ -69,7 +69,7 @@ function assertVolumes(volumes: ContainerSpec['volumes']): void {
       throw new ContainerError('bad-volume', message);
     }
     if (statSync(hostPath, { throwIfNoEntry: false })?.isDirectory() === true) continue;
-    throw new ContainerError('bad-volume', `the volume '${hostPath}' is not there`);
+    throw new ContainerError('bad-volume', `the volume '${hostPath}' does not exist`);
   }
 }
 
@@ -81,12 +81,15 @@ async function prepareIn(
 ): Promise<PreparedTask> {
   const uris = spec.command.uris ?? [];
   if (uris.length > URIS_MAX) {
-    throw new ContainerError('too-many-uris', `${uris.length} URIs; at most ${URIS_MAX} are fetched`);
+    throw new ContainerError(
+      'too-many-uris',
+      `the command has ${uris.length} URIs, but the limit is ${URIS_MAX}`,
+    );
   }
   try {
     for (const uri of uris) await fetchUri({ uri, sandbox, http, clock, signal });
   } catch (error) {
-    // Like Mesos's, the update has no reason. That is in the sandbox.
+    // As in Mesos, the cause is written to the sandbox's stderr file and left out of the status update.
     appendFileSync(join(sandbox, 'stderr'), `Failed to fetch: ${describeError(error)}\n`);
     throw new Error(`Failed to fetch all URIs for container '${spec.containerId}': exited with status 1`);
   }

@@ -16,13 +16,13 @@ import type { Master } from './state/master-state.ts';
 import { recover, registryOf } from './state/recovery.ts';
 
 /**
- * The master of the local Mesos as a machine without I/O: every input returns what has to be done, in order. A process
- * serves it over a socket; the simulation calls it in memory.
+ * The local Mesos master, implemented as a state machine without I/O. Each input produces an ordered list of actions.
+ * The master process connects this machine to an HTTP server, while the simulation calls it directly.
  */
 export interface MasterMachine {
-  /** The outputs must be carried out in their order. */
+  /** The caller must execute the returned outputs in order. */
   handle(input: MasterInput, now: Instant): readonly MasterOutput[];
-  /** The monotonic time at which a `tick` is due. */
+  /** Returns the monotonic time at which the next `tick` is due. */
   nextWakeMs(): number;
   readonly info: LocalMasterInfo;
   /** Only a leading master accepts agents. */
@@ -30,41 +30,40 @@ export interface MasterMachine {
 }
 
 export interface MasterMachineOptions {
-  /** Makes the master's ID, stream IDs and UUIDs. */
+  /** Generates the master ID, stream IDs and UUIDs. */
   readonly ids: Ids;
   readonly hostname: string;
   readonly ip: string;
   readonly port: number;
-  /** Default none. */
   readonly domain?: DomainInfo;
   readonly startedAt: Instant;
   /**
-   * One of several masters: it stands by until it is elected, and stores what the next leader needs to know. Default:
-   * it is alone and leads.
+   * Set this if there are multiple masters. The master then starts as a standby, and persists its registry once
+   * elected. By default, the master is the leader from the start.
    */
   readonly standsBy?: boolean;
-  /** For the agents of the last leader to register again before they become unreachable. */
+  /** How long agents have to re-register after a failover before they are marked unreachable. */
   readonly agentReregisterTimeoutMs?: number;
   /** Default 200. */
   readonly allocationIntervalMs?: number;
-  /** The monotonic time of the allocation after the one at `nowMs`. Default: `allocationIntervalMs` later. */
+  /** Given the monotonic time of an allocation, returns the time of the next one. Defaults to a fixed interval. */
   readonly nextAllocationMs?: (nowMs: number) => number;
-  /** For an agent to answer a ping. Default 1000. */
+  /** How long an agent has to respond to a ping. Defaults to 1000 ms. */
   readonly agentPingTimeoutMs?: number;
-  /** After so many pings in a row without an answer an agent is unreachable. Default 3. */
+  /** The number of consecutive missed pings after which an agent is marked unreachable. Defaults to 3. */
   readonly agentPingTimeoutsMax?: number;
-  /** The health checks that agents can make. Tasks with others are refused. Default TCP alone. */
+  /** The supported health check types. Tasks that use other types are rejected. Defaults to TCP only. */
   readonly healthCheckTypes?: readonly HealthCheck['type'][];
-  /** Default: no request needs credentials. */
+  /** By default, authentication is disabled. */
   readonly authentication?: MasterAuthentication;
-  /** Default: everything is allowed. */
+  /** By default, all actions are allowed. */
   readonly authorize?: Authorizer;
 }
 
 const ALLOCATION_INTERVAL_MS_DEFAULT = 200;
 const AGENT_PING_TIMEOUT_MS_DEFAULT = 1000;
 const AGENT_PING_TIMEOUTS_MAX_DEFAULT = 3;
-/** As in Mesos. */
+/** Matches Mesos's default. */
 const AGENT_REREGISTER_TIMEOUT_MS_DEFAULT = 600_000;
 
 export function createMasterMachine(options: MasterMachineOptions): MasterMachine {
@@ -72,7 +71,7 @@ export function createMasterMachine(options: MasterMachineOptions): MasterMachin
   const { allocationIntervalMs } = master.config;
   const nextAllocation = options.nextAllocationMs ?? ((nowMs: number) => nowMs + allocationIntervalMs);
   let allocationMs = nextAllocation(options.startedAt.monotonicMs);
-  /** As JSON. */
+  /** The JSON of the last stored registry, used to detect changes. */
   let storedRegistry = '';
   let ended = false;
 
@@ -93,7 +92,7 @@ export function createMasterMachine(options: MasterMachineOptions): MasterMachin
     },
   };
 
-  /** A change is stored before anybody learns of it. */
+  /** Prepends a `store` output if the registry changed, so that changes are persisted before they are announced. */
   function withStore(): readonly MasterOutput[] {
     const registry = registryOf(master);
     const text = JSON.stringify(registry);
@@ -129,7 +128,7 @@ export function createMasterMachine(options: MasterMachineOptions): MasterMachin
     }
   }
 
-  /** A master that has lost the leadership ends: its state may be out of date. */
+  /** Handles a leader change. A master that loses leadership exits, because its state may be stale. */
   function followLeader(leader: LocalMasterInfo | null): void {
     if (master.leadership.kind === 'standby') {
       master.leadership = { kind: 'standby', leader };

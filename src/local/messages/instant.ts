@@ -1,7 +1,7 @@
-/** The time of an input. The machines of masters and agents have no clock. */
+/** The current time, passed with each input because the master and agent state machines have no clock. */
 export interface Instant {
-  /** For timers: it never goes back. */
+  /** Monotonic time, used for timers. */
   readonly monotonicMs: number;
-  /** For time stamps: milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch, used for timestamps. */
   readonly wallMs: number;
 }

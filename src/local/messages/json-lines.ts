@@ -1,11 +1,11 @@
-/** A launch has some kilobytes, the registration of an agent with many tasks more. */
+/** A launch message takes a few kilobytes, but a registration from an agent with many tasks can be much larger. */
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
- * Reads a stream with a JSON value on each line.
- * @param onValue called synchronously
- * @returns reads the next chunk of the stream. It throws a `SyntaxError` or a `RangeError` if this is another stream,
- * which has to be closed then.
+ * Parses a stream that has one JSON value per line.
+ * @param onValue called synchronously for each value
+ * @returns a function that consumes the next chunk. The function throws a `SyntaxError` for invalid JSON or a
+ * `RangeError` for an overlong line. The caller must close the stream after either error.
  */
 export function createJsonLineReader(onValue: (value: unknown) => void): (chunk: Uint8Array) => void {
   let pieces: Uint8Array[] = [];
@@ -20,10 +20,10 @@ export function createJsonLineReader(onValue: (value: unknown) => void): (chunk:
       if (line !== '') onValue(JSON.parse(line));
     }
     if (rest.length === 0) return;
-    // A copy, because the buffer of a socket may be used again.
+    // Copy the bytes, because the socket may reuse its buffer.
     pieces.push(Buffer.from(rest));
     sizeBytes += rest.length;
-    if (sizeBytes > LINE_BYTES_MAX) throw new RangeError(`a line of more than ${LINE_BYTES_MAX} bytes`);
+    if (sizeBytes > LINE_BYTES_MAX) throw new RangeError(`line is longer than ${LINE_BYTES_MAX} bytes`);
   };
 }
 

@@ -10,82 +10,79 @@ import type {
 } from '../../mesos/wire.ts';
 import type { ResourceOperation } from '../resources/operations.ts';
 
-/**
- * The messages between the master and the agents of the local Mesos: JSON values, which a link delivers in order or not
- * at all.
- */
+/** The JSON messages between a local Mesos master and its agents. Messages can be lost but are never reordered. */
 export type AgentToMaster =
-  /** From an agent without an ID. */
+  /** Sent by an agent that has no ID yet. */
   | {
       readonly kind: 'register';
       readonly agent: AgentDescription;
-      /** They have the reservations and volumes of an agent that was shut down here before. */
+      /** Includes any reservations and volumes left by a previous agent in the same work directory. */
       readonly totalResources: readonly Resource[];
     }
-  /** From an agent that has registered before, and that has lost its connection or was restarted. */
+  /** Sent by a previously registered agent after it reconnects or restarts. */
   | {
       readonly kind: 'reregister';
       readonly agentId: string;
       readonly agent: AgentDescription;
-      /** All its resources, with dynamic reservations and volumes. */
+      /** The agent's total resources, including dynamic reservations and volumes. */
       readonly totalResources: readonly Resource[];
-      /** All but those whose terminal update was acknowledged. */
+      /** The agent's tasks. A task is included until its terminal update has been acknowledged. */
       readonly tasks: readonly AgentTask[];
-      /** The frameworks of these tasks: a restarted master does not know them. `id` is set. */
+      /** The frameworks that own the tasks, so that a restarted master can recover them. `id` is always set. */
       readonly frameworks: readonly FrameworkInfo[];
-      /** Running ones. */
+      /** The running executors. */
       readonly executors: readonly AgentExecutor[];
-      /** Those whose outcome was not acknowledged. */
+      /** The operations whose outcome has not been acknowledged yet. */
       readonly operations: readonly AgentOperation[];
     }
-  /** The operator ends the agent and its tasks (SIGUSR1). */
+  /** Sent when the operator shuts down the agent and its tasks with SIGUSR1. */
   | { readonly kind: 'unregister'; readonly agentId: string }
   | { readonly kind: 'pong' }
-  /** Sent again until it is acknowledged. */
+  /** The agent resends this message until it is acknowledged. */
   | {
       readonly kind: 'update';
       readonly frameworkId: string;
       readonly status: TaskStatus;
-      /** A terminal state frees the task's resources, even while earlier updates are not acknowledged. */
+      /** A terminal state frees the task's resources, even if earlier updates are still unacknowledged. */
       readonly latestState: TaskStatus['state'];
     }
-  /** An executor of task groups has ended. `status` is its wait status, 0 after its last task. */
+  /** A task group executor exited. `status` is the wait status, which is 0 for a normal exit after the last task. */
   | {
       readonly kind: 'executor-ended';
       readonly frameworkId: string;
       readonly executorId: string;
       readonly status: number;
     }
-  /** Sent again until it is acknowledged. */
+  /** The agent resends this message until it is acknowledged. */
   | { readonly kind: 'operation-update'; readonly operation: AgentOperation };
 
 export type MasterToAgent =
   | {
       readonly kind: 'registered';
       readonly agentId: string;
-      /** An agent without a ping for this long registers again. */
+      /** The agent re-registers if it receives no ping for this long. */
       readonly pingTimeoutMs: number;
     }
   | {
       readonly kind: 'reregistered';
       readonly agentId: string;
       readonly pingTimeoutMs: number;
-      /** Tasks that the master has launched there and that the agent has not reported. */
+      /** The tasks that the master launched on this agent but that the agent did not report. */
       readonly unknownTasks: readonly AgentTask[];
     }
-  /** The master does not know the agent on this link, which has to register again. */
+  /** Asks the agent to re-register, because the master does not recognize its connection. */
   | { readonly kind: 'reregister-asked' }
   | { readonly kind: 'ping' }
-  /** The agent was marked gone: it ends, and so do its tasks. */
+  /** The agent has been marked as gone, so it must kill its tasks and exit. */
   | { readonly kind: 'shutdown'; readonly message: string }
   | {
       readonly kind: 'launch';
-      /** `id` is set. */
+      /** The framework's `id` is always set. */
       readonly framework: FrameworkInfo;
       readonly role: string;
       readonly task: TaskInfo;
     }
-  /** Tasks that live and die together. Their executor is started unless it runs. */
+  /** Launches a task group. The agent starts the executor if it is not already running. */
   | {
       readonly kind: 'launch-group';
       readonly framework: FrameworkInfo;
@@ -93,7 +90,7 @@ export type MasterToAgent =
       readonly executor: ExecutorInfo;
       readonly tasks: readonly TaskInfo[];
     }
-  /** A scheduler has subscribed: updates that were not acknowledged are sent again at once. */
+  /** A scheduler has subscribed, so the agent must immediately resend all unacknowledged updates. */
   | { readonly kind: 'framework-updated'; readonly framework: FrameworkInfo }
   | {
       readonly kind: 'kill';
@@ -110,28 +107,27 @@ export type MasterToAgent =
   | {
       readonly kind: 'apply-operation';
       readonly frameworkId: string;
-      /** The master's. The framework's ID, if any, is in `operation.id`. */
+      /** The UUID assigned by the master. If the framework supplied its own ID, that ID is in `operation.id`. */
       readonly operationUuid: string;
       readonly operation: ResourceOperation;
     }
   | { readonly kind: 'acknowledge-operation'; readonly operationUuid: string }
-  /** The agent kills all tasks. Repeating it has no effect. */
+  /** Asks the agent to kill all of its tasks. This message is idempotent. */
   | {
       readonly kind: 'drain';
-      /** The longest time from SIGTERM to SIGKILL; `null`: each task has its own. */
+      /** The maximum grace period between SIGTERM and SIGKILL, or `null` to use each task's own grace period. */
       readonly maxGraceMs: number | null;
-      /** The drained agent is marked gone. */
+      /** Whether to mark the agent as gone once it is drained. */
       readonly markGone: boolean;
     }
-  /** The framework was removed: its tasks are killed. */
+  /** The framework has been removed, so the agent must kill the framework's tasks. */
   | { readonly kind: 'shutdown-framework'; readonly frameworkId: string };
 
-/** The configuration of an agent. */
 export interface AgentDescription {
   readonly hostname: string;
   readonly ip: string;
   readonly port: number;
-  /** Without dynamic reservations and volumes. */
+  /** The configured resources, without dynamic reservations or volumes. */
   readonly resources: readonly Resource[];
   readonly attributes: readonly Attribute[];
   readonly domain: DomainInfo | null;
@@ -141,15 +137,15 @@ export interface AgentTask {
   readonly frameworkId: string;
   readonly role: string;
   readonly task: TaskInfo;
-  /** The executor of its group; absent for a command task. */
+  /** The ID of the task group's executor. Absent for a command task. */
   readonly executorId?: string;
-  /** The newest update; `null` before the first. */
+  /** The latest status update, or `null` if there has been no update yet. */
   readonly status: TaskStatus | null;
-  /** TASK_STAGING before the first update. */
+  /** The state is TASK_STAGING until the first update. */
   readonly state: TaskStatus['state'];
 }
 
-/** An executor of task groups. */
+/** An executor that runs task groups. */
 export interface AgentExecutor {
   readonly frameworkId: string;
   readonly role: string;
@@ -162,6 +158,6 @@ export interface AgentOperation {
   readonly operation: ResourceOperation;
   readonly state: 'OPERATION_FINISHED' | 'OPERATION_FAILED';
   readonly message: string | null;
-  /** The update's, in base64. */
+  /** The UUID of the status update, in base64. */
   readonly statusUuid: string;
 }

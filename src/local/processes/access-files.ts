@@ -12,7 +12,7 @@ import {
 } from '../master/access/authentication.ts';
 import { LocalMesosError } from './local-error.ts';
 
-/** The principals that the files name; `null` without a file. Throws a {@link LocalMesosError} `bad-credentials`. */
+/** Returns `null` if neither file is given. Throws with code `bad-credentials` if a file cannot be loaded. */
 export function authenticatorFrom(files: {
   readonly credentials: string | null;
   readonly tokens: string | null;
@@ -28,7 +28,7 @@ const credentialsShape = z.looseObject({
   credentials: z.array(z.looseObject({ principal: z.string().min(1), secret: z.string().default('') })),
 });
 
-/** The secrets by principal in a file of `mesos-master --credentials`, which has one of two forms. */
+/** Reads a `mesos-master --credentials` file in JSON or plain text. Returns the secrets keyed by principal. */
 export function readCredentials(path: string): ReadonlyMap<string, string> {
   const text = readAccessFile(path);
   if (!text.trimStart().startsWith('{')) return new Map(pairsIn(text));
@@ -36,20 +36,20 @@ export function readCredentials(path: string): ReadonlyMap<string, string> {
     const { credentials } = credentialsShape.parse(parseWrittenJson(text));
     return new Map(credentials.map(({ principal, secret }) => [principal, secret]));
   } catch {
-    // The error would show a part of the file, which is secret.
-    throw new LocalMesosError('bad-credentials', `'${path}' holds no credentials`, {
-      hint: 'give JSON, {"credentials": [{"principal": "p", "secret": "s"}]}, or lines of a principal and its secret',
+    // Do not include the parse error, because it could quote a secret from the file.
+    throw new LocalMesosError('bad-credentials', `'${path}' is not a valid credentials file`, {
+      hint: 'use one "principal secret" pair per line, or JSON: {"credentials": [{"principal": "p", "secret": "s"}]}',
     });
   }
 }
 
-/** A line for each token with its principal. The file is read for every request: tokens may be added and removed. */
+/** Each line holds a token and its principal. The file is re-read for every request, so edits apply immediately. */
 function createTokenFileAuthenticator(path: string): Authenticator {
   readAccessFile(path);
   return createTokenAuthenticator((token) => new Map(pairsIn(readAccessFile(path))).get(token) ?? null);
 }
 
-/** Throws a {@link LocalMesosError} `bad-acls` or `bad-credentials`. */
+/** Throws with code `bad-acls` if the file is invalid, or `bad-credentials` if the file cannot be read. */
 export function readAcls(path: string): Acls {
   return parseAcls(readAccessFile(path));
 }
@@ -61,11 +61,11 @@ const entity = z
   })
   .readonly();
 
-/** Parses ACLs in the form of `mesos-master --acls`. Throws a {@link LocalMesosError} `bad-acls`. */
+/** Parses ACLs in the format of `mesos-master --acls`. Throws with code `bad-acls` if the text is invalid. */
 export function parseAcls(text: string): Acls {
   const fail = (why: string) => {
-    const hint = `give JSON such as {"permissive": false, "reserve_resources": [{"principals": {"type": "ANY"}, "roles": {"values": ["etcd"]}}]}`;
-    return new LocalMesosError('bad-acls', `these are no ACLs: ${why}`, { hint });
+    const hint = `use JSON such as {"permissive": false, "reserve_resources": [{"principals": {"type": "ANY"}, "roles": {"values": ["etcd"]}}]}`;
+    return new LocalMesosError('bad-acls', `invalid ACL file: ${why}`, { hint });
   };
   let json: unknown;
   try {
@@ -102,12 +102,12 @@ function readAccessFile(path: string): string {
   } catch (error) {
     const message = `'${path}' cannot be read: ${describeError(error)}`;
     throw new LocalMesosError('bad-credentials', message, {
-      hint: hintOf(error, 'name a file that is there'),
+      hint: hintOf(error, 'check that the file exists and is readable'),
     });
   }
 }
 
-/** The first two words of every line that has two. */
+/** Returns the first two words of each line, skipping lines with fewer than two words. */
 function pairsIn(text: string): readonly (readonly [string, string])[] {
   return text.split('\n').flatMap((line) => {
     const [first = '', second = ''] = line.trim().split(/\s+/);

@@ -8,13 +8,13 @@ import type { AgentToMaster, MasterToAgent } from '../messages/messages.ts';
 import type { LeaderWatch } from './leadership.ts';
 
 /**
- * The connection between an agent and the master is an HTTP upgrade at this path. Then both send lines of JSON, which
- * arrive in order or not at all.
+ * An agent connects to the master with an HTTP upgrade request to this path. Both sides then exchange JSON lines.
+ * Messages can be lost but are never reordered.
  */
 export const LINK_PATH = '/local/agent-link';
 export const LINK_PROTOCOL = 'etcd-mesos-local-agent';
 
-/** Between two tries to connect. Doubles with every failure; half of it is random. */
+/** The initial reconnect delay. The delay doubles after each failure, with up to 50% random jitter. */
 const RETRY_FIRST_MS = 20;
 const RETRY_MAX_MS = 500;
 const CONNECT_MS_MAX = 3000;
@@ -30,27 +30,27 @@ export interface AgentLinkOptions {
 }
 
 export interface AgentLink {
-  /** The message is lost while there is no connection. */
+  /** Drops the message if there is no connection. */
   send(message: AgentToMaster): void;
-  /** Resolves when the last messages were sent, or after a short time. */
+  /** Resolves once pending messages have been flushed, or after a short timeout. */
   close(): Promise<void>;
 }
 
 const CLOSE_MS_MAX = 500;
 
-/** Keeps a connection to the leading master. */
+/** Maintains a connection to the leading master. */
 export function openAgentLink(options: AgentLinkOptions): AgentLink {
   const { clock, logger } = options;
   const closed = new AbortController();
   let socket: Duplex | null = null;
   let masterUrl: string | null = null;
-  /** Aborts the connection when another master leads. */
-  let moved = new AbortController();
+  /** Aborts the connection when the leading master changes. */
+  let leaderChanged = new AbortController();
   options.leader.follow((url) => {
     if (url === masterUrl || closed.signal.aborted) return;
     masterUrl = url;
-    moved.abort();
-    moved = new AbortController();
+    leaderChanged.abort();
+    leaderChanged = new AbortController();
     socket?.destroy();
   });
   void keepConnected();
@@ -58,27 +58,27 @@ export function openAgentLink(options: AgentLinkOptions): AgentLink {
   async function keepConnected(): Promise<void> {
     let failures = 0;
     while (!closed.signal.aborted) {
-      const here = AbortSignal.any([closed.signal, moved.signal]);
+      const attemptSignal = AbortSignal.any([closed.signal, leaderChanged.signal]);
       const master = masterUrl;
       if (master !== null) {
         try {
-          socket = await connectToMaster(master, clock, here);
+          socket = await connectToMaster(master, clock, attemptSignal);
           failures = 0;
           logger.info('master link up', { master });
           await readMessages(socket);
           logger.warn('master link down', { master });
         } catch (error) {
-          if (!isAborted(here)) logger.debug('master link failed', { master, error });
+          if (!isAborted(attemptSignal)) logger.debug('master link failed', { master, error });
         }
       }
-      if (isAborted(here)) failures = 0;
+      if (isAborted(attemptSignal)) failures = 0;
       failures += 1;
       const retryMs = backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
-      await clock.sleep(retryMs * (0.5 + options.random.next() / 2), here);
+      await clock.sleep(retryMs * (0.5 + options.random.next() / 2), attemptSignal);
     }
   }
 
-  /** Resolves when the connection has ended. */
+  /** Resolves when the connection closes. */
   function readMessages(connection: Duplex): Promise<void> {
     const read = createJsonLineReader((value) => {
       if (!closed.signal.aborted) options.onMessage(value as MasterToAgent);
@@ -126,7 +126,7 @@ async function connectToMaster(masterUrl: string, clock: Clock, closed: AbortSig
     signal: closed,
   });
   void clock.sleep(CONNECT_MS_MAX, settled.signal).then(() => {
-    if (!settled.signal.aborted) attempt.destroy(new Error(`no answer within ${CONNECT_MS_MAX} ms`));
+    if (!settled.signal.aborted) attempt.destroy(new Error(`no response within ${CONNECT_MS_MAX} ms`));
   });
   try {
     return await new Promise<Duplex>((resolve, reject) => {
@@ -136,7 +136,7 @@ async function connectToMaster(masterUrl: string, clock: Clock, closed: AbortSig
       });
       attempt.once('response', (response) => {
         response.resume();
-        reject(new Error(`${masterUrl} is no local master: it answered ${response.statusCode}`));
+        reject(new Error(`${masterUrl} is not a leading local Mesos master (HTTP ${response.statusCode})`));
       });
       attempt.on('error', reject);
       attempt.end();

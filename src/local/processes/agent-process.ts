@@ -17,22 +17,22 @@ import { createAlarm } from './wake-timer.ts';
 export interface AgentProcessOptions extends Omit<ProcessContainerRuntimeOptions, 'onEvent'> {
   readonly description: AgentDescription;
   readonly leader: LeaderWatch;
-  /** The isolator `volume/sandbox_path`. */
+  /** Enables the `volume/sandbox_path` isolator. */
   readonly sandboxPathVolumes: boolean;
   readonly random: Random;
   readonly logger: Logger;
 }
 
 export interface AgentProcess {
-  /** Ends the agent alone. Its tasks continue, and the next agent on this directory finds them. */
+  /** Stops the agent but leaves its tasks running. An agent restarted in the same directory recovers the tasks. */
   stop(): Promise<void>;
   /** Unregisters the agent and kills its tasks. {@link ended} resolves afterwards. */
   shutDown(): void;
-  /** Resolves with the reason when the agent has ended by itself. */
+  /** Resolves with the reason once the agent has shut itself down. */
   readonly ended: Promise<string>;
 }
 
-/** Runs an agent with a link to its master, real containers, volumes and a checkpoint file. */
+/** Runs the agent state machine with a real master connection, containers, volumes and checkpoint file. */
 export function startAgent(options: AgentProcessOptions): AgentProcess {
   const { workDirectory, clock, logger } = options;
   claimDirectory(workDirectory);
@@ -59,13 +59,13 @@ export function startAgent(options: AgentProcessOptions): AgentProcess {
   function handle(input: AgentInput): void {
     if (isStopping()) return;
     const outputs = machine.handle(input, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
-    // The number of events is stored together with their results: so a restarted agent handles each exactly once.
+    // Save the event counts with the checkpoint, so that each event is handled exactly once across restarts.
     if (input.kind === 'container' && !outputs.some(({ kind }) => kind === 'persist')) store();
-    for (const output of outputs) carryOut(output);
+    for (const output of outputs) execute(output);
     if (!isStopping()) alarm.set(machine.nextWakeMs());
   }
 
-  function carryOut(output: AgentOutput): void {
+  function execute(output: AgentOutput): void {
     switch (output.kind) {
       case 'persist':
         checkpoint = output.checkpoint;
@@ -93,7 +93,7 @@ export function startAgent(options: AgentProcessOptions): AgentProcess {
         rmSync(output.hostPath, { recursive: true, force: true });
         break;
       case 'exit':
-        logger.warn('agent ends', { why: output.message });
+        logger.warn('agent exiting', { why: output.message });
         void stop().then(() => ending.resolve(output.message));
     }
   }

@@ -1,24 +1,24 @@
 import type { LocalMasterInfo } from '../master/state/master-io.ts';
 
-/** Elects one of several masters: by ZooKeeper, or in a test. */
+/** Leader election among masters, implemented by ZooKeeper or by a test double. */
 export interface MasterElection {
   /**
-   * Stands for election until it is closed. Calls `onLeader` with the first known leader and at every change: with `self`
-   * when this master was elected, with `null` when no leader is known.
+   * Campaigns for leadership until `close` is called. Calls `onLeader` with the initial leader and after every leader
+   * change. The argument is `self` if this master was elected, or `null` if no leader is known.
    */
   stand(self: LocalMasterInfo, onLeader: (leader: LocalMasterInfo | null) => void): void;
-  /** Resigns. */
+  /** Withdraws from the election. */
   close(): Promise<void>;
 }
 
-/** How agents find the master. */
+/** Lets an agent discover the leading master. */
 export interface LeaderWatch {
-  /** Calls `onLeader` with the leader's URL, `http://127.0.0.1:<port>`, and at every change. */
+  /** Calls `onLeader` with the leader's URL (`http://127.0.0.1:<port>`), initially and after every leader change. */
   follow(onLeader: (url: string | null) => void): void;
   close(): Promise<void>;
 }
 
-/** For a master that is alone. */
+/** Always reports the same leader. Use this with a standalone master. */
 export function createFixedLeader(url: string): LeaderWatch {
   return { follow: (onLeader) => onLeader(url), close: () => Promise.resolve() };
 }

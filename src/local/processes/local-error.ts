@@ -1,11 +1,11 @@
 import { CodedError } from '../../base/errors.ts';
 
-/** Why a process of the local Mesos cannot start. */
+/** Thrown if a local Mesos process cannot be started or controlled. */
 export class LocalMesosError extends CodedError<
   | 'port-in-use'
   | 'not-loopback'
   | 'work-directory-in-use'
-  /** --work-dir is no directory, and none can be made there. */
+  /** --work-dir is not a directory and cannot be created. */
   | 'work-directory-unusable'
   | 'checkpoint-unreadable'
   | 'bad-agent'
@@ -13,12 +13,12 @@ export class LocalMesosError extends CodedError<
   | 'no-free-ports'
   | 'operator-call-failed'
   | 'processes-left'
-  /** Another master leads, and writes the registry. */
+  /** Another master has become the leader and now owns the registry. */
   | 'registry-taken'
-  /** Several masters need a ZooKeeper. */
+  /** The master configuration is invalid, for example multiple masters without ZooKeeper. */
   | 'bad-masters'
   /** The ACLs cannot be read. */
   | 'bad-acls'
-  /** A file of credentials or tokens cannot be read. */
+  /** A credentials file or token file cannot be read. */
   | 'bad-credentials'
 > {}

@@ -13,17 +13,17 @@ import { createAlarm } from './wake-timer.ts';
 export interface MasterProcessOptions {
   /** A loopback address, 127.x.y.z. Default 127.0.0.1. */
   readonly ip?: string;
-  /** 0: any free one. */
+  /** Use 0 to pick any free port. */
   readonly port: number;
   readonly allocationIntervalMs?: number;
   readonly agentPingTimeoutMs?: number;
   readonly agentPingTimeoutsMax?: number;
   readonly agentReregisterTimeoutMs?: number;
-  /** Default: no request needs credentials. */
+  /** By default, authentication is disabled. */
   readonly authentication?: MasterAuthentication;
-  /** Default: everything is allowed. */
+  /** By default, all actions are allowed. */
   readonly authorize?: Authorizer;
-  /** Of one of several masters, which stands by until it is elected. Default: it is alone and leads. */
+  /** If set, the master is a standby until it is elected. Otherwise the master is the leader from the start. */
   readonly candidacy?: MasterCandidacy;
   readonly clock: Clock;
   readonly ids: Ids;
@@ -36,19 +36,19 @@ export interface MasterCandidacy {
 }
 
 export interface MasterProcess {
-  /** `http://127.0.0.1:<port>`. */
+  /** The master's URL, such as `http://127.0.0.1:5050`. */
   readonly url: string;
   readonly port: number;
   isLeading(): boolean;
-  /** Resolves with the reason when the master has lost the leadership. It handles nothing any more. */
+  /** Resolves with the reason once the master has lost leadership and stopped handling requests. */
   readonly ended: Promise<string>;
   close(): Promise<void>;
 }
 
 /**
- * Serves a master over HTTP. Its state is in memory, except what one of several masters stores for the next leader: a
- * restarted master has a new ID, and learns its agents and frameworks when they come back.
- * Rejects with a {@link LocalMesosError}: `not-loopback`, `port-in-use`.
+ * Runs a master as an HTTP server. All state is in memory, except for the registry that multiple masters share. A
+ * restarted master therefore has a new ID, and learns about agents and frameworks as they reconnect. Rejects with a
+ * {@link LocalMesosError} whose code is `not-loopback` or `port-in-use`.
  */
 export async function startMaster(options: MasterProcessOptions): Promise<MasterProcess> {
   const { clock, logger, candidacy, ip = '127.0.0.1' } = options;
@@ -69,7 +69,7 @@ export async function startMaster(options: MasterProcessOptions): Promise<Master
     logger.info('leading master', { leader: leader?.pid ?? null });
     if (leader?.id !== id) handle({ kind: 'leader', leader });
     else if (!machine.isLeading())
-      orEnd(() => handle({ kind: 'elected', registry: candidacy.registry.takeOver(id) }));
+      runOrShutDown(() => handle({ kind: 'elected', registry: candidacy.registry.takeOver(id) }));
   });
 
   function isLeading(): boolean {
@@ -78,32 +78,32 @@ export async function startMaster(options: MasterProcessOptions): Promise<Master
 
   function handle(input: MasterInput): void {
     if (hasEnded) return;
-    orEnd(() => {
+    runOrShutDown(() => {
       for (const output of machine.handle(input, now())) {
         if (output.kind === 'store') candidacy?.registry.store(id, output.registry);
-        else if (output.kind === 'exit') end(output.message);
+        else if (output.kind === 'exit') shutDown(output.message);
         else server.send(output);
       }
     });
     if (!hasEnded) alarm.set(machine.nextWakeMs());
   }
 
-  /** A master that cannot store the registry has to end. */
-  function orEnd(act: () => void): void {
+  /** Runs `act`, and shuts down the master if the registry cannot be read or written. */
+  function runOrShutDown(act: () => void): void {
     try {
       act();
     } catch (error) {
       if (!(error instanceof LocalMesosError)) throw error;
-      end(error.message);
+      shutDown(error.message);
     }
   }
 
-  /** Clients and agents are disconnected, and find the next leader. */
-  function end(why: string): void {
+  /** Disconnects all clients and agents, so that they look for the new leader. */
+  function shutDown(why: string): void {
     hasEnded = true;
     alarm.stop();
     server.disconnect();
-    logger.warn('master ends', { why });
+    logger.warn('master exiting', { why });
     ending.resolve(why);
   }
 
@@ -120,9 +120,9 @@ export async function startMaster(options: MasterProcessOptions): Promise<Master
   };
 }
 
-/** Without credentials, no other machine may reach the master. */
+/** The master may run without authentication, so it must not be reachable from other machines. */
 function assertLoopback(ip: string): void {
   if (isIPv4(ip) && ip.startsWith('127.')) return;
-  const message = `the local Mesos listens on this machine's loopback only (127.x.y.z), not on '${ip}'`;
-  throw new LocalMesosError('not-loopback', message, { hint: 'leave --ip out, or use a real Mesos' });
+  const message = `the local Mesos can only listen on a loopback address (127.x.y.z), not on '${ip}'`;
+  throw new LocalMesosError('not-loopback', message, { hint: 'omit --ip, or use a real Mesos cluster' });
 }

@@ -7,9 +7,9 @@ import type { AgentToMaster } from '../messages/messages.ts';
 import { LINK_PATH, LINK_PROTOCOL } from './agent-link.ts';
 import { LocalMesosError } from './local-error.ts';
 
-/** Of a request's body. */
+/** The size limit for a request body. */
 const BODY_BYTES_MAX = 64 * 1024 * 1024;
-/** A client that has left so much of its stream unread is disconnected. */
+/** A slow client is disconnected once this many unsent bytes are buffered for its stream. */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface MasterServerOptions {
@@ -18,9 +18,9 @@ export interface MasterServerOptions {
   readonly acceptsAgents: () => boolean;
 }
 
-/** The HTTP server of a master, with the links of its agents. */
+/** A master's HTTP server, which also accepts agent connections. */
 export interface MasterServer {
-  /** Returns the port. Rejects with a {@link LocalMesosError} `port-in-use`. */
+  /** Resolves with the bound port. Rejects with code `port-in-use` if the port is taken. */
   listen(ip: string, port: number): Promise<number>;
   /** Ignores outputs for clients and agents that have disconnected. */
   send(output: Extract<MasterOutput, { exchange: string } | { link: string }>): void;
@@ -71,7 +71,7 @@ function listen(server: Server, ip: string, port: number): Promise<number> {
     server.once('error', (error: NodeJS.ErrnoException) => {
       if (error.code !== 'EADDRINUSE') return reject(error);
       const message = `port ${port} of ${ip} is in use`;
-      const hint = 'choose another --port, or 0 for any free one';
+      const hint = 'choose another --port, or use --port 0 to pick a free port';
       return reject(new LocalMesosError('port-in-use', message, { hint }));
     });
     server.listen(port, ip, () => {
@@ -82,7 +82,7 @@ function listen(server: Server, ip: string, port: number): Promise<number> {
 }
 
 interface Exchanges extends Pick<MasterServerOptions, 'onInput'> {
-  /** Those whose client waits or reads a stream. */
+  /** The open responses, both pending and streaming, keyed by request ID. */
   readonly exchanges: Map<string, ServerResponse>;
 }
 
@@ -172,7 +172,7 @@ function acceptLink(
     `HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\nupgrade: ${LINK_PROTOCOL}\r\n\r\n`,
   );
   const read = createJsonLineReader((value) => {
-    if (!isAgentMessage(value)) throw new RangeError('no message of an agent');
+    if (!isAgentMessage(value)) throw new RangeError('not a valid agent message');
     if (links.has(link)) onInput({ kind: 'agent-message', link, message: value });
   });
   socket.on('data', (chunk: Buffer) => {
@@ -190,7 +190,7 @@ function acceptLink(
   });
 }
 
-/** As a table, so that the compiler reports a missing one. */
+/** This is a `Record` so that the compiler reports any missing message kind. */
 const AGENT_MESSAGES: Readonly<Record<AgentToMaster['kind'], true>> = {
   register: true,
   reregister: true,
@@ -201,7 +201,7 @@ const AGENT_MESSAGES: Readonly<Record<AgentToMaster['kind'], true>> = {
   'operation-update': true,
 };
 
-/** Only our agents use the upgrade, so the kind is enough to exclude other clients. */
+/** Checking `kind` is sufficient, because only local Mesos agents use this protocol. */
 function isAgentMessage(value: unknown): value is AgentToMaster {
   const kind = (value as { kind?: unknown } | null)?.kind;
   return typeof kind === 'string' && Object.hasOwn(AGENT_MESSAGES, kind);

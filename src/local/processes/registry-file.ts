@@ -4,11 +4,11 @@ import { hasCode } from '../../base/errors.ts';
 import type { Registry } from '../master/state/registry.ts';
 import { LocalMesosError } from './local-error.ts';
 
-/** Where the leading master stores what the next one needs. */
+/** Stores the registry so that it survives a master failover. */
 export interface RegistryStore {
-  /** Returns what the last leader has stored, or `null`. From now on only the master with this ID may store. */
+  /** Makes this master the only permitted writer. Returns the previous leader's registry, or `null` if none exists. */
   takeOver(masterId: string): Registry | null;
-  /** Durable when it returns. Throws a {@link LocalMesosError} `registry-taken` where another has taken over. */
+  /** Saves the registry synchronously. Throws with code `registry-taken` if another master has taken over. */
   store(masterId: string, registry: Registry): void;
 }
 
@@ -19,12 +19,12 @@ interface StoredRegistry {
   readonly registry: Registry | null;
 }
 
-/** A directory that all masters share, in place of the replicated log of Mesos. */
+/** Stores the registry in a directory shared by all masters. This takes the place of Mesos's replicated log. */
 export function createRegistryFile(directory: string): RegistryStore {
   const path = join(directory, REGISTRY_FILE);
   mkdirSync(directory, { recursive: true });
 
-  /** By renaming, so that the file is always complete. It is not synced: it may be lost when the machine fails. */
+  /** Replaces the file atomically by renaming. There is no fsync, so a machine crash can lose the write. */
   function write(content: StoredRegistry): void {
     const temporary = `${path}.${content.writer}`;
     writeFileSync(temporary, JSON.stringify(content), { mode: 0o600 });
@@ -40,7 +40,7 @@ export function createRegistryFile(directory: string): RegistryStore {
     store: (masterId, registry) => {
       const writer = readRegistry(path)?.writer;
       if (writer !== masterId) {
-        const message = `'${path}' belongs to the master ${writer ?? '(none)'}, not to ${masterId} any more`;
+        const message = `'${path}' now belongs to master ${writer ?? '(none)'}, not to ${masterId}`;
         throw new LocalMesosError('registry-taken', message);
       }
       write({ writer: masterId, registry });
@@ -60,8 +60,10 @@ function readRegistry(path: string): StoredRegistry | null {
     const stored = JSON.parse(text) as StoredRegistry;
     if (stored.registry === null || stored.registry.schemaVersion === 1) return stored;
   } catch {
-    // Below.
+    // Fall through to the error below.
   }
-  const hint = 'remove it: which agents are gone or unreachable is forgotten then';
-  throw new LocalMesosError('checkpoint-unreadable', `'${path}' is no registry of this build`, { hint });
+  const hint = 'delete the file (the masters will forget which agents are gone or unreachable)';
+  throw new LocalMesosError('checkpoint-unreadable', `'${path}' is not a registry that this build can read`, {
+    hint,
+  });
 }

@@ -1,13 +1,13 @@
 import type { Clock } from '../../base/ports.ts';
 
-/** The timer of a machine without I/O. */
+/** The timer that triggers `tick` inputs for a master or agent state machine. */
 export interface Alarm {
-  /** Replaces the last time. @param dueMs monotonic; `null`: never */
+  /** Reschedules the timer for the monotonic time `dueMs`, or cancels the timer if `dueMs` is `null`. */
   set(dueMs: number | null): void;
   stop(): void;
 }
 
-/** The longest wait. Then it rings too early, which has no effect on the machines. */
+/** Longer delays are capped at this value. The timer then fires early, which is harmless. */
 const WAIT_MS_MAX = 3_600_000;
 
 export function createAlarm(clock: Clock, onDue: () => void): Alarm {

@@ -10,7 +10,7 @@ import {
   withoutVolume,
 } from './resources.ts';
 
-/** An operation that converts resources. */
+/** A RESERVE, UNRESERVE, CREATE or DESTROY operation. */
 export type ResourceOperation = Exclude<Operation, { type: 'LAUNCH' | 'LAUNCH_GROUP' }>;
 
 /** The resources before and after `operation`. */
@@ -44,7 +44,7 @@ export function resourcesOf(operation: ResourceOperation): Resources {
   }
 }
 
-/** The same operation with other resources. */
+/** Returns a copy of the operation with its resources replaced. */
 export function withResources(operation: ResourceOperation, resources: Resources): ResourceOperation {
   switch (operation.type) {
     case 'RESERVE':
@@ -58,7 +58,7 @@ export function withResources(operation: ResourceOperation, resources: Resources
   }
 }
 
-/** `resources` after `operation`, or why it is not possible. */
+/** Returns the resources that result from the operation, or an error message if it cannot be applied. */
 export function applyOperation(
   resources: Resources,
   operation: ResourceOperation,
@@ -70,12 +70,11 @@ export function applyOperation(
   return { resources: addResources(subtractResources(resources, consumed), converted) };
 }
 
-/** {@link applyOperation} with all resources of an agent, which have no allocation. */
+/** Applies an operation to an agent's total resources, which carry no `allocation_info`. */
 export function applyToTotal(total: Resources, operation: ResourceOperation) {
   return applyOperation(total, withResources(operation, withoutAllocation(resourcesOf(operation))));
 }
 
-/** The persistent volumes among `resources`. */
 export function volumesAmong(resources: Resources): readonly (Resource & {
   readonly disk: { readonly persistence: { readonly id: string } };
 })[] {

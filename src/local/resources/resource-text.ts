@@ -1,12 +1,12 @@
 import type { Label, ReservationInfo, Resource } from '../../mesos/wire.ts';
 import { joinRanges, type Resources } from './resources.ts';
 
-/** The text of resources in Mesos's messages: `cpus(allocated: etcd):4; ports(allocated: etcd):[1-2, 5-9]`. */
+/** Formats resources as Mesos does, for example `cpus(allocated: etcd):4; ports(allocated: etcd):[1-2, 5-9]`. */
 export function formatResources(resources: Resources): string {
   return resources.map(formatResource).join('; ');
 }
 
-/** `[31000-31099, 32000-32099]`. */
+/** Formats ranges, for example `[31000-31099, 32000-32099]`. */
 export function formatRanges(resource: Resource): string {
   const ranges = joinRanges(resource.ranges?.range ?? []);
   return `[${ranges.map(({ begin, end }) => `${begin}-${end}`).join(', ')}]`;

@@ -1,13 +1,13 @@
 import type { DiskInfo, Range, ReservationInfo, Resource } from '../../mesos/wire.ts';
 
 /**
- * Arithmetic on lists of resources, as in Mesos's class `Resources`. Scalars have three decimal digits. Two resources
- * add up only where name, type, allocation, reservations and disk agree. Persistent volumes and MOUNT disks cannot be
- * divided. Nothing is changed in place.
+ * Arithmetic on resource lists, modelled on Mesos's `Resources` class. Scalars are rounded to three decimal places. Two
+ * resources are merged only if their name, type, allocation, reservations and disk all match. Persistent volumes and
+ * MOUNT disks cannot be split. No function modifies its arguments.
  */
 export type Resources = readonly Resource[];
 
-/** The sum, in the order of `left`; resources that only `right` has are at the end. */
+/** Adds two resource lists. Keeps the order of `left`, and appends resources that appear only in `right`. */
 export function addResources(left: Resources, right: Resources): Resources {
   const sum = [...left];
   for (const resource of right) {
@@ -20,7 +20,7 @@ export function addResources(left: Resources, right: Resources): Resources {
   return sum;
 }
 
-/** `left` without `right`. What `left` does not have of it is ignored. */
+/** Subtracts `right` from `left`. Ignores any resources that are not in `left`. */
 export function subtractResources(left: Resources, right: Resources): Resources {
   const rest = [...left];
   for (const resource of right) {
@@ -36,7 +36,6 @@ export function subtractResources(left: Resources, right: Resources): Resources 
   return rest;
 }
 
-/** Whether `left` has all of `right`. */
 export function containsResources(left: Resources, right: Resources): boolean {
   let rest = left;
   for (const resource of right) {
@@ -52,12 +51,12 @@ export function containsResources(left: Resources, right: Resources): boolean {
   return true;
 }
 
-/** The same resources, with those of the same kind added and without empty ones. */
+/** Merges resources of the same kind and drops empty resources. */
 export function mergeResources(resources: Resources): Resources {
   return addResources([], resources);
 }
 
-/** The sum of the scalar `name` in thousandths. */
+/** Returns the total amount of the named scalar resource, in thousandths of a unit. */
 export function scalarMilli(resources: Resources, name: string): number {
   return resources.reduce((sum, resource) => (resource.name === name ? sum + milliOf(resource) : sum), 0);
 }
@@ -70,24 +69,23 @@ export function withoutAllocation(resources: Resources): Resources {
   return resources.map(({ allocation_info: _, ...resource }) => resource);
 }
 
-/** The role for which it is reserved; `null` for none. */
+/** Returns the role that the resource is reserved for, or `null` if the resource is unreserved. */
 export function reservationRole(resource: Resource): string | null {
   return resource.reservations?.at(-1)?.role ?? null;
 }
 
-/** Without its last reservation. */
+/** Returns a copy of the resource with its last reservation removed. */
 export function withoutReservation(resource: Resource): Resource {
   const { reservations = [], ...rest } = resource;
   return reservations.length > 1 ? { ...rest, reservations: reservations.slice(0, -1) } : rest;
 }
 
-/** The disk of a persistent volume. */
+/** Returns the plain disk resource that backs a persistent volume. */
 export function withoutVolume(resource: Resource): Resource {
   const { disk, ...rest } = resource;
   return disk?.source === undefined ? rest : { ...rest, disk: { source: disk.source } };
 }
 
-/** Persistent volumes and MOUNT disks cannot be divided. */
 function isIndivisible(resource: Resource): boolean {
   return resource.disk?.persistence !== undefined || resource.disk?.source?.type === 'MOUNT';
 }
@@ -100,7 +98,7 @@ function sameKind(left: Resource, right: Resource): boolean {
   return left === right || (left.name === right.name && kindOf(left) === kindOf(right));
 }
 
-/** A cache: resources never change. */
+/** Caches the results of `kindOf`, which is safe because resources are immutable. */
 const kinds = new WeakMap<Resource, string>();
 
 function kindOf(resource: Resource): string {
@@ -126,7 +124,7 @@ function reservationKey(reservation: ReservationInfo) {
 
 function diskKey(disk: DiskInfo | undefined) {
   if (disk === undefined) return null;
-  // `volume` is only how a task uses the disk.
+  // Leave `volume` out of the key, because that field only describes how a task mounts the disk.
   const { persistence, source } = disk;
   return [persistence?.id ?? null, source === undefined ? null : [source.type, source.mount?.root ?? null]];
 }
@@ -138,7 +136,10 @@ function combine(left: Resource, right: Resource, how: 'add' | 'subtract'): Reso
   }
   const ours = left.ranges?.range ?? [];
   const theirs = right.ranges?.range ?? [];
-  return { ...left, ranges: { range: how === 'add' ? joinRanges([...ours, ...theirs]) : cut(ours, theirs) } };
+  return {
+    ...left,
+    ranges: { range: how === 'add' ? joinRanges([...ours, ...theirs]) : subtractRanges(ours, theirs) },
+  };
 }
 
 function milliOf(resource: Resource): number {
@@ -149,7 +150,7 @@ function isEmpty(resource: Resource): boolean {
   return resource.type === 'SCALAR' ? milliOf(resource) === 0 : resource.ranges?.range.length === 0;
 }
 
-/** Sorted, with adjacent ranges joined. */
+/** Sorts the ranges, and merges overlapping or adjacent ranges. */
 export function joinRanges(ranges: readonly Range[]): readonly Range[] {
   const joined: Range[] = [];
   for (const range of [...ranges].sort((left, right) => left.begin - right.begin)) {
@@ -160,9 +161,9 @@ export function joinRanges(ranges: readonly Range[]): readonly Range[] {
   return joined;
 }
 
-function cut(from: readonly Range[], away: readonly Range[]): readonly Range[] {
+function subtractRanges(from: readonly Range[], holes: readonly Range[]): readonly Range[] {
   let rest = joinRanges(from);
-  for (const hole of away) {
+  for (const hole of holes) {
     rest = rest.flatMap((range) => {
       if (hole.end < range.begin || hole.begin > range.end) return [range];
       const below = { begin: range.begin, end: hole.begin - 1 };

@@ -13,7 +13,7 @@ function launched(taskId = 't') {
 const last = (scheduler: TestScheduler) => scheduler.updates().at(-1);
 
 describe('a task', () => {
-  it('has updates from start to end, each sent when the one before was acknowledged', () => {
+  it('reports each state change after the previous update is acknowledged', () => {
     const { agent, scheduler } = launched();
     agent.runContainer();
     agent.containerEvent({ kind: 'exited', code: 0, signal: null, killed: false });
@@ -46,7 +46,7 @@ describe('a task', () => {
     expect(last(scheduler)).toMatchObject({ state, message, source: 'SOURCE_EXECUTOR' });
   });
 
-  it('has no repeated updates after repeated events', () => {
+  it('does not send duplicate updates for duplicate events', () => {
     const { agent, scheduler } = launched();
     agent.runContainer();
     agent.runContainer();
@@ -64,7 +64,7 @@ describe('a task', () => {
     ]);
   });
 
-  it('killed before its executor ran was killed by the agent', () => {
+  it('is reported as killed by the agent if its executor had not started', () => {
     const { agent, scheduler } = launched();
     scheduler.call({ type: 'KILL', kill: { task_id: { value: 't' } } });
     expect(agent.kills).toMatchObject([{ graceMs: 3000 }]);
@@ -76,7 +76,7 @@ describe('a task', () => {
     });
   });
 
-  it('is killed with the grace of the call, else its own, else 3 s', () => {
+  it('uses the grace period of the KILL call, falling back to its kill policy and then to 3 s', () => {
     const { agent, scheduler, offer } = subscribed();
     scheduler.launch(offer, 't', { kill_policy: { grace_period: { nanoseconds: 5e9 } } });
     const kill = { task_id: { value: 't' } };
@@ -88,7 +88,7 @@ describe('a task', () => {
 });
 
 describe('an agent', () => {
-  it('sends an update again after 10, 20 and 40 s', () => {
+  it('resends an update after 10, 20 and 40 s', () => {
     const { machines, agent } = launched();
     const startMs = machines.nowMs();
     agent.containerEvent({ kind: 'starting', executorPid: 1 });
@@ -97,7 +97,7 @@ describe('an agent', () => {
     expect(times).toEqual([0, 10_000, 30_000, 70_000]);
   });
 
-  it('sends again at once to a scheduler that has failed over', () => {
+  it('resends updates immediately after a scheduler failover', () => {
     const { machines, agent, scheduler } = launched();
     agent.runContainer();
     machines.advance(1000);
@@ -107,7 +107,7 @@ describe('an agent', () => {
     expect(next.states()).toEqual(['t TASK_STARTING', 't TASK_RUNNING']);
   });
 
-  it('frees the resources of an ended task before its last update is sent', () => {
+  it('frees the resources of a finished task before its last update is sent', () => {
     const { machines, agent, scheduler } = launched();
     agent.runContainer();
     machines.advance(1500);
@@ -117,7 +117,7 @@ describe('an agent', () => {
     expect(scheduler.offers().at(-1)?.resources).toEqual([scalar('cpus', 1), scalar('mem', 64)]);
   });
 
-  it('continues on its work directory after a restart', () => {
+  it('recovers its state from the work directory after a restart', () => {
     const { machines, agent, scheduler } = launched();
     agent.runContainer();
     const agentId = agent.agentId();
@@ -144,7 +144,7 @@ describe('an agent', () => {
     const { agent, scheduler, offer } = subscribed();
     agent.paused = true;
     scheduler.launch(offer, 't');
-    // What was on its way is lost with the process.
+    // In-flight messages are lost when the agent crashes.
     agent.crash();
     agent.paused = false;
     agent.start();
@@ -158,7 +158,7 @@ describe('an agent', () => {
     expect(agent.launched).toEqual([]);
   });
 
-  it('that is shut down ends its tasks, and has its ID and volumes again after a start', () => {
+  it('kills its tasks on shutdown, and recovers its ID and volumes on restart', () => {
     const { agent, scheduler } = launched();
     agent.runContainer();
     const agentId = agent.agentId();
@@ -174,7 +174,7 @@ describe('an agent', () => {
     expect(scheduler.offers().at(-1)?.agent_id.value).toBe(agent.agentId());
   });
 
-  it('without pings registers again, every second until it gets an answer', () => {
+  it('re-registers when pings stop, and retries every second until the master responds', () => {
     const machine = createAgentMachine({
       description: describeAgent(1),
       workDirectory: '/srv/agent',
@@ -196,7 +196,7 @@ describe('an agent', () => {
     expect(at(8000, { kind: 'tick' })).toEqual(['reregister']);
   });
 
-  it('registers with a restarted master, with its tasks and their framework', () => {
+  it('reports its tasks and their framework to a restarted master', () => {
     const { machines, agent, scheduler } = launched();
     agent.runContainer();
     scheduler.acknowledgeAll();
@@ -232,7 +232,7 @@ describe('reservations and volumes', () => {
     return { machines, agent, scheduler };
   }
 
-  it('are made, acknowledged and offered only to their role, and have a directory', () => {
+  it('are created on disk, acknowledged, and offered only to their role', () => {
     const { machines, agent, scheduler } = reserved();
     expect(scheduler.operations()).toMatchObject([
       { operation_id: { value: 'op-1' }, state: 'OPERATION_FINISHED' },
@@ -250,7 +250,7 @@ describe('reservations and volumes', () => {
     expect(stranger.offers()[0]?.resources).toContainEqual(scalar('cpus', 3, 'other'));
   });
 
-  it('survive restarts of the agent and the master, and the task has the volume', () => {
+  it('survive restarts of the agent and the master, and are available to the task', () => {
     const { machines, agent, scheduler } = reserved();
     agent.volumes.clear();
     agent.crash();
@@ -269,7 +269,7 @@ describe('reservations and volumes', () => {
     ]);
   });
 
-  it('are removed, with the directory', () => {
+  it('are removed along with the volume directory', () => {
     const { machines, agent, scheduler } = reserved();
     machines.advance(300);
     const offer = scheduler.offers().at(-1);
@@ -289,7 +289,7 @@ describe('reservations and volumes', () => {
     );
   });
 
-  it('have updates that are sent again until they are acknowledged', () => {
+  it('have their status updates resent until acknowledged', () => {
     const { machines, scheduler } = reserved();
     machines.advance(10_500);
     expect(scheduler.operations().map(({ operation_id }) => operation_id?.value)).toEqual([
@@ -320,7 +320,7 @@ describe('reservations and volumes', () => {
     expect(scheduler.offers().at(-1)?.resources).toContainEqual(volume);
   });
 
-  it('on their way to an agent that registers again are not dropped', () => {
+  it('are not dropped if the agent re-registers while the operation is in flight', () => {
     const { machines, agent, scheduler, offer } = subscribed();
     agent.holding = true;
     scheduler.accept(offer, [reserve]);
@@ -348,7 +348,7 @@ describe('reservations and volumes', () => {
 });
 
 describe('a check', () => {
-  it('has its last outcome in every update of its task', () => {
+  it('includes its latest result in every task status update', () => {
     const { agent, scheduler, offer } = subscribed();
     scheduler.launch(offer, 't', { check: { type: 'TCP', tcp: { port: 80 } } });
     agent.runContainer();
@@ -370,12 +370,12 @@ describe('a check', () => {
     });
   });
 
-  it('of another type than TCP is rejected', () => {
+  it('is rejected unless its type is TCP', () => {
     const { scheduler, offer } = subscribed();
     scheduler.launch(offer, 't', { check: { type: 'HTTP', http: { port: 80 } } });
     expect(scheduler.updates().at(-1)).toMatchObject({
       state: 'TASK_ERROR',
-      message: 'The local Mesos does not make HTTP checks',
+      message: 'The local Mesos does not support HTTP checks',
     });
   });
 });

@@ -13,7 +13,7 @@ const status = (uuid: string, state: TaskState = 'TASK_RUNNING'): TaskStatus => 
 });
 
 describe('updates of a task', () => {
-  it('are sent one at a time, the next when the one before was acknowledged', () => {
+  it('are sent one at a time, each after the previous update is acknowledged', () => {
     const queue = createUpdateQueue([]);
     queue.add(status('a'));
     queue.add(status('b'));
@@ -26,7 +26,7 @@ describe('updates of a task', () => {
     expect(queue.dueMs()).toBeNull();
   });
 
-  it('are sent again after 10 s, then after twice the time, up to 10 min', () => {
+  it('are resent with exponential backoff from 10 s to 10 min', () => {
     const queue = createUpdateQueue([status('a'), status('b')]);
     const gaps: number[] = [];
     queue.takeDue(0);
@@ -44,7 +44,7 @@ describe('updates of a task', () => {
     expect(queue.dueMs()).toBe(5_010_000);
   });
 
-  it('are sent again at once to a new receiver', () => {
+  it('are resent immediately after a failover', () => {
     const queue = createUpdateQueue([status('a')]);
     queue.takeDue(0);
     expect(queue.takeDue(5)).toBeNull();
@@ -52,7 +52,7 @@ describe('updates of a task', () => {
     expect(queue.takeDue(5)?.uuid).toBe('a');
   });
 
-  it('have a limit: the newest of the same state replaces the one before', () => {
+  it('replace the previous update with the same state when the queue is full', () => {
     const queue = createUpdateQueue([status('first', 'TASK_STARTING')]);
     for (let index = 0; index < UPDATES_MAX + 500; index += 1) queue.add(status(`health-${index}`));
     queue.add(status('end', 'TASK_FAILED'));

@@ -13,7 +13,7 @@ let server: Server;
 let base = '';
 let directory = '';
 let sandbox = '';
-/** It is never read. */
+/** The content does not matter, because the archive is never unpacked. */
 const ARCHIVE = 'an archive';
 
 beforeAll(async () => {
@@ -46,19 +46,19 @@ const bring = (uri: Uri, rest: { bytesMax?: number; deadlineMs?: number } = {}) 
   fetchUri({ uri, sandbox, http, clock, signal: new AbortController().signal, ...rest });
 const mode = (file: string) => (statSync(join(sandbox, file)).mode & 0o777).toString(8);
 
-test('an executable from HTTP has its name without the query', async () => {
+test('the file name of a downloaded executable omits the query string', async () => {
   await bring({ value: `${base}/tool?version=2`, executable: true });
   expect(execFileSync(join(sandbox, 'tool'), { encoding: 'utf8' })).toBe('tool\n');
   expect(mode('tool')).toBe('755');
 });
 
-test('redirects are followed, but not a loop of them', async () => {
+test('redirects are followed, but a redirect loop fails', async () => {
   await bring({ value: `${base}/moved`, output_file: 'bin/moved' });
   expect(readFileSync(join(sandbox, 'bin/moved'), 'utf8')).toContain('echo tool');
   await expect(bring({ value: `${base}/loop` })).rejects.toMatchObject({ code: 'not-there' });
 });
 
-test.for(['http', 'file', 'path'])('an archive by %s is never unpacked', async (kind) => {
+test.for(['http', 'file', 'path'])('an archive fetched via %s is never unpacked', async (kind) => {
   const path = join(directory, 'package.tgz');
   const value = kind === 'http' ? `${base}/package.tgz` : kind === 'file' ? `file://${path}` : path;
   await bring({ value, extract: false });
@@ -69,19 +69,19 @@ test.for(['http', 'file', 'path'])('an archive by %s is never unpacked', async (
 });
 
 test.for([
-  ['an answer of 404', { value: 'BASE/nothing' }, 'not-there', /answered 404/],
-  ['a file that is not there', { value: '/no/such/file' }, 'not-there', /could not be fetched/],
+  ['a 404 response', { value: 'BASE/nothing' }, 'not-there', /returned HTTP 404/],
+  ['a missing file', { value: '/no/such/file' }, 'not-there', /could not be fetched/],
   ['a directory', { value: '/tmp' }, 'bad-uri', /not a file/],
-  ['another scheme', { value: 'hdfs://host/file' }, 'bad-uri', /no http:, https: or file: URI/],
-  ['no file name', { value: 'BASE/' }, 'bad-uri', /names no file/],
-  ['a way out of the sandbox', { value: 'BASE/tool', output_file: '../x' }, 'bad-uri', /names no file/],
-  ['an absolute way out', { value: 'BASE/tool', output_file: '/tmp/x' }, 'bad-uri', /names no file/],
+  ['another scheme', { value: 'hdfs://host/file' }, 'bad-uri', /or an http:, https: or file: URI/],
+  ['no file name', { value: 'BASE/' }, 'bad-uri', /invalid file name/],
+  ['a path traversal', { value: 'BASE/tool', output_file: '../x' }, 'bad-uri', /invalid file name/],
+  ['an absolute output path', { value: 'BASE/tool', output_file: '/tmp/x' }, 'bad-uri', /invalid file name/],
 ] as const)('%s is rejected', async ([, uri, code, message]) => {
   const attempt = bring({ ...uri, value: uri.value.replace('BASE', base) });
   await expect(attempt).rejects.toMatchObject({ code, message: expect.stringMatching(message) });
 });
 
-test('sizes and times have limits', async () => {
+test('the size limit and the timeout are enforced', async () => {
   await expect(bring({ value: `${base}/tool?version=2` }, { bytesMax: 5 })).rejects.toMatchObject({
     code: 'too-large',
   });
@@ -90,7 +90,7 @@ test('sizes and times have limits', async () => {
   });
 });
 
-test('an abort ends the request with its reason', async () => {
+test('an aborted fetch rejects with the abort reason', async () => {
   const stop = new AbortController();
   const attempt = fetchUri({ uri: { value: `${base}/silent` }, sandbox, http, clock, signal: stop.signal });
   stop.abort(new Error('no longer wanted'));

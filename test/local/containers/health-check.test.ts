@@ -6,7 +6,7 @@ import type { CheckStatusInfo, HealthCheck } from '../../../src/mesos/wire.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { clock as realClock } from '../../wait.ts';
 
-/** Runs a check with these outcomes, of which the last one repeats, and returns its reports with their times. */
+/** Runs a check with the given probe results, repeating the last result. Returns the timestamped reports. */
 async function reportsOf(check: Partial<HealthCheck>, outcomes: readonly boolean[], durationMs: number) {
   const clock = createVirtualClock();
   const reports: string[] = [];
@@ -29,7 +29,7 @@ async function reportsOf(check: Partial<HealthCheck>, outcomes: readonly boolean
 
 const quick = { delay_seconds: 1, interval_seconds: 2, grace_period_seconds: 0 };
 
-test('the first success is reported, every failure, and a success after a failure', async () => {
+test('the first success, every failure and every recovery are reported', async () => {
   const outcomes = [true, true, false, false, true, true];
   expect(await reportsOf({ ...quick, consecutive_failures: 9 }, outcomes, 30_000)).toEqual([
     '1 healthy',
@@ -39,7 +39,7 @@ test('the first success is reported, every failure, and a success after a failur
   ]);
 });
 
-test('consecutive failures end the checks; a success resets their number', async () => {
+test('consecutive failures stop the checks, and a success resets the failure count', async () => {
   const outcomes = [false, false, true, false, false, false];
   expect(await reportsOf({ ...quick, consecutive_failures: 3 }, outcomes, 60_000)).toEqual([
     '1 unhealthy',
@@ -52,13 +52,13 @@ test('consecutive failures end the checks; a success resets their number', async
   ]);
 });
 
-test('the greatest number of failures never ends the checks', async () => {
+test('checks never stop if consecutive_failures is set to its maximum', async () => {
   const reports = await reportsOf({ ...quick, consecutive_failures: 4_294_967_295 }, [false], 200_000);
   expect(reports).toHaveLength(100);
   expect(reports).not.toContain('too many');
 });
 
-test('failures within the grace period are ignored until an outcome has counted', async () => {
+test('failures within the grace period are ignored until the first success', async () => {
   const check = { ...quick, grace_period_seconds: 6, consecutive_failures: 2 };
   expect(await reportsOf(check, [false], 60_000)).toEqual(['7 unhealthy', '9 unhealthy', '9 too many']);
   expect(await reportsOf(check, [true, false], 60_000)).toEqual([
@@ -69,7 +69,7 @@ test('failures within the grace period are ignored until an outcome has counted'
   ]);
 });
 
-test("Mesos's defaults", async () => {
+test("unset fields use Mesos's defaults", async () => {
   expect(await reportsOf({}, [false], 60_000)).toEqual([
     '15 unhealthy',
     '25 unhealthy',
@@ -96,7 +96,7 @@ test('a check reports each change of its outcome', async () => {
   expect(statuses.map(({ tcp }) => tcp?.succeeded)).toEqual([false, true, false]);
 });
 
-test('a probe succeeds while something accepts connections at the port', async () => {
+test('a probe succeeds while the port accepts connections', async () => {
   const server = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const probe = createTcpProbe((server.address() as AddressInfo).port, realClock);

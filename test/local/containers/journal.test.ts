@@ -25,7 +25,7 @@ test('a reader returns only complete lines, each once', () => {
   expect(createJournalReader(path)()).toHaveLength(2);
 });
 
-test('values are complete for every division of the stream', () => {
+test('values are parsed correctly however the stream is split into chunks', () => {
   const values = [{ text: 'zwölf\n' }, [1, 2], 'ü'];
   const bytes = Buffer.from(values.map(toJsonLine).join(''));
   for (let size = 1; size <= bytes.length; size += 1) {
@@ -36,7 +36,7 @@ test('values are complete for every division of the stream', () => {
   }
 });
 
-test('another stream than JSON lines is rejected', () => {
+test('a stream that is not JSON lines is rejected', () => {
   const read = createJsonLineReader(() => undefined);
   expect(() => read(Buffer.from('GET / HTTP/1.1\n'))).toThrow(SyntaxError);
   const endless = createJsonLineReader(() => undefined);

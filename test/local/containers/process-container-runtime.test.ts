@@ -13,7 +13,7 @@ afterEach(() => world.end());
 const sandbox = (containerId: string, file: string) =>
   join(world.directory, 'sandboxes', `task-${containerId}`, containerId, file);
 const read = (containerId: string, file: string) => readFileSync(sandbox(containerId, file), 'utf8');
-/** The pid that a task wrote into a file of its sandbox, once it is whole. */
+/** Waits until the task has written a complete PID to a file in its sandbox, and returns the PID. */
 const pidIn = (containerId: string, file: string) =>
   until(`a pid in ${file}`, () => {
     const text = existsSync(sandbox(containerId, file)) ? read(containerId, file) : '';
@@ -46,7 +46,7 @@ test('without a shell the arguments begin with argv[0]', async () => {
   expect(read('c1', 'stdout')).toBe('a b c\n');
 });
 
-test('a missing program ends the task with status 1 and a message in stderr', async () => {
+test('a missing program fails the task with status 1 and a message in stderr', async () => {
   const { runtime, first, kinds } = world.start();
   runtime.launch({ ...shell('c1', ''), command: { shell: false, value: './no-such-program' } });
   expect(await first('c1', 'exited')).toMatchObject({ code: 1, signal: null });
@@ -54,7 +54,7 @@ test('a missing program ends the task with status 1 and a message in stderr', as
   expect(read('c1', 'stderr')).toContain('Failed to execute command');
 });
 
-test('volumes are in the sandbox; a missing one fails the launch', async () => {
+test('volumes appear in the sandbox, and a missing volume fails the launch', async () => {
   const { runtime, first } = world.start();
   const volume = join(world.directory, 'volume');
   mkdirSync(volume);
@@ -69,7 +69,7 @@ test('volumes are in the sandbox; a missing one fails the launch', async () => {
   expect((await first('c3', 'fetch-failed')).message).toContain('leaves the sandbox');
 });
 
-test('a failed fetch has the message of Mesos', async () => {
+test('a failed fetch reports the same message as Mesos', async () => {
   const { runtime, first, kinds } = world.start();
   const command = { shell: true, value: 'true', uris: [{ value: join(world.directory, 'not-there') }] };
   runtime.launch({ ...shell('c1', ''), command });
@@ -80,9 +80,9 @@ test('a failed fetch has the message of Mesos', async () => {
   expect(read('c1', 'stderr')).toContain('not-there');
 });
 
-test('a kill ends the whole tree: SIGTERM first, SIGKILL after the grace period', async () => {
+test('a kill sends SIGTERM to the entire process tree, then SIGKILL after the grace period', async () => {
   const { runtime, first, kinds } = world.start();
-  // The grandchild has left the task's process group and session; both ignore SIGTERM.
+  // The grandchild leaves the task's process group and session. The task and the grandchild ignore SIGTERM.
   const stubborn =
     'trap "echo term >> terms" TERM; echo $$ > main; ' +
     'setsid sh -c \'trap "echo term >> terms" TERM; echo $$ > child; while :; do sleep 0.05; done\' & ' +
@@ -103,7 +103,7 @@ test('a kill ends the whole tree: SIGTERM first, SIGKILL after the grace period'
   await until('both are gone', () => identities.every((identity) => identity !== null && !isAlive(identity)));
 });
 
-test('other processes of a task continue when the first one is killed from outside', async () => {
+test('a task’s other processes keep running if its main process is killed externally', async () => {
   const { runtime, first } = world.start();
   runtime.launch(shell('c1', 'sleep 600 & echo $! > child; echo $$ > main; wait'));
   const child = identify(await pidIn('c1', 'child'));
@@ -118,7 +118,7 @@ test('other processes of a task continue when the first one is killed from outsi
   expect(child !== null && isAlive(child)).toBe(true);
 });
 
-test('the end of a killed executor is reported at once, and its task continues', async () => {
+test('a killed executor is reported immediately, and its task keeps running', async () => {
   const { runtime, first, kinds } = world.start();
   runtime.launch(shell('c1', 'echo $$ > main; exec sleep 600'));
   const main = identify(await pidIn('c1', 'main'));
@@ -131,7 +131,7 @@ test('the end of a killed executor is reported at once, and its task continues',
   expect(main !== null && isAlive(main)).toBe(true);
 });
 
-test('a restarted agent gets the events since its end, once and in order', async () => {
+test('a restarted agent receives the events it missed, exactly once and in order', async () => {
   const before = world.start();
   before.runtime.launch(shell('long', 'exec sleep 600'));
   before.runtime.launch(shell('short', 'while [ ! -e go ]; do sleep 0.02; done; exit 3'));
@@ -166,7 +166,7 @@ test('a restarted agent gets the events since its end, once and in order', async
   expect(before.kinds('short')).toEqual(['starting', 'running']);
 });
 
-test('an agent gets the events again that it has not stored', async () => {
+test('events that the agent did not checkpoint are delivered again', async () => {
   const before = world.start();
   before.runtime.launch(shell('c1', 'exec sleep 600'));
   await before.first('c1', 'running');
@@ -177,7 +177,7 @@ test('an agent gets the events again that it has not stored', async () => {
   expect(after.kinds('c1')).toEqual(['running']);
 });
 
-test('destroy ends executor and task at once', async () => {
+test('destroy kills the executor and the task immediately', async () => {
   const { runtime, first } = world.start();
   runtime.launch(shell('c1', 'trap "" TERM; echo $$ > main; while :; do sleep 0.05; done'));
   const main = identify(await pidIn('c1', 'main'));
@@ -187,7 +187,7 @@ test('destroy ends executor and task at once', async () => {
   await until('the task is gone', () => main !== null && !isAlive(main));
 });
 
-test('the end of an agent ends only the executor without a task', async () => {
+test('only the idle executor exits when the agent stops', async () => {
   const { runtime, first } = world.start();
   runtime.launch(shell('c1', 'echo $$ > main; exec sleep 600'));
   const { executorPid } = await first('c1', 'running');

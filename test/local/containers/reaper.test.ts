@@ -20,11 +20,11 @@ function run(command: string, args: readonly string[], variables: Record<string,
 }
 const identityOf = (child: ChildProcess): ProcessIdentity => {
   const identity = identify(child.pid ?? 0);
-  if (identity === null) throw new Error('it is not there');
+  if (identity === null) throw new Error('the process does not exist');
   return identity;
 };
 
-test('when its owner has ended, only the processes with its mark are killed, also paused ones', async () => {
+test('after its parent exits, the reaper kills only that cluster’s processes, even if paused', async () => {
   const mark = createSystemIds().uuid();
   const reaper = run(process.execPath, [ENTRY, 'local', 'reaper', '--cluster', mark], {});
   const marked = { ETCD_MESOS_LOCAL_CLUSTER: mark };
@@ -32,11 +32,11 @@ test('when its owner has ended, only the processes with its mark are killed, als
   const other = identityOf(run('sleep', ['600'], { ETCD_MESOS_LOCAL_CLUSTER: createSystemIds().uuid() }));
   ours[0]?.kill('SIGSTOP');
   const identities = ours.map(identityOf);
-  // A reaper that had misread its orders would end before its owner does.
+  // Wait briefly to catch a reaper that exits too early, for example because it misparsed its arguments.
   await clock.sleep(200);
   expect(isAlive(identityOf(reaper)) && identities.every(isAlive)).toBe(true);
   reaper.stdin?.end();
-  await until('the end of all', () => !identities.some(isAlive));
-  await until('the end of the reaper', () => reaper.exitCode === 0);
+  await until('all processes have exited', () => !identities.some(isAlive));
+  await until('the reaper has exited', () => reaper.exitCode === 0);
   expect(isAlive(other)).toBe(true);
 });

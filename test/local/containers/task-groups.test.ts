@@ -19,7 +19,7 @@ function group(tasks: Readonly<Record<string, string>>, rest: Partial<ContainerS
 const sandbox = (task: string, file: string) =>
   join(world.directory, 'sandboxes', 'executor', 'pod', 'containers', task, file);
 
-test('a task that fails ends its group and no other; the executor ends with the last task', async () => {
+test('a failed task kills only its own group, and the executor exits after the last task', async () => {
   const { runtime, first, kinds } = world.start();
   runtime.launchGroup(group({ a: 'exec sleep 600', b: 'exec sleep 600' }));
   await first('pod.a', 'running');
@@ -46,7 +46,7 @@ test('a task that finishes leaves its group running', async () => {
   expect(kinds('pod.b')).toEqual(['starting', 'running', 'killing', 'exited']);
 });
 
-test('events of a task have the PID of its process', async () => {
+test('task events carry the task’s PID', async () => {
   const { runtime, first } = world.start();
   runtime.launchGroup(group({ a: 'echo $$ > pid; exec sleep 600' }));
   expect(await first('pod.a', 'starting')).toMatchObject({ executorPid: null });
@@ -55,7 +55,7 @@ test('events of a task have the PID of its process', async () => {
   expect(Number(readFileSync(sandbox('a', 'pid'), 'utf8'))).toBe(executorPid);
 });
 
-test('a volume is in the executor’s sandbox, and in the task’s if that has the path', async () => {
+test('a volume appears in the executor’s sandbox, and in a task’s sandbox on request', async () => {
   const { runtime, first } = world.start();
   const hostPath = join(world.directory, 'volume');
   mkdirSync(hostPath);
@@ -78,7 +78,7 @@ test('a volume is in the executor’s sandbox, and in the task’s if that has t
   expect(await without.first('pod2.a', 'exited')).toMatchObject({ code: 1 });
 });
 
-test('the tasks of a killed executor end, and its own event is the last', async () => {
+test('killing an executor kills its tasks, and the executor’s event is reported last', async () => {
   const { runtime, first, events } = world.start();
   runtime.launchGroup(group({ a: 'exec sleep 600' }));
   const { executorPid } = await first('pod.a', 'running');
@@ -92,7 +92,7 @@ test('the tasks of a killed executor end, and its own event is the last', async 
   expect(events.at(-1)?.containerId).toBe('pod');
 });
 
-test('the next agent finds the executor with its tasks', async () => {
+test('a restarted agent recovers the executor and its tasks', async () => {
   const before = world.start();
   before.runtime.launchGroup(group({ a: 'exec sleep 600' }));
   await before.first('pod.a', 'running');
@@ -108,7 +108,7 @@ test('the next agent finds the executor with its tasks', async () => {
   expect(after.kinds('pod.a')).toEqual(['killing', 'exited']);
 });
 
-test('a group whose URIs cannot be fetched ends, and so does an executor without another group', async () => {
+test('a failed fetch fails the group, and the executor exits if it has no other group', async () => {
   const { runtime, first, kinds } = world.start();
   const command = { value: 'true', uris: [{ value: '/no/such/file' }] };
   runtime.launchGroup(group({ a: '', b: '' }, { command }));
@@ -116,7 +116,7 @@ test('a group whose URIs cannot be fetched ends, and so does an executor without
   expect([kinds('pod.a'), kinds('pod.b')]).toEqual([['fetch-failed'], ['fetch-failed']]);
 });
 
-test('a group ends when it is killed before it runs, or destroyed', async () => {
+test('a group terminates if it is destroyed, or killed before it starts', async () => {
   const { runtime, first, kinds } = world.start();
   runtime.launchGroup(group({ a: 'exec sleep 600', b: 'exec sleep 600' }));
   runtime.kill('pod.b', 0);

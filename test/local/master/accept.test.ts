@@ -8,7 +8,7 @@ describe('a launch is rejected with', () => {
   const refusals: readonly [string, Readonly<Record<string, unknown>>, string][] = [
     ['a wrong agent', { agent_id: { value: 'S9' } }, 'Task uses invalid agent S9 while agent'],
     ['no id', { task_id: { value: '' } }, 'ID must not be empty'],
-    ['a blank in its id', { task_id: { value: 'a b' } }, "'a b' contains invalid characters"],
+    ['a space in its ID', { task_id: { value: 'a b' } }, "'a b' contains invalid characters"],
     ['a long id', { task_id: { value: 'x'.repeat(256) } }, 'ID must not be greater than 255 characters'],
     ['no resources', { resources: [] }, 'Task uses no resources'],
     [
@@ -18,23 +18,23 @@ describe('a launch is rejected with', () => {
     ],
     ['a negative amount', { resources: [scalar('cpus', -1)] }, 'Task uses invalid resources'],
     ['no command', { command: undefined }, 'Task should have at least one'],
-    ['an executor', { executor: {} }, 'The local Mesos does not do TaskInfo.executor'],
-    ['a container', { container: { type: 'MESOS' } }, 'The local Mesos does not do TaskInfo.container'],
-    ['limits', { limits: {} }, 'The local Mesos does not do TaskInfo.limits'],
+    ['an executor', { executor: {} }, 'The local Mesos does not support TaskInfo.executor'],
+    ['a container', { container: { type: 'MESOS' } }, 'The local Mesos does not support TaskInfo.container'],
+    ['limits', { limits: {} }, 'The local Mesos does not support TaskInfo.limits'],
     [
       'another user',
       { command: { value: 'true', user: 'nobody' } },
       'The local Mesos runs tasks as its own user',
     ],
     [
-      'a health check by HTTP',
+      'an HTTP health check',
       { health_check: { type: 'HTTP', http: { port: 80 } } },
-      'The local Mesos does not make HTTP health checks',
+      'The local Mesos does not support HTTP health checks',
     ],
     [
       'a TCP check of port 0',
       { health_check: { type: 'TCP', tcp: { port: 0 } } },
-      'port 0 is not of 1 … 65535',
+      'port 0 is not between 1 and 65535',
     ],
     ['negative grace', { kill_policy: { grace_period: { nanoseconds: -1 } } }, 'must be non-negative'],
   ];
@@ -75,7 +75,7 @@ describe('a launch is rejected with', () => {
     expect(scheduler.updates().at(-1)?.message).toContain('must belong to one single agent');
   });
 
-  it('resources without a role have that of the offer', () => {
+  it('resources without a role inherit the offer’s role', () => {
     const machines = createMachines();
     const scheduler = machines.subscribe();
     const cpus: Resource = { name: 'cpus', type: 'SCALAR', scalar: { value: 1 } };
@@ -96,7 +96,7 @@ describe('an operation is rejected:', () => {
   const id = { value: 'op' };
   const refusals: readonly [string, Operation, string][] = [
     [
-      'RESERVE of what is not reserved',
+      'RESERVE without reservation info',
       { type: 'RESERVE', id, reserve: { resources: [scalar('cpus', 1)] } },
       'is not dynamically reserved',
     ],
@@ -106,7 +106,7 @@ describe('an operation is rejected:', () => {
       "with role 'x'",
     ],
     [
-      'UNRESERVE of what was never reserved',
+      'UNRESERVE of resources that were never reserved',
       { type: 'UNRESERVE', id, unreserve: { resources: [held(scalar('cpus', 1))] } },
       'does not contain',
     ],
@@ -116,7 +116,7 @@ describe('an operation is rejected:', () => {
       'does not have persistence set',
     ],
     [
-      'CREATE with a path for an id',
+      'CREATE with a path as the volume ID',
       { type: 'CREATE', id, create: { volumes: [volume('../x')] } },
       'contains invalid characters',
     ],
@@ -126,7 +126,7 @@ describe('an operation is rejected:', () => {
       'does not contain',
     ],
     [
-      'DESTROY of no volume',
+      'DESTROY of an unknown volume',
       { type: 'DESTROY', id, destroy: { volumes: [volume('v')] } },
       'Persistent volumes not found',
     ],

@@ -29,11 +29,11 @@ describe('credentials', () => {
     [basic(':a:secret'), null],
     ['Basic', null],
     ['token=etcd:a:secret', null],
-  ])('%s stand for %j', (header, principal) => {
+  ])('%s authenticates as %j', (header, principal) => {
     expect(authenticate(header)).toBe(principal);
   });
 
-  it('are needed only in the realms that have them', () => {
+  it('are required only in realms with authentication enabled', () => {
     const authentication = { authenticate, realms: new Set(['scheduler'] as const) };
     expect(principalOf(authentication, 'readonly', undefined)).toEqual({ principal: null });
     expect(principalOf(authentication, null, undefined)).toEqual({ principal: null });
@@ -63,7 +63,7 @@ describe('files', () => {
     return path;
   };
 
-  it('have credentials in both forms of Mesos', () => {
+  it('can hold credentials in either Mesos format', () => {
     const expected = new Map([['etcd', 'secret']]);
     expect(readCredentials(file('{"credentials": [{"principal": "etcd", "secret": "secret"}]}'))).toEqual(
       expected,
@@ -80,7 +80,7 @@ describe('files', () => {
     );
   });
 
-  it('have tokens that can be added and removed', () => {
+  it('allow tokens to be added and removed at runtime', () => {
     const path = file('one etcd\n');
     const authenticate = authenticatorFrom({ credentials: null, tokens: path });
     expect(authenticate?.('token=one')).toBe('etcd');
@@ -96,7 +96,7 @@ describe('files', () => {
     ['{"no_such": []}'],
     ['{"run_tasks": [{"principals": {"values": ["a"]}}]}'],
     ['{"permissive": 3}'],
-  ])('are rejected without ACLs: %s', (content) => {
+  ])('are rejected if the ACLs are invalid: %s', (content) => {
     expect(() => readAcls(file(content))).toThrow(expect.objectContaining({ code: 'bad-acls' }));
   });
 });
@@ -107,14 +107,14 @@ describe('ACLs', () => {
   const nothing = { principals: { type: 'ANY' }, roles: { type: 'NONE' } };
   const some = [only, nothing];
   it.each([
-    ['what is asked is allowed by the first that is about it', some, 'a', ['r'], true],
-    ['all objects must be', some, 'a', ['r', 'other'], false],
-    ['others are forbidden', some, 'b', ['r'], false],
-    ['so is nobody in particular', some, null, ['r'], false],
-    ['and anything', some, 'a', null, false],
-    ['what none is about is allowed', [nobody], 'b', ['s'], true],
-    ['nobody at all', [nobody], 'b', ['r'], false],
-    ['without any', [], 'b', ['r'], true],
+    ['the first matching ACL allows the request', some, 'a', ['r'], true],
+    ['all objects must be allowed', some, 'a', ['r', 'other'], false],
+    ['other principals are denied', some, 'b', ['r'], false],
+    ['an anonymous request is denied', some, null, ['r'], false],
+    ['a request for ANY object is denied', some, 'a', null, false],
+    ['a request that matches no ACL is allowed', [nobody], 'b', ['s'], true],
+    ['a NONE ACL denies every principal', [nobody], 'b', ['r'], false],
+    ['an empty ACL list allows everything', [], 'b', ['r'], true],
   ])('%s', (_, acls, principal, objects, expected) => {
     const authorize = createAuthorizer(parseAcls(JSON.stringify({ reserve_resources: acls })));
     expect(authorize('reserve_resources', principal, objects)).toBe(expected);
@@ -125,7 +125,7 @@ describe('ACLs', () => {
   const machinesWith = (acls: object) =>
     createMachines(undefined, { authorize: createAuthorizer(parseAcls(JSON.stringify(acls))) });
 
-  it('hide frameworks and tasks, and reject calls of operators', () => {
+  it('hide frameworks and tasks, and reject operator calls', () => {
     const machines = machinesWith({
       view_frameworks: [{ principals: { type: 'ANY' }, users: { type: 'NONE' } }],
       mark_agents_gone: [{ principals: { type: 'ANY' }, agents: { type: 'NONE' } }],
@@ -162,7 +162,7 @@ describe('ACLs', () => {
     });
     const scheduler = machines.subscribe({ principal: 'p' });
     const [offer] = scheduler.offers();
-    if (offer === undefined) throw new Error('there is an offer');
+    if (offer === undefined) throw new Error('expected an offer');
     const reserved = {
       ...scalar('disk', 10),
       reservations: [{ type: 'DYNAMIC' as const, role: 'etcd', principal: 'p' }],

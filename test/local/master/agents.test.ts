@@ -15,7 +15,7 @@ describe('an agent', () => {
     return { machines, agent, other, scheduler, agentId: offer.agent_id.value };
   }
 
-  it('is unreachable after three pings without an answer, and returns when it answers again', () => {
+  it('is unreachable after three missed pings, and recovers when it responds again', () => {
     const { machines, agent, scheduler } = withTask();
     agent.paused = true;
     machines.advance(4100);
@@ -30,14 +30,14 @@ describe('an agent', () => {
     expect(scheduler.offers().at(-1)?.hostname).toBe('agent-1');
   });
 
-  it('does not get a KILL that names another agent', () => {
+  it('does not get a KILL that specifies another agent', () => {
     const { agent, other, scheduler } = withTask();
     const elsewhere = { value: other.agentId() ?? '' };
     scheduler.call({ type: 'KILL', kill: { task_id: { value: 't' }, agent_id: elsewhere } });
     expect(agent.kills).toEqual([]);
   });
 
-  it('gets a KILL when it connects again', () => {
+  it('receives a pending KILL when it reconnects', () => {
     const { agent, scheduler } = withTask();
     agent.unlink();
     scheduler.call({ type: 'KILL', kill: { task_id: { value: 't' } } });
@@ -46,7 +46,7 @@ describe('an agent', () => {
     expect(agent.kills).toHaveLength(1);
   });
 
-  it('that was marked gone while unreachable has lost its tasks, and ends when it returns', () => {
+  it('loses its tasks if marked gone while unreachable, and exits when it reconnects', () => {
     const { machines, agent, scheduler, agentId } = withTask();
     agent.crash();
     machines.advance(4100);
@@ -67,7 +67,7 @@ describe('an agent', () => {
     });
   });
 
-  it('ends the tasks of a framework that an operator tears down', () => {
+  it('kills the tasks of a framework that an operator tears down', () => {
     const { machines, agent, scheduler } = withTask();
     const teardown = { framework_id: { value: scheduler.frameworkId } };
     expect(machines.operator({ type: 'TEARDOWN', teardown }).status).toBe(200);
@@ -82,7 +82,7 @@ describe('an agent', () => {
     expect(machines.operator({ type: 'MARK_AGENT_GONE' }).status).toBe(400);
   });
 
-  it('has another ID after a rebuild, and its earlier tasks are lost', () => {
+  it('gets a new ID after a rebuild, and its earlier tasks are lost', () => {
     const { machines, agent, scheduler, agentId } = withTask();
     agent.crash();
     agent.wipe();
@@ -98,7 +98,7 @@ describe('an agent', () => {
     expect(agents.get_agents.agents).toHaveLength(2);
   });
 
-  it('that returns with tasks of a removed framework has to end them', () => {
+  it('kills the tasks of a removed framework when it reconnects', () => {
     const { agent, scheduler } = withTask();
     agent.unlink();
     scheduler.call({ type: 'TEARDOWN' });
@@ -107,7 +107,7 @@ describe('an agent', () => {
     expect(agent.destroyed).toHaveLength(1);
   });
 
-  it('that returns without a task: the task is not unreachable any more', () => {
+  it('clears a task’s unreachable state by re-registering without the task', () => {
     const { machines, agent, scheduler, offer } = subscribed();
     // The agent's process dies before the launch arrives.
     agent.holding = true;

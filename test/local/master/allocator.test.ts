@@ -48,7 +48,7 @@ describe('allocation', () => {
     expect(run([agent('S0')], [rich, poor])).toEqual(['f2/b S0 4']);
   });
 
-  it('offers reserved resources only to their role and the roles below it', () => {
+  it('offers reserved resources only to their role and its child roles', () => {
     const held: Resource = { ...scalar('cpus', 1), reservations: [{ type: 'STATIC', role: 'a' }] };
     const supply = agent('S0', [held]);
     expect(run([supply], [recipient('f1', 'b'), recipient('f2', 'ab')])).toEqual([]);
@@ -56,7 +56,7 @@ describe('allocation', () => {
     expect(run([supply], [recipient('f1', 'b'), recipient('f2', 'a')])).toEqual(['f2/a S0 1']);
   });
 
-  it('makes no very small offers', () => {
+  it('skips offers below the minimum size', () => {
     expect(run([agent('S0', [scalar('cpus', 0.009), scalar('mem', 31)])], [recipient('f', 'a')])).toEqual([]);
     expect(run([agent('S0', [scalar('cpus', 0.01)])], [recipient('f', 'a')])).toEqual(['f/a S0 0.01']);
     expect(run([agent('S0', [scalar('mem', 32)])], [recipient('f', 'a')])).toEqual(['f/a S0 0']);
@@ -68,7 +68,7 @@ describe('allocation', () => {
     expect(run([agent('S0')], [refuser, recipient('f2', 'b')])).toEqual(['f2/b S0 4']);
   });
 
-  it('names the role in every resource of an offer, free ports first, reserved before free', () => {
+  it('sets the role on every resource, and lists unreserved ports, then reserved resources, then the rest', () => {
     const held: Resource = { ...scalar('cpus', 1), reservations: [{ type: 'DYNAMIC', role: 'a' }] };
     const ports: Resource = { name: 'ports', type: 'RANGES', ranges: { range: [{ begin: 1, end: 9 }] } };
     const [allocation] = allocate([agent('S0', [...machine, ports, held])], [recipient('f', 'a')], machine);
@@ -77,7 +77,7 @@ describe('allocation', () => {
     );
   });
 
-  it('a filter excludes the refused resources and a part of them, but not more', () => {
+  it('a filter excludes the declined resources or a subset, but not a superset', () => {
     const refusals = [{ resources: machine }];
     expect(isRefused(refusals, [scalar('cpus', 3)])).toBe(true);
     expect(isRefused(refusals, [scalar('cpus', 4.001)])).toBe(false);

@@ -60,18 +60,21 @@ describe('a drained agent', () => {
     [{ seconds: 5 }, undefined, 5000],
     [{ seconds: 5 }, 10_000, 5000],
     [{ seconds: 5 }, 1000, 1000],
-    // A field that this type of duration does not have.
+    // `google.protobuf.Duration` has no `nanoseconds` field, so this value is ignored.
     [{ nanoseconds: 5e9 }, 1000, 0],
-  ])('with a grace period of %j kills a task with its own of %j ms after %j ms', (granted, own, expected) => {
-    const { machines, agent, scheduler, offer } = subscribed();
-    const policy = own === undefined ? {} : { kill_policy: { grace_period: { nanoseconds: own * 1e6 } } };
-    scheduler.launch(offer, 't', policy);
-    agent.runContainer();
-    drain(machines, agent.agentId() ?? '', granted === undefined ? {} : { max_grace_period: granted });
-    expect(agent.kills.map(({ graceMs }) => graceMs)).toEqual([expected]);
-  });
+  ])(
+    'with drain grace period %j and task grace period %j ms sends SIGKILL after %j ms',
+    (granted, own, expected) => {
+      const { machines, agent, scheduler, offer } = subscribed();
+      const policy = own === undefined ? {} : { kill_policy: { grace_period: { nanoseconds: own * 1e6 } } };
+      scheduler.launch(offer, 't', policy);
+      agent.runContainer();
+      drain(machines, agent.agentId() ?? '', granted === undefined ? {} : { max_grace_period: granted });
+      expect(agent.kills.map(({ graceMs }) => graceMs)).toEqual([expected]);
+    },
+  );
 
-  it('that will be gone reports its tasks as gone as soon as they are killed', () => {
+  it('reports its tasks as gone as soon as they are killed if mark_gone is set', () => {
     const { machines, scheduler, agent, agentId } = runningTask();
     expect(drain(machines, agentId, { mark_gone: true }).status).toBe(200);
     agent.containerEvent({ kind: 'killing', becauseUnhealthy: false });
@@ -105,7 +108,7 @@ describe('a drained agent', () => {
     expect(agent.checkpoint()?.drain).toBeUndefined();
   });
 
-  it('is drained for the next leader, too', () => {
+  it('stays drained after a master failover', () => {
     const { machines, scheduler, agent, agentId } = runningTask({ severalMasters: true });
     drain(machines, agentId);
     agent.containerEvent({ kind: 'exited', code: null, signal: 'SIGTERM', killed: true });
@@ -144,7 +147,7 @@ describe('a drained agent', () => {
   });
 });
 
-it('a deactivated agent has no offers, and its tasks continue', () => {
+it('a deactivated agent has no offers, but its tasks keep running', () => {
   const { machines, scheduler, agent, agentId } = runningTask();
   const call = { type: 'DEACTIVATE_AGENT', deactivate_agent: { agent_id: { value: agentId } } };
   expect(machines.operator(call).status).toBe(200);

@@ -3,7 +3,7 @@ import { createMachines, firstOffer } from '../mesos-machines.ts';
 import type { TestAgent } from '../test-agent.ts';
 
 describe('a framework', () => {
-  it('fails over: the old stream ends, its offers are made to the new scheduler, and its calls are rejected', () => {
+  it('moves its offers to the new scheduler on failover, and disconnects and rejects the old scheduler', () => {
     const machines = createMachines();
     const scheduler = machines.subscribe();
     const next = scheduler.failOver();
@@ -14,7 +14,7 @@ describe('a framework', () => {
     expect(next.call({ type: 'REVIVE' }).status).toBe(202);
   });
 
-  it('without a stream gets no offers, and 403 for its calls', () => {
+  it('gets no offers while disconnected, and its calls return 403', () => {
     const machines = createMachines();
     const scheduler = machines.subscribe();
     scheduler.drop();
@@ -65,7 +65,7 @@ describe('a framework', () => {
     [{ roles: ['a', 'a'] }, 'contains duplicate items'],
     [{ roles: [''] }, 'Empty role name is invalid'],
     [{ failover_timeout: -1 }, 'failover_timeout (-1) is invalid'],
-    [{ capabilities: [] }, 'with the capability MULTI_ROLE only'],
+    [{ capabilities: [] }, 'requires the framework capability MULTI_ROLE'],
   ])('with %j gets an error on its stream', (info, message) => {
     const machines = createMachines();
     const scheduler = machines.subscribe(info);

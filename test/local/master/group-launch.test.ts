@@ -56,7 +56,7 @@ const cpusOffered = (scheduler: TestScheduler) =>
     .reduce((sum, { scalar: cpus }) => sum + (cpus?.value ?? 0), 0);
 
 describe('a task group', () => {
-  it('shares its executor with the next group; the executor’s resources are used once, and free at its end', () => {
+  it('can share an executor, whose resources are counted once and freed when it exits', () => {
     const { machines, agent, scheduler } = subscribed();
     launch(scheduler, group(scheduler, { a: {} }));
     machines.advance(1000);
@@ -90,7 +90,7 @@ describe('a task group', () => {
     expect(state.frameworks[0]?.executors).toEqual([]);
   });
 
-  it('ends with its executor', () => {
+  it('terminates when its executor exits', () => {
     const { agent, scheduler } = subscribed();
     launch(scheduler, group(scheduler, { a: {}, b: {} }));
     const containerId = agent.launchedGroups[0]?.containerId ?? '';
@@ -133,9 +133,9 @@ describe('a task group', () => {
     ["Task 'b/c' is invalid", { a: {}, 'b/c': {} }, {}],
     ["'ExecutorInfo.type' must be set", { a: {} }, { type: undefined } as unknown as Partial<ExecutorInfo>],
     ['contains invalid characters', { a: {} }, { executor_id: { value: 'a b' } }],
-    ['containers of type DOCKER', { a: {} }, { container: { type: 'DOCKER' } }],
+    ['DOCKER containers', { a: {} }, { container: { type: 'DOCKER' } }],
     ['are more than available', { a: { resources: [scalar('cpus', 4), scalar('mem', 32)] } }, {}],
-    ['does not do TaskInfo.container', { a: { container: { type: 'MESOS', network_infos: [] } } }, {}],
+    ['does not support TaskInfo.container', { a: { container: { type: 'MESOS', network_infos: [] } } }, {}],
   ])('is rejected with all its tasks: %s', (problem, tasks, executor) => {
     const { agent, scheduler } = subscribed();
     const operation = group(scheduler, tasks, executor);
@@ -160,7 +160,7 @@ describe('a task group', () => {
     expect(scheduler.updates()).toMatchObject([{ message: "Task 'a' is invalid: Task has duplicate ID: a" }]);
   });
 
-  it('is dropped with the offer that it was launched on', () => {
+  it('is dropped if its offer is no longer valid', () => {
     const { machines, scheduler } = subscribed();
     const operation = group(scheduler, { a: {}, b: {} });
     const offer = offerOf(scheduler);

@@ -33,7 +33,7 @@ const answer = (
 };
 
 describe('scheduled maintenance', () => {
-  it('makes all offers again, those of the machine with its unavailability', () => {
+  it('resends all offers, and adds the unavailability to the affected machine’s offers', () => {
     const { machines, scheduler, agentId } = runningTask();
     const before = scheduler.offers();
     expect(schedule(machines, window(1)).status).toBe(200);
@@ -51,7 +51,7 @@ describe('scheduled maintenance', () => {
   });
 
   it.each(['ACCEPT', 'DECLINE'] as const)(
-    'makes an inverse offer again after the filter of an %s',
+    'resends an inverse offer when the filter from %s expires',
     (type) => {
       const { machines, scheduler } = runningTask();
       schedule(machines, window(1));
@@ -69,7 +69,7 @@ describe('scheduled maintenance', () => {
       expect(inverse(scheduler)).toHaveLength(1);
       machines.advance(2000);
       expect(inverse(scheduler)).toHaveLength(2);
-      // Without a filter it holds for five seconds.
+      // The default filter lasts five seconds.
       answer(scheduler, inverse(scheduler)[1], type);
       machines.advance(4000);
       expect(inverse(scheduler)).toHaveLength(2);
@@ -78,7 +78,7 @@ describe('scheduled maintenance', () => {
     },
   );
 
-  it('makes no inverse offer to frameworks without resources there', () => {
+  it('sends no inverse offer to frameworks that have no resources on the machine', () => {
     const { machines } = runningTask();
     const other = machines.subscribe({ name: 'other', roles: ['other'] }, ['other']);
     schedule(machines, window(1));
@@ -100,7 +100,7 @@ describe('scheduled maintenance', () => {
     expect(scheduler.events).toContainEqual(rescindedOf(inverse(scheduler)[1]));
   });
 
-  it('makes inverse offers to the next scheduler, also after the next leader is elected', () => {
+  it('resends inverse offers after a scheduler failover and after a master failover', () => {
     const { machines, scheduler } = runningTask({ severalMasters: true });
     schedule(machines, window(1));
     const second = scheduler.failOver();
@@ -112,7 +112,7 @@ describe('scheduled maintenance', () => {
     expect(inverse(third)).toHaveLength(1);
   });
 
-  it('needs a start', () => {
+  it('requires a start time', () => {
     const machines = createMachines();
     expect(schedule(machines, { machine_ids: [machine(1)] })).toMatchObject({ status: 400 });
   });

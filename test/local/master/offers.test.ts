@@ -11,7 +11,7 @@ function decline(scheduler: TestScheduler, refuseSeconds?: number) {
 }
 
 describe('offers', () => {
-  it('are made again after the filter, with the next allocation', () => {
+  it('are resent in the first allocation after the filter expires', () => {
     const machines = createMachines();
     const scheduler = machines.subscribe();
     machines.advance(90);
@@ -27,7 +27,7 @@ describe('offers', () => {
     [-3, 5000],
     [0, 0],
     [0.01, 200],
-  ])('refused for %s seconds are made again after %i ms', (refuseSeconds, ms) => {
+  ])('declined for %s seconds are resent after %i ms', (refuseSeconds, ms) => {
     const machines = createMachines();
     const scheduler = machines.subscribe();
     machines.advance(10);
@@ -38,7 +38,7 @@ describe('offers', () => {
     expect(scheduler.offers()).toHaveLength(2);
   });
 
-  it('that were refused are made to another framework', () => {
+  it('go to another framework when declined', () => {
     const machines = createMachines();
     const scheduler = machines.subscribe();
     const other = machines.subscribe({ roles: ['other'] });
@@ -47,7 +47,7 @@ describe('offers', () => {
     expect(other.offers()).toHaveLength(1);
   });
 
-  it('stop after SUPPRESS and start at once after REVIVE', () => {
+  it('stop after SUPPRESS and resume immediately after REVIVE', () => {
     const machines = createMachines();
     const scheduler = machines.subscribe();
     decline(scheduler, 0);
@@ -76,7 +76,7 @@ describe('offers', () => {
     expect(first.agentId()).not.toBe(second.agentId());
   });
 
-  it('never have more than the agent’s free resources', () => {
+  it('never exceed the agent’s free resources', () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom('launch', 'decline', 'end', 'wait'), { maxLength: 25 }),

@@ -10,28 +10,34 @@ describe('a request', () => {
     body: typeof body === 'string' ? body : JSON.stringify(body),
   });
 
-  it.each([...UNSUPPORTED_CALLS])('the call %s is not implemented, and its name is in the answer', (type) => {
-    const scheduler = createMachines().subscribe();
-    const answer = scheduler.call({ type });
-    expect(answer).toMatchObject({ status: 501, headers: { 'content-type': 'text/plain; charset=utf-8' } });
-    expect(answer.body).toContain(type);
-  });
+  it.each([...UNSUPPORTED_CALLS])(
+    'the call %s is not implemented, and the response includes its name',
+    (type) => {
+      const scheduler = createMachines().subscribe();
+      const answer = scheduler.call({ type });
+      expect(answer).toMatchObject({ status: 501, headers: { 'content-type': 'text/plain; charset=utf-8' } });
+      expect(answer.body).toContain(type);
+    },
+  );
 
-  it.each([...UNSUPPORTED_OPERATIONS])('the operation %s is not implemented, and nothing is done', (type) => {
-    const scheduler = createMachines().subscribe();
-    const offer = firstOffer(scheduler);
-    const answer = scheduler.call({
-      type: 'ACCEPT',
-      accept: { offer_ids: [offer.id], operations: [{ type }] },
-    });
-    expect(answer.status).toBe(501);
-    expect(answer.body).toContain(type);
-    scheduler.launch(offer, 't');
-    expect(scheduler.updates()).toEqual([]);
-  });
+  it.each([...UNSUPPORTED_OPERATIONS])(
+    'the operation %s is not implemented, and the request has no effect',
+    (type) => {
+      const scheduler = createMachines().subscribe();
+      const offer = firstOffer(scheduler);
+      const answer = scheduler.call({
+        type: 'ACCEPT',
+        accept: { offer_ids: [offer.id], operations: [{ type }] },
+      });
+      expect(answer.status).toBe(501);
+      expect(answer.body).toContain(type);
+      scheduler.launch(offer, 't');
+      expect(scheduler.updates()).toEqual([]);
+    },
+  );
 
   it.each(['GET_ROLES', 'UPDATE_WEIGHTS', 'SUBSCRIBE'])(
-    'the operator’s call %s is not implemented, and its name is in the answer',
+    'the operator call %s is not implemented, and the response includes its name',
     (type) => {
       const answer = createMachines().operator({ type });
       expect(answer.status).toBe(501);
@@ -82,7 +88,7 @@ describe('a request', () => {
     expect(machines.operator({ type: 'GET_VERSION' }).body).toContain('"version":"1.11.0"');
   });
 
-  it('always gets an answer', () => {
+  it('always gets a response', () => {
     const machines = createMachines();
     const scheduler = machines.subscribe();
     const framework_id = { value: scheduler.frameworkId };

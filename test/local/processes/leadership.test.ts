@@ -26,7 +26,7 @@ function ask(master: MasterMachine, method: string, path: string) {
   return answer?.kind === 'respond' ? { status: answer.status, location: answer.headers['location'] } : null;
 }
 
-test('a standby redirects to the leader, except for its health and version', () => {
+test('a standby redirects to the leader, except for /health and /version', () => {
   const master = standby();
   expect(ask(master, 'GET', '/state')).toEqual({ status: 503, location: undefined });
   expect(ask(master, 'GET', '/redirect')).toEqual({ status: 503, location: undefined });
@@ -44,7 +44,7 @@ test('a standby redirects to the leader, except for its health and version', () 
   expect(ask(master, 'GET', '/nothing')).toMatchObject({ status: 404 });
 });
 
-test('a standby serves after its election, and ends when it has lost the leadership', () => {
+test('a standby serves requests once elected, and exits when it loses leadership', () => {
   const master = standby();
   expect(master.handle({ kind: 'elected', registry: null }, AT)).toMatchObject([{ kind: 'store' }]);
   expect(master.isLeading()).toBe(true);
@@ -90,7 +90,7 @@ test('a new leader has a new ID and the same framework, agents and tasks', () =>
   expect([...after.states()].sort()).toEqual(['on-agent-1 TASK_RUNNING', 'on-agent-2 TASK_RUNNING']);
 });
 
-test('a new leader does not answer about an agent that has time to return', () => {
+test('a new leader does not reconcile tasks while their agent may still re-register', () => {
   const machines = two();
   const before = running(machines);
   const [first, second] = machines.agents;

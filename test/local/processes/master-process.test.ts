@@ -32,8 +32,8 @@ afterEach(async () => {
   for (const master of masters.splice(0)) await master.close();
 });
 
-/** Sends bytes as they are and gives back what was answered until the other side closed, or said `last`. */
-async function say(port: number, text: string, last?: string): Promise<string> {
+/** Sends raw bytes and collects the response until the server closes the connection or sends `last`. */
+async function sendRaw(port: number, text: string, last?: string): Promise<string> {
   const socket = connect({ host: '127.0.0.1', port });
   let answer = '';
   let closed = false;
@@ -45,7 +45,7 @@ async function say(port: number, text: string, last?: string): Promise<string> {
     closed = true;
   });
   socket.write(text);
-  await until(`an answer to ${JSON.stringify(text.slice(0, 40))}, after ${JSON.stringify(answer)}`, () =>
+  await until(`a response to ${JSON.stringify(text.slice(0, 40))}, after ${JSON.stringify(answer)}`, () =>
     last === undefined ? closed : answer.includes(last),
   );
   socket.destroy();
@@ -53,7 +53,7 @@ async function say(port: number, text: string, last?: string): Promise<string> {
 }
 
 test.for(['0.0.0.0', '192.168.1.5', 'localhost', '::'])(
-  'an address beyond loopback is refused: %s',
+  'a non-loopback address is rejected: %s',
   async (ip) => {
     await expect(start({ ip })).rejects.toMatchObject({
       code: 'not-loopback',
@@ -62,7 +62,7 @@ test.for(['0.0.0.0', '192.168.1.5', 'localhost', '::'])(
   },
 );
 
-test('a port in use is named in the error', async () => {
+test('the error for a port conflict includes the port number', async () => {
   const { port } = await start();
   await expect(start({ port })).rejects.toMatchObject({
     code: 'port-in-use',
@@ -70,7 +70,7 @@ test('a port in use is named in the error', async () => {
   });
 });
 
-test('a stream is RecordIO over chunks and ends with the master', async () => {
+test('an event stream uses chunked RecordIO and closes when the master stops', async () => {
   const master = await start();
   const subscribe = JSON.stringify({
     type: 'SUBSCRIBE',
@@ -111,12 +111,12 @@ test('a stream is RecordIO over chunks and ends with the master', async () => {
 const upgrade = (path: string, protocol: string) =>
   `GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: Upgrade\r\nupgrade: ${protocol}\r\n\r\n`;
 
-test('wrong requests, upgrades and messages do not harm the master', async () => {
+test('invalid requests, upgrades and messages do not harm the master', async () => {
   const { port, url } = await start();
-  expect(await say(port, 'nonsense\r\n\r\n')).toContain('400');
-  expect(await say(port, upgrade('/', 'websocket'))).toContain('404');
+  expect(await sendRaw(port, 'nonsense\r\n\r\n')).toContain('400');
+  expect(await sendRaw(port, upgrade('/', 'websocket'))).toContain('404');
   const link = upgrade('/local/agent-link', 'etcd-mesos-local-agent');
-  expect(await say(port, `${link}not json\n`)).toContain('101');
+  expect(await sendRaw(port, `${link}not json\n`)).toContain('101');
   expect((await fetch(`${url}/health`)).status).toBe(200);
 });
 
@@ -138,26 +138,26 @@ function createElection() {
   };
 }
 
-test('of two masters the elected one serves; one that has lost the leadership ends and stores nothing more', async () => {
+test('the elected master serves requests, and a deposed master exits without further writes', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-masters-'));
   const election = createElection();
   const startOne = () =>
     start({ candidacy: { election: election.candidate(), registry: createRegistryFile(directory) } });
   const [first, second] = [await startOne(), await startOne()];
-  const get = (port: number) => say(port, 'GET /state HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n');
+  const get = (port: number) => sendRaw(port, 'GET /state HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n');
   expect(await get(second.port)).toContain('HTTP/1.1 503');
   election.elect(0);
   expect(first.isLeading()).toBe(true);
   expect(await get(first.port)).toContain('HTTP/1.1 200');
   expect(await get(second.port)).toContain(`location: //127.0.0.1:${first.port}/master/state`);
-  expect(await say(second.port, upgrade('/local/agent-link', 'etcd-mesos-local-agent'))).toContain('503');
+  expect(await sendRaw(second.port, upgrade('/local/agent-link', 'etcd-mesos-local-agent'))).toContain('503');
   election.elect(1);
   expect(await first.ended).toBe(`Conceded leadership to master@127.0.0.1:${second.port}`);
   expect(await get(second.port)).toContain('HTTP/1.1 200');
   rmSync(directory, { recursive: true, force: true });
 });
 
-test('only the newest leader can store', () => {
+test('only the latest leader can write the registry', () => {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-registry-'));
   const nothing = { admitted: {}, unreachable: {}, drains: {}, deactivated: [], schedule: [], machines: [] };
   const registry: Registry = { schemaVersion: 1, ...nothing, gone: ['S1'] };

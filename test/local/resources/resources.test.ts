@@ -47,7 +47,7 @@ const ranges = fc
       ...held,
     }),
   );
-/** Lists in which ports are in one list once only: to have a port twice means nothing. */
+/** Merge each generated list so that no port appears in it twice. */
 const resources = fc.array(fc.oneof(scalar, ranges), { maxLength: 8 }).map(mergeResources);
 const scalars = fc.array(scalar, { maxLength: 8 }).map(mergeResources);
 
@@ -55,7 +55,7 @@ const equal = (left: Resources, right: Resources) =>
   containsResources(left, right) && containsResources(right, left);
 
 describe('resources', () => {
-  it('contain themselves, and without themselves they are empty', () => {
+  it('contain themselves, and are empty when subtracted from themselves', () => {
     fc.assert(
       fc.property(resources, (all) => {
         expect(containsResources(all, all)).toBe(true);
@@ -65,7 +65,7 @@ describe('resources', () => {
     );
   });
 
-  it('are the same after an addition and a subtraction', () => {
+  it('are unchanged by adding and then subtracting the same resources', () => {
     fc.assert(
       fc.property(scalars, scalars, (left, right) => {
         const sum = addResources(left, right);
@@ -84,7 +84,7 @@ describe('resources', () => {
     );
   });
 
-  it('are the sum of a part and the rest', () => {
+  it('equal the sum of a subset and the remainder', () => {
     fc.assert(
       fc.property(resources, resources, (all, some) => {
         const rest = subtractResources(all, some);
@@ -94,7 +94,7 @@ describe('resources', () => {
     );
   });
 
-  it('have three decimal digits after any number of additions', () => {
+  it('keep three decimal places after any number of additions', () => {
     const tenth: Resource = { name: 'cpus', type: 'SCALAR', scalar: { value: 0.1 } };
     let sum: Resources = [];
     for (let count = 0; count < 1000; count += 1) sum = addResources(sum, [tenth]);
@@ -103,7 +103,7 @@ describe('resources', () => {
     expect(mergeResources([{ name: 'cpus', type: 'SCALAR', scalar: { value: 0.0004 } }])).toEqual([]);
   });
 
-  it('ports are like a set of numbers', () => {
+  it('ports behave like a set of numbers', () => {
     const numbers = (all: Resources) =>
       new Set(
         all.flatMap(({ ranges: { range } = { range: [] } }) =>
@@ -152,7 +152,7 @@ describe('resources', () => {
     expect(containsResources(two, [elsewhere])).toBe(true);
   });
 
-  it('labels have no order', () => {
+  it('label order is ignored', () => {
     const held = (keys: readonly string[]): Resources => [
       {
         name: 'cpus',
@@ -178,7 +178,7 @@ describe('resources', () => {
     expect(resourceProblem(resource)).not.toBeNull();
   });
 
-  it('have the text of Mesos’s messages', () => {
+  it('are formatted as in Mesos’s messages', () => {
     expect(
       formatResources([
         {

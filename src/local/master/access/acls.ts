@@ -1,4 +1,4 @@
-/** The actions that ACLs allow or forbid, and the field that names an action's objects: as in `mesos-master --acls`. */
+/** Maps each ACL action to the name of its object field, as in the JSON format of `mesos-master --acls`. */
 export const ACL_OBJECTS = {
   register_frameworks: 'roles',
   run_tasks: 'users',
@@ -15,7 +15,7 @@ export const ACL_OBJECTS = {
   reactivate_agents: 'agents',
   update_maintenance_schedules: 'machines',
   get_maintenance_statuses: 'machines',
-  // The local Mesos has no calls for these; files of a real master may name them.
+  // The local Mesos does not implement these actions, but accepts them so that a real master's ACL file loads.
   get_maintenance_schedules: 'machines',
   start_maintenances: 'machines',
   stop_maintenances: 'machines',
@@ -23,7 +23,7 @@ export const ACL_OBJECTS = {
 
 export type Action = keyof typeof ACL_OBJECTS;
 
-/** The principals or objects of an ACL. `SOME` has values. */
+/** The principals or objects that an ACL applies to. `values` is used only if the type is `SOME`. */
 export interface AclEntity {
   readonly type: 'SOME' | 'ANY' | 'NONE';
   readonly values: readonly string[];
@@ -38,8 +38,8 @@ export interface Acls {
 }
 
 /**
- * Whether `principal` (`null`: no particular one) may do `action` with all of `objects` (`null`: with any). As in
- * Mesos, the first ACL that matches both decides.
+ * Returns whether `principal` may perform `action` on all of `objects`. A `null` argument stands for ANY. As in Mesos,
+ * the first ACL that matches both the principal and the objects determines the result.
  */
 export type Authorizer = (
   action: Action,
@@ -63,12 +63,12 @@ function entityOf(values: readonly string[] | null): AclEntity {
   return values === null ? { type: 'ANY', values: [] } : { type: 'SOME', values };
 }
 
-/** An ACL that matches may allow or forbid what is asked. */
-function matches(asked: AclEntity, acl: AclEntity): boolean {
-  if (asked.type !== 'SOME') return acl.type !== 'SOME';
-  return acl.type !== 'SOME' || asked.values.every((value) => acl.values.includes(value));
+/** Whether the ACL applies to the request. A matching ACL can still deny the request. */
+function matches(requested: AclEntity, acl: AclEntity): boolean {
+  if (requested.type !== 'SOME') return acl.type !== 'SOME';
+  return acl.type !== 'SOME' || requested.values.every((value) => acl.values.includes(value));
 }
 
-function allows(asked: AclEntity, acl: AclEntity): boolean {
-  return acl.type === 'ANY' || (acl.type === 'SOME' && matches(asked, acl));
+function allows(requested: AclEntity, acl: AclEntity): boolean {
+  return acl.type === 'ANY' || (acl.type === 'SOME' && matches(requested, acl));
 }

@@ -1,16 +1,16 @@
-/** Returns the principal of an `Authorization` header, `null` where it names none that is known. */
+/** Returns the principal for an `Authorization` header, or `null` if the credentials are invalid. */
 export type Authenticator = (authorization: string) => string | null;
 
-/** The parts of a master that may need credentials. */
+/** A group of master endpoints for which authentication can be enabled. */
 export type Realm = 'scheduler' | 'readonly' | 'readwrite';
 
 export interface MasterAuthentication {
   readonly authenticate: Authenticator;
-  /** The realms that need credentials. */
+  /** The realms that require authentication. */
   readonly realms: ReadonlySet<Realm>;
 }
 
-/** @param secrets by principal */
+/** @param secrets the secret for each principal */
 export function createBasicAuthenticator(secrets: ReadonlyMap<string, string>): Authenticator {
   return (authorization) => {
     const encoded = /^Basic +(\S+)$/i.exec(authorization)?.[1];
@@ -23,8 +23,8 @@ export function createBasicAuthenticator(secrets: ReadonlyMap<string, string>): 
 }
 
 /**
- * Tokens as DC/OS sends them, `token=…`, and as the web does, `Bearer …`.
- * @param principalOf returns `null` for a token that is not valid
+ * Accepts tokens in both the DC/OS format (`token=…`) and the standard format (`Bearer …`).
+ * @param principalOf returns the token's principal, or `null` if the token is invalid
  */
 export function createTokenAuthenticator(principalOf: (token: string) => string | null): Authenticator {
   return (authorization) => {
@@ -33,7 +33,7 @@ export function createTokenAuthenticator(principalOf: (token: string) => string 
   };
 }
 
-/** Uses the first of `authenticators` that knows the principal. */
+/** Tries each authenticator in turn until one accepts the credentials. */
 export function anyAuthenticator(authenticators: readonly Authenticator[]): Authenticator {
   return (authorization) => {
     for (const authenticate of authenticators) {
@@ -44,7 +44,7 @@ export function anyAuthenticator(authenticators: readonly Authenticator[]): Auth
   };
 }
 
-/** The principal of a request, `null` where the realm needs no credentials; `refused` where they lack or are wrong. */
+/** Returns `refused` if the credentials are missing or wrong. In an unauthenticated realm, the principal is `null`. */
 export function principalOf(
   authentication: MasterAuthentication | null,
   realm: Realm | null,

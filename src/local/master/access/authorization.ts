@@ -2,14 +2,14 @@ import type { FrameworkInfo, Resource, TaskInfo } from '../../../mesos/wire.ts';
 import { type ResourceOperation, resourcesOf } from '../../resources/operations.ts';
 import type { Action, Authorizer } from './acls.ts';
 
-/** Why a framework may not register with its roles; `null` when it may. */
+/** Returns an error message if the framework is not authorized to use its roles, otherwise `null`. */
 export function registrationRefusal(authorize: Authorizer, info: FrameworkInfo): string | null {
   if (authorize('register_frameworks', info.principal ?? null, info.roles)) return null;
   const roles = info.roles.length === 0 ? '{}' : `{ ${info.roles.join(', ')} }`;
   return `Not authorized to register framework ${info.id?.value ?? ''} with roles ${roles}`;
 }
 
-/** Why a task may not run as its user; `null` when it may. */
+/** Returns an error message if the framework may not run the task as the requested user, otherwise `null`. */
 export function launchRefusal(authorize: Authorizer, info: FrameworkInfo, task: TaskInfo): string | null {
   const user = task.command?.user ?? info.user;
   if (authorize('run_tasks', info.principal ?? null, [user])) return null;
@@ -19,9 +19,9 @@ export function launchRefusal(authorize: Authorizer, info: FrameworkInfo, task: 
 
 interface OperationAction {
   readonly action: Action;
-  /** The action in Mesos's messages. */
+  /** The action's name in Mesos's error messages. */
   readonly name: string;
-  /** The object that an ACL compares. */
+  /** Returns the role or principal to match against the ACL's objects. */
   readonly objectOf: (resource: Resource) => string | undefined;
 }
 
@@ -41,7 +41,7 @@ const ACTIONS: Readonly<Record<ResourceOperation['type'], OperationAction>> = {
   },
 };
 
-/** Why an operation is forbidden; `null` when it is not. */
+/** Returns an error message if the operation is not authorized, otherwise `null`. */
 export function operationRefusal(
   authorize: Authorizer,
   info: FrameworkInfo,
@@ -61,7 +61,7 @@ function notAuthorized({ principal = '' }: FrameworkInfo): string {
   return `Principal '${principal}' no authorized to`;
 }
 
-/** Like the protobuf's JSON: fields in their order, and a decimal point in every number of the type double. */
+/** Imitates Mesos's JSON output, which uses protobuf field order and prints doubles with a decimal point. */
 function showObject(value: string, resource: Resource): string {
   const { name, type, scalar, ranges, allocation_info, reservations, disk } = resource;
   const ordered = { name, type, scalar, ranges, allocation_info, reservations, disk };

@@ -21,7 +21,7 @@ import {
 } from '../state/sending.ts';
 import { offersOn, tasksOn } from '../state/usage.ts';
 
-/** Withdraws the agent's offers. It can connect again until its pings time out. */
+/** Rescinds the offers of a disconnected agent. The agent stays registered until its pings time out. */
 export function loseLink(master: Master, link: string): void {
   const agent = master.agents.get(master.links.get(link) ?? '');
   master.links.delete(link);
@@ -30,13 +30,12 @@ export function loseLink(master: Master, link: string): void {
   withdrawOffers(master, agent.id);
 }
 
-/** Withdraws the offers and inverse offers of an agent. */
 export function withdrawOffers(master: Master, agentId: string): void {
   rescindOffers(master, offersOn(master, agentId));
   rescindInverseOffers(master, agentId);
 }
 
-/** The agent has not answered its pings. It and its tasks may come back. */
+/** Marks an agent as unreachable after too many missed pings. The agent and its tasks may still come back. */
 export function markUnreachable(master: Master, agent: Agent): void {
   const sinceWallMs = master.now.wallMs;
   master.unreachableAgents.set(agent.id, { sinceWallMs });
@@ -56,7 +55,7 @@ export function markUnreachable(master: Master, agent: Agent): void {
   });
 }
 
-/** Agents of an earlier leader that have not registered in time become unreachable. Their tasks are unknown. */
+/** Marks agents as unreachable if they miss the re-registration deadline. Their tasks are unknown to this master. */
 export function dropRecoveredAgents(master: Master): void {
   if (master.recoveredDueMs === null || master.now.monotonicMs < master.recoveredDueMs) return;
   master.recoveredDueMs = null;
@@ -68,7 +67,7 @@ export function dropRecoveredAgents(master: Master): void {
   master.recoveredAgents.clear();
 }
 
-/** An operator has reported that the agent never comes back. Returns `false` where no such agent is known. */
+/** Marks an agent as permanently gone at an operator's request. Returns `false` if the agent is unknown. */
 export function markAgentGone(master: Master, agentId: string): boolean {
   const agent = master.agents.get(agentId);
   const isRecovered = master.recoveredAgents.delete(agentId);
@@ -98,7 +97,7 @@ export function markAgentGone(master: Master, agentId: string): boolean {
   return true;
 }
 
-/** A host that was rebuilt has a new agent: the one before at its address is removed. */
+/** Removes any old agent that has the same address as a new agent. This happens when a host is rebuilt. */
 export function removeAtSameAddress(master: Master, description: AgentDescription): void {
   const pid = pidOfAgent(description);
   for (const agent of [...master.agents.values()]) {
@@ -108,7 +107,7 @@ export function removeAtSameAddress(master: Master, description: AgentDescriptio
   }
 }
 
-/** The agent has ended, and its tasks are lost. */
+/** Removes an agent that has shut down, and reports its tasks as lost. */
 export function removeAgent(master: Master, agent: Agent, why: string): void {
   forgetDrain(master, agent.id);
   const status: MasterStatus = {
@@ -120,14 +119,14 @@ export function removeAgent(master: Master, agent: Agent, why: string): void {
   dropAgent(master, agent, (framework, task) => endTask(master, framework, task, status));
 }
 
-/** Reports the loss in the recorded order: first the tasks, then the offers, then the agent's failure. */
+/** Reports an agent's loss in the same order as Mesos (task updates, then rescinded offers, then FAILURE). */
 function dropAgent(master: Master, agent: Agent, loseTask: (framework: Framework, task: Task) => void): void {
   master.agents.delete(agent.id);
   if (agent.link !== null) master.links.delete(agent.link);
   for (const task of tasksOn(master, agent.id)) {
     const framework = master.frameworks.get(task.frameworkId);
     if (framework === undefined) continue;
-    // Its end was reported already, though not acknowledged.
+    // Do not report a finished task as lost, even if its final update is still unacknowledged.
     if (isTerminal(task.state)) completeTask(framework, task);
     else loseTask(framework, task);
   }

@@ -6,7 +6,7 @@ import { type Agent, createFramework, executorKey, type Master, type Task } from
 import { sendOperationStatus, sendTaskUpdate, sendToAgent } from '../state/sending.ts';
 import { tasksOn } from '../state/usage.ts';
 
-/** A restarted master learns its frameworks from the agents. They have their failover timeout to subscribe again. */
+/** Adds a framework that an agent reports after a master restart, and starts the framework's failover timeout. */
 export function recoverFramework(master: Master, info: FrameworkInfo): void {
   const id = info.id?.value ?? '';
   if (master.frameworks.has(id) || master.completedFrameworks.has(id)) return;
@@ -17,7 +17,7 @@ export function recoverFramework(master: Master, info: FrameworkInfo): void {
   });
 }
 
-/** Stores the tasks that the agent reports. Returns those that it should have and does not report. */
+/** Stores the tasks that the agent reports. Returns any tasks that the master expected but the agent omitted. */
 export function restoreTasks(
   master: Master,
   agent: Agent,
@@ -73,27 +73,27 @@ function toTask(agentId: string, { frameworkId, role, task, executorId, status, 
   };
 }
 
-/** @param mayBeOnTheirWay executors that the agent does not report may still be launched there */
+/** @param mayBeInFlight if true, keeps unreported executors because their launch messages may still arrive */
 export function restoreExecutors(
   agent: Agent,
   reported: readonly AgentExecutor[],
-  mayBeOnTheirWay: boolean,
+  mayBeInFlight: boolean,
 ): void {
-  if (!mayBeOnTheirWay) agent.executors.clear();
+  if (!mayBeInFlight) agent.executors.clear();
   for (const executor of reported) {
     agent.executors.set(executorKey(executor.frameworkId, executor.executor.executor_id.value), executor);
   }
 }
 
 /**
- * Stores the operations that the agent reports. One that it does not report may still be on its way there: then it
- * counts as done. Otherwise it was lost, and its framework gets OPERATION_DROPPED.
+ * Stores the operations that the agent reports. If an unreported operation may still be in flight, the master assumes
+ * that it will succeed. Otherwise the operation was lost, and the framework receives OPERATION_DROPPED.
  */
 export function restoreOperations(
   master: Master,
   agent: Agent,
   reported: readonly AgentOperation[],
-  mayBeOnTheirWay: boolean,
+  mayBeInFlight: boolean,
 ): void {
   for (const outcome of reported) {
     const { operationUuid: uuid, frameworkId, operation } = outcome;
@@ -102,12 +102,12 @@ export function restoreOperations(
   const isReported = new Set(reported.map(({ operationUuid }) => operationUuid));
   for (const record of [...master.operations.values()]) {
     if (record.agentId !== agent.id || isReported.has(record.uuid)) continue;
-    if (mayBeOnTheirWay && record.outcome === null) {
+    if (mayBeInFlight && record.outcome === null) {
       const result = applyToTotal(agent.total, record.operation);
       if ('resources' in result) agent.total = result.resources;
       continue;
     }
-    // The agent has reported its resources, which are right without it.
+    // The operation needs no rollback, because `agent.total` was just replaced by the agent's own report.
     master.operations.delete(record.uuid);
     const framework = master.frameworks.get(record.frameworkId);
     if (record.outcome !== null || record.operation.id === undefined || framework === undefined) continue;
@@ -120,7 +120,7 @@ export function restoreOperations(
   }
 }
 
-/** Reports the tasks of an agent that was unreachable. */
+/** Sends status updates for the tasks of an unreachable agent that has re-registered. */
 export function sendReturnUpdates(master: Master, agent: Agent): void {
   for (const task of tasksOn(master, agent.id)) {
     const framework = master.frameworks.get(task.frameworkId);

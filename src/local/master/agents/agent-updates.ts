@@ -4,7 +4,7 @@ import { sendEvent, sendOperationStatus, sendToAgent } from '../state/sending.ts
 
 type Message<Kind extends AgentToMaster['kind']> = Extract<AgentToMaster, { kind: Kind }>;
 
-/** Stores the update of a task and sends it to the framework. */
+/** Records a task status update and forwards it to the framework. */
 export function takeTaskUpdate(
   master: Master,
   agent: Agent,
@@ -26,7 +26,7 @@ export function takeTaskUpdate(
   sendEvent(master, framework, { type: 'UPDATE', update: { status } });
 }
 
-/** Frees the resources of an executor of task groups that has ended, and reports it to the framework. */
+/** Frees the resources of an exited task group executor, and notifies the framework. */
 export function takeExecutorEnd(
   master: Master,
   agent: Agent,
@@ -41,7 +41,7 @@ export function takeExecutorEnd(
   });
 }
 
-/** Sends the outcome of an operation to the framework. The master itself acknowledges one without an ID. */
+/** Forwards an operation's outcome to the framework. The master itself acknowledges operations without an ID. */
 export function takeOperationUpdate(master: Master, agent: Agent, outcome: AgentOperation): void {
   const { operationUuid: uuid, frameworkId, operation, state, message, statusUuid } = outcome;
   const framework = master.frameworks.get(frameworkId);

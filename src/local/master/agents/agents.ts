@@ -15,7 +15,6 @@ import { sendDrain } from './drain.ts';
 
 type Message<Kind extends AgentToMaster['kind']> = Extract<AgentToMaster, { kind: Kind }>;
 
-/** Handles a message that came over a link. */
 export function handleAgentMessage(master: Master, link: string, message: AgentToMaster): void {
   if (message.kind === 'register') {
     registerAgent(master, link, message);
@@ -49,7 +48,7 @@ export function handleAgentMessage(master: Master, link: string, message: AgentT
   }
 }
 
-/** Sends the pings that are due. An agent that has left too many unanswered becomes unreachable. */
+/** Sends the pings that are due, and marks agents as unreachable if they have missed too many pings. */
 export function pingAgents(master: Master): void {
   for (const agent of [...master.agents.values()]) {
     if (master.now.monotonicMs < agent.nextPingMs) continue;
@@ -62,7 +61,7 @@ export function pingAgents(master: Master): void {
 function registerAgent(master: Master, link: string, message: Message<'register'>): void {
   const known = master.agents.get(master.links.get(link) ?? '');
   if (known !== undefined) {
-    // It registers again because the answer was lost or late.
+    // The agent is retrying because the response to its registration was lost or delayed.
     sendRegistered(master, known);
     return;
   }
@@ -93,7 +92,7 @@ function reregisterAgent(master: Master, link: string, message: Message<'reregis
   if (master.recoveredAgents.size === 0) master.recoveredDueMs = null;
   if (known === undefined) removeAtSameAddress(master, message.agent);
   const agent = known ?? addAgent(master, agentId, message);
-  // On the same link, earlier messages are still on their way to the agent; with a link they are lost.
+  // If the connection is unchanged, earlier messages may still reach the agent. After a reconnect, they are lost.
   const isSameLink = agent.link === link;
   connect(master, agent, link);
   agent.total = mergeResources(message.totalResources);
@@ -147,7 +146,7 @@ function ping(master: Master, agent: Agent): void {
   sendToAgent(master, agent, { kind: 'ping' });
 }
 
-/** An agent without a ping for this long knows that the master has given it up. */
+/** If an agent receives no ping for this long, it can assume that the master has marked it unreachable. */
 function pingTimeoutMs({ config }: Master): number {
   return config.agentPingTimeoutMs * (config.agentPingTimeoutsMax + 1);
 }

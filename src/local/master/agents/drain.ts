@@ -4,7 +4,7 @@ import { allocateSoon, sendToAgent } from '../state/sending.ts';
 import { tasksOn } from '../state/usage.ts';
 import { markAgentGone, withdrawOffers } from './agent-loss.ts';
 
-/** Ends all tasks on an agent and offers nothing of it until it is reactivated. */
+/** Kills all tasks on an agent, and stops offering the agent's resources until it is reactivated. */
 export function drainAgent(
   master: Master,
   agentId: string,
@@ -17,7 +17,7 @@ export function drainAgent(
   if (agent !== undefined) sendDrain(master, agent);
 }
 
-/** Offers nothing of an agent any more. Its tasks continue. */
+/** Stops offering an agent's resources. The agent's tasks keep running. */
 export function deactivateAgent(master: Master, agentId: string): void {
   master.deactivated.add(agentId);
   withdrawOffers(master, agentId);
@@ -29,7 +29,7 @@ export function reactivateAgent(master: Master, agentId: string): void {
   allocateSoon(master, agentId);
 }
 
-/** Sends the drain of an agent, if there is one: also when it connects again. */
+/** Sends the drain request if the agent is being drained. Also called when the agent re-registers. */
 export function sendDrain(master: Master, agent: Agent): void {
   const drain = master.drains.get(agent.id);
   if (drain === undefined) return;
@@ -37,7 +37,7 @@ export function sendDrain(master: Master, agent: Agent): void {
   sendToAgent(master, agent, { kind: 'drain', maxGraceMs, markGone });
 }
 
-/** An agent without tasks and operations is drained, and marked gone if the operator wanted that. */
+/** Completes the drain of each agent that has no tasks or operations left, marking the agent as gone if requested. */
 export function finishDrains(master: Master): void {
   for (const [agentId, drain] of [...master.drains]) {
     if (drain.state !== 'DRAINING' || !master.agents.has(agentId) || isBusy(master, agentId)) continue;

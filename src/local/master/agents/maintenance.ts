@@ -3,7 +3,7 @@ import type { MaintenanceWindow } from '../state/registry.ts';
 import { allocateSoon } from '../state/sending.ts';
 import { withdrawOffers } from './agent-loss.ts';
 
-/** Replaces the maintenance schedule. Like Mesos it makes the offers of all machines again, even without a change. */
+/** Replaces the maintenance schedule. As in Mesos, all offers are rescinded and resent even if nothing changed. */
 export function scheduleMaintenance(master: Master, windows: readonly MaintenanceWindow[]): void {
   master.maintenance = windows;
   for (const agent of newestFirst(master.agents)) {

@@ -1,9 +1,6 @@
 import * as z from 'zod';
 
-/*
- * The fields of scheduler calls that the master uses. Like Mesos, it ignores unknown fields and rejects those of a wrong
- * type.
- */
+/* Schemas for scheduler calls. As in Mesos, unknown fields are ignored and fields of the wrong type are rejected. */
 
 export const value = z.looseObject({ value: z.string() });
 const labels = z.looseObject({
@@ -175,7 +172,7 @@ const frameworkInfo = z.looseObject({
 });
 const suppressed = z.array(z.string()).default([]);
 
-/** By call type: the name and the schema of the call's body. `null`: a call without a body. */
+/** Maps each call type to the field name and schema of its body, or to `null` if the call has no body. */
 export const BODIES = {
   SUBSCRIBE: {
     field: 'subscribe',

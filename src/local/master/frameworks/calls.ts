@@ -9,10 +9,10 @@ import { frameworkProblem, updateProblem } from './framework-validation.ts';
 import { removeFramework, updateFramework } from './frameworks.ts';
 import { reconcileOperations, reconcileTask, reconcileTasks } from './reconcile.ts';
 
-/** Calls without an answer: their results are events. */
+/** The calls that return 202 Accepted and deliver their results as events. */
 export type AcceptedCall = Exclude<Call, { type: 'UPDATE_FRAMEWORK' | 'SHUTDOWN' }>;
 
-/** Carries out the call of a subscribed framework. */
+/** Executes a call from a subscribed framework. */
 export function handleCall(master: Master, framework: Framework, call: AcceptedCall): void {
   switch (call.type) {
     case 'TEARDOWN':
@@ -53,7 +53,7 @@ export function handleCall(master: Master, framework: Framework, call: AcceptedC
   }
 }
 
-/** Carries out `UPDATE_FRAMEWORK`. Returns why the framework's info cannot change so, `null` when it has changed. */
+/** Executes `UPDATE_FRAMEWORK`. Returns `null` on success, or an HTTP error if the update is rejected. */
 export function changeFramework(
   master: Master,
   framework: Framework,
@@ -70,7 +70,7 @@ export function changeFramework(
   return null;
 }
 
-/** Those of `roles` that the framework has; without `roles` all that it has. */
+/** Returns the framework's roles that are listed in `roles`, or all of its roles if `roles` is empty. */
 function rolesOf(framework: Framework, roles: readonly string[] = []): readonly string[] {
   return framework.info.roles.filter((role) => roles.length === 0 || roles.includes(role));
 }
@@ -93,7 +93,7 @@ function kill(master: Master, framework: Framework, body: Extract<Call, { type: 
     reconcileTask(master, framework, body);
     return;
   }
-  // Mesos ignores a KILL that names another agent, too.
+  // Like Mesos, ignore a KILL that specifies the wrong agent.
   if ((body.agent_id?.value ?? task.agentId) !== task.agentId || isTerminal(task.state)) return;
   const frameworkId = framework.id;
   const message = { kind: 'kill', frameworkId, taskId, killPolicy: body.kill_policy ?? null } as const;

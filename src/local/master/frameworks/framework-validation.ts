@@ -1,11 +1,11 @@
 import type { FrameworkInfo } from '../../../mesos/wire.ts';
 
-/** Without them Mesos sends older forms of resources and task states, which the local one does not know. */
+/** These capabilities are required because the local Mesos does not support legacy resource formats or task states. */
 const CAPABILITIES_NEEDED = ['MULTI_ROLE', 'RESERVATION_REFINEMENT', 'PARTITION_AWARE', 'TASK_KILLING_STATE'];
 
 export const PRINCIPAL_CHANGED = "Changing framework's principal is not allowed.";
 
-/** Why a framework cannot register; `null` when it can. */
+/** Returns an error message if the framework's info is invalid, otherwise `null`. */
 export function frameworkProblem(info: FrameworkInfo, suppressedRoles: readonly string[]): string | null {
   const role = info.roles.map(roleProblem).find((problem) => problem !== null);
   if (role !== undefined) return `'FrameworkInfo.roles' contains invalid role: ${role}`;
@@ -18,12 +18,10 @@ export function frameworkProblem(info: FrameworkInfo, suppressedRoles: readonly 
   if (other !== undefined) return `Suppressed role '${other}' is not contained in the set of roles`;
   const capabilities = (info.capabilities ?? []).map(({ type }) => type);
   const missing = CAPABILITIES_NEEDED.find((type) => !capabilities.includes(type));
-  return missing === undefined
-    ? null
-    : `The local Mesos takes frameworks with the capability ${missing} only`;
+  return missing === undefined ? null : `The local Mesos requires the framework capability ${missing}`;
 }
 
-/** Why Mesos does not accept `role`; `null` when it does. `a/b` is a role below `a`. */
+/** Returns an error message if the role name is invalid, otherwise `null`. Nested roles such as `a/b` are valid. */
 function roleProblem(role: string): string | null {
   if (role === '*') return null;
   if (role === '') return 'Empty role name is invalid';
@@ -32,7 +30,7 @@ function roleProblem(role: string): string | null {
   return isValid ? null : `Role '${role}' has an invalid component`;
 }
 
-/** Why a framework's info cannot change to `next`; `null` when it can. */
+/** Returns an error message if the update would change an immutable field, otherwise `null`. */
 export function updateProblem(info: FrameworkInfo, next: FrameworkInfo): string | null {
   if (info.principal !== next.principal) return PRINCIPAL_CHANGED;
   for (const field of ['user', 'checkpoint'] as const) {

@@ -19,7 +19,7 @@ import type { SubscribeCall } from './parse-call.ts';
 
 const HEARTBEAT_INTERVAL_SECONDS = 15;
 
-/** Opens the event stream of a scheduler: for a new framework, or in place of the framework's last scheduler. */
+/** Opens a scheduler's event stream. Either registers a new framework or replaces a framework's previous scheduler. */
 export function subscribe(master: Master, exchange: string, { subscribe: body }: SubscribeCall): void {
   const streamId = master.ids.uuid();
   master.outputs.push({
@@ -49,7 +49,7 @@ export function subscribe(master: Master, exchange: string, { subscribe: body }:
   master.allocateNow = 'all';
 }
 
-/** The framework keeps its tasks until its failover timeout. */
+/** Handles a scheduler disconnect. The framework keeps its tasks until the failover timeout expires. */
 export function loseStream(master: Master, exchange: string): void {
   const framework = [...master.frameworks.values()].find(({ stream }) => stream?.exchange === exchange);
   if (framework === undefined) return;
@@ -68,7 +68,7 @@ export function tickFrameworks(master: Master): void {
   }
 }
 
-/** Kills the framework's tasks and closes its stream. Its ID cannot subscribe again. */
+/** Kills the framework's tasks and closes its stream. The framework ID cannot be used again. */
 export function removeFramework(master: Master, framework: Framework): void {
   const { id } = framework;
   master.frameworks.delete(id);
@@ -94,7 +94,7 @@ export function removeFramework(master: Master, framework: Framework): void {
   keepNewest(master.completedFrameworks, COMPLETED_FRAMEWORKS_MAX);
 }
 
-/** Stores the framework's new info and suppressed roles, and withdraws the offers of roles that it has left. */
+/** Stores the framework's new info and suppressed roles, and rescinds the offers for any removed roles. */
 export function updateFramework(
   master: Master,
   framework: Framework,
@@ -122,13 +122,13 @@ function subscriptionProblem(
   const known = master.frameworks.get(id);
   if (known !== undefined) return known.info.principal === info.principal ? null : PRINCIPAL_CHANGED;
   const isFull = master.frameworks.size >= FRAMEWORKS_MAX;
-  return isFull ? `The local Mesos takes ${FRAMEWORKS_MAX} frameworks at a time` : null;
+  return isFull ? `The local Mesos supports at most ${FRAMEWORKS_MAX} frameworks at a time` : null;
 }
 
 function frameworkOf(master: Master, info: FrameworkInfo): Framework {
   const known = master.frameworks.get(info.id?.value ?? '');
   if (known !== undefined) {
-    // Mesos keeps the first values of these two.
+    // Mesos ignores changes to `user` and `checkpoint` when a framework resubscribes.
     const { user, checkpoint = false } = known.info;
     known.info = { ...info, user, checkpoint, id: { value: known.id } };
     known.recovered = false;
@@ -165,7 +165,7 @@ function sendHeartbeat(master: Master, framework: Framework): void {
   sendEvent(master, framework, { type: 'HEARTBEAT' });
 }
 
-/** The agents repeat the updates that the framework has not acknowledged. */
+/** Sends the framework's info to its agents, which then resend any unacknowledged updates. */
 function sendFrameworkToAgents(master: Master, framework: Framework): void {
   const operations = [...master.operations.values()].filter(
     ({ frameworkId }) => frameworkId === framework.id,
@@ -183,7 +183,7 @@ function suppressOnly(framework: Framework, roles: readonly string[]): void {
   for (const role of roles) framework.suppressed.add(role);
 }
 
-/** No event is sent for these: their scheduler has gone. */
+/** Discards a framework's offers without sending RESCIND, because the scheduler that received them is gone. */
 function forgetOffers(master: Master, framework: Framework): void {
   for (const { offer } of offersTo(master, framework)) master.offers.delete(offer.id.value);
   forgetInverseOffers(master, framework);

@@ -14,14 +14,14 @@ export interface SubscribeCall {
 export type ParsedCall =
   | { readonly kind: 'subscribe'; readonly call: SubscribeCall }
   | { readonly kind: 'call'; readonly frameworkId: string; readonly call: Call }
-  /** 400 with this text. */
+  /** The master responds with HTTP 400 and this message. */
   | { readonly kind: 'invalid'; readonly message: string }
-  /** A call of Mesos that the local one does not have: 501 with this name. */
+  /** A valid call that the local Mesos does not implement. The master responds with HTTP 501. */
   | { readonly kind: 'unsupported'; readonly what: string };
 
 /**
- * Parses the call in the body of a request. Messages about invalid calls are Mesos's.
- * @param principal that of the request; `null` where it needs no credentials
+ * Parses a scheduler call from a request body. Error messages use Mesos's wording.
+ * @param principal the authenticated principal, or `null` if authentication is disabled
  */
 export function parseSchedulerCall(json: unknown, principal: string | null): ParsedCall {
   const envelope = z
@@ -79,7 +79,7 @@ function parseSubscribe(
   return { kind: 'subscribe', call: { type: 'SUBSCRIBE', subscribe } as unknown as SubscribeCall };
 }
 
-/** A framework must have the principal of its credentials. */
+/** Returns Mesos's error message for a framework whose principal differs from the authenticated principal. */
 export function differingPrincipal(authenticated: string, named: string): string {
   return (
     `Authenticated principal '${authenticated}' does not match principal '${named}' set in ` +
@@ -95,7 +95,7 @@ function unsupportedOperation(json: Record<string, unknown>): string | null {
   return accept.data.accept.operations.find(({ type }) => UNSUPPORTED_OPERATIONS.has(type))?.type ?? null;
 }
 
-/** Whether `text` is the base64 of a UUID with a version, as Mesos requires. */
+/** Whether `text` is a base64-encoded UUID with a valid version number, as Mesos requires. */
 function isUuid(text: string): boolean {
   if (!/^[A-Za-z0-9+/]{22}==$/.test(text)) return false;
   const version = (atob(text).charCodeAt(6) >> 4) & 0xf;

@@ -2,25 +2,21 @@ import type { Call } from '../../../mesos/wire.ts';
 import type { Framework, Master } from '../state/master-state.ts';
 import { type MasterStatus, sendOperationStatus, sendTaskUpdate } from '../state/sending.ts';
 
-type TaskQuestion = Extract<Call, { type: 'RECONCILE' }>['reconcile']['tasks'][number];
-type OperationQuestion = Extract<
+type TaskQuery = Extract<Call, { type: 'RECONCILE' }>['reconcile']['tasks'][number];
+type OperationQuery = Extract<
   Call,
   { type: 'RECONCILE_OPERATIONS' }
 >['reconcile_operations']['operations'][number];
 
-/** Sends the state of every task in `questions`; without any, that of all known tasks. */
-export function reconcileTasks(
-  master: Master,
-  framework: Framework,
-  questions: readonly TaskQuestion[],
-): void {
+/** Sends the state of each requested task, or of all known tasks if the list is empty. */
+export function reconcileTasks(master: Master, framework: Framework, queries: readonly TaskQuery[]): void {
   const all = [...framework.tasks.keys()].map((value) => ({ task_id: { value } }));
-  for (const question of questions.length > 0 ? questions : all) reconcileTask(master, framework, question);
+  for (const query of queries.length > 0 ? queries : all) reconcileTask(master, framework, query);
 }
 
-/** Also the answer to a KILL of an unknown task. */
-export function reconcileTask(master: Master, framework: Framework, question: TaskQuestion): void {
-  const taskId = question.task_id.value;
+/** Sends the state of one task. The master also uses this to respond to a KILL for an unknown task. */
+export function reconcileTask(master: Master, framework: Framework, query: TaskQuery): void {
+  const taskId = query.task_id.value;
   const known = framework.tasks.get(taskId);
   if (known !== undefined) {
     sendTaskUpdate(master, framework, taskId, {
@@ -32,8 +28,8 @@ export function reconcileTask(master: Master, framework: Framework, question: Ta
     });
     return;
   }
-  const agentId = question.agent_id?.value ?? framework.unreachableTasks.get(taskId)?.agentId;
-  // It may run on an agent that has not registered with this leader yet.
+  const agentId = query.agent_id?.value ?? framework.unreachableTasks.get(taskId)?.agentId;
+  // Do not respond yet if the task could be on an agent that has not re-registered since the failover.
   const isRecovering =
     agentId === undefined ? master.recoveredAgents.size > 0 : master.recoveredAgents.has(agentId);
   if (!isRecovering) sendTaskUpdate(master, framework, taskId, statusOfUnknownTask(master, agentId));
@@ -55,18 +51,18 @@ function statusOfUnknownTask(master: Master, agentId: string | undefined): Maste
   return { ...common, state: 'TASK_UNKNOWN', message: 'Reconciliation: Task is unknown' };
 }
 
-/** Sends the state of every operation in `questions`; without any, that of all known operations with an ID. */
+/** Sends the state of each requested operation. An empty list requests all known operations that have an ID. */
 export function reconcileOperations(
   master: Master,
   framework: Framework,
-  questions: readonly OperationQuestion[],
+  queries: readonly OperationQuery[],
 ): void {
   const known = [...master.operations.values()].filter(({ frameworkId }) => frameworkId === framework.id);
-  const all: readonly OperationQuestion[] = known.flatMap(({ operation: { id } }) =>
+  const all: readonly OperationQuery[] = known.flatMap(({ operation: { id } }) =>
     id === undefined ? [] : [{ operation_id: id }],
   );
-  for (const question of questions.length > 0 ? questions : all) {
-    const { operation_id: id, agent_id: agent } = question;
+  for (const query of queries.length > 0 ? queries : all) {
+    const { operation_id: id, agent_id: agent } = query;
     const record = known.find(({ operation }) => operation.id?.value === id.value);
     if (record === undefined) {
       const status = statusOfUnknownOperation(master, agent?.value);

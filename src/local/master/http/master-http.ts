@@ -10,13 +10,13 @@ import { showRoles, showSlaves, showState, showTasks } from './state-endpoints.t
 
 type Request = Extract<MasterInput, { kind: 'request' }>;
 
-interface Answer {
+interface Reply {
   readonly status: number;
-  /** By lower-case name. */
+  /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 }
-/** The answer is a stream that stays open. */
+/** Indicates that the response is a long-lived stream. */
 type Streaming = 'streaming';
 
 const JSON_TYPE = 'application/json';
@@ -24,12 +24,12 @@ const PROTOBUF_TYPE = 'application/x-protobuf';
 const TEXT_TYPE = 'text/plain; charset=utf-8';
 
 export function answerRequest(master: Master, request: Request): void {
-  const answer = route(master, request);
-  if (answer === 'streaming') return;
-  master.outputs.push({ kind: 'respond', exchange: request.exchange, ...answer });
+  const reply = route(master, request);
+  if (reply === 'streaming') return;
+  master.outputs.push({ kind: 'respond', exchange: request.exchange, ...reply });
 }
 
-function route(master: Master, request: Request): Answer | Streaming {
+function route(master: Master, request: Request): Reply | Streaming {
   const [path = ''] = request.path.split('?', 1);
   const endpoint = path.startsWith('/master/') ? path.slice('/master'.length) : path;
   const realm = REALMS.get(endpoint) ?? null;
@@ -61,7 +61,7 @@ function route(master: Master, request: Request): Answer | Streaming {
   }
 }
 
-/** The endpoints that may need credentials. A standby redirects their requests to the leader. */
+/** The authentication realm of each protected endpoint. A standby redirects these endpoints to the leader. */
 const REALMS: ReadonlyMap<string, Realm> = new Map([
   ['/api/v1/scheduler', 'scheduler'],
   ['/api/v1', 'readwrite'],
@@ -71,13 +71,13 @@ const REALMS: ReadonlyMap<string, Realm> = new Map([
   ['/roles', 'readonly'],
 ]);
 
-function unauthorized(realm: Realm | null): Answer {
-  const answer = text(401, '401 Unauthorized.');
+function unauthorized(realm: Realm | null): Reply {
+  const reply = text(401, '401 Unauthorized.');
   const challenge = `Basic realm="mesos-master-${realm}"`;
-  return { ...answer, headers: { 'www-authenticate': challenge, ...answer.headers } };
+  return { ...reply, headers: { 'www-authenticate': challenge, ...reply.headers } };
 }
 
-function redirect({ leadership, config }: Master, { path }: Request): Answer {
+function redirect({ leadership, config }: Master, { path }: Request): Reply {
   const leader = leadership.kind === 'leading' ? config : leadership.leader;
   if (leader === null) return text(503, 'No leader elected');
   const base = `//${leader.hostname}:${leader.port}`;
@@ -86,13 +86,13 @@ function redirect({ leadership, config }: Master, { path }: Request): Answer {
   return { status: 307, headers: { location }, body: '' };
 }
 
-/** The checks have Mesos's order and messages. */
+/** Handles a scheduler call. The order of the checks and the error messages match Mesos. */
 function answerScheduler(
   master: Master,
   request: Request,
   body: unknown,
   principal: string | null,
-): Answer | Streaming {
+): Reply | Streaming {
   const parsed = parseSchedulerCall(body, principal);
   if (parsed.kind === 'invalid') return text(400, parsed.message);
   if (parsed.kind === 'unsupported') return unsupported(parsed.what);
@@ -109,7 +109,7 @@ function answerSubscribe(
   master: Master,
   { headers, exchange }: Request,
   { call }: Extract<ParsedCall, { kind: 'subscribe' }>,
-): Answer | Streaming {
+): Reply | Streaming {
   if (!acceptsJson(headers['accept'])) {
     return text(406, `Expecting 'Accept' to allow '${PROTOBUF_TYPE}' or '${JSON_TYPE}'`);
   }
@@ -120,8 +120,8 @@ function answerSubscribe(
   return 'streaming';
 }
 
-/** Only the scheduler that is subscribed now may send calls. */
-function streamProblem({ headers }: Request, framework: Framework): Answer | null {
+/** Only the currently subscribed scheduler may send calls. */
+function streamProblem({ headers }: Request, framework: Framework): Reply | null {
   const streamId = headers['mesos-stream-id'];
   if (framework.stream === null) return text(403, 'Framework is not subscribed');
   if (streamId === undefined) {
@@ -139,7 +139,7 @@ function answerCall(
   master: Master,
   framework: Framework,
   call: Extract<ParsedCall, { kind: 'call' }>['call'],
-): Answer {
+): Reply {
   if (call.type === 'UPDATE_FRAMEWORK') {
     const problem = changeFramework(master, framework, call.update_framework);
     return problem === null ? done(200) : text(problem.status, problem.message);
@@ -148,25 +148,25 @@ function answerCall(
   return done(202);
 }
 
-function answerOperatorCall(master: Master, call: unknown, principal: string | null): Answer {
-  const answer = answerOperator(master, call, principal);
-  switch (answer.kind) {
+function answerOperatorCall(master: Master, call: unknown, principal: string | null): Reply {
+  const reply = answerOperator(master, call, principal);
+  switch (reply.kind) {
     case 'json':
-      return json(answer.body);
+      return json(reply.body);
     case 'done':
       return done(200);
     case 'rejected':
-      return text(answer.status, answer.message);
+      return text(reply.status, reply.message);
     case 'unsupported':
-      return unsupported(answer.what);
+      return unsupported(reply.what);
   }
 }
 
-/** Calls `next` with the JSON in the body of a POST. */
+/** Parses the body of a POST request as JSON and passes the result to `next`. */
 function withJson(
   { method, headers, body }: Request,
-  next: (body: unknown) => Answer | Streaming,
-): Answer | Streaming {
+  next: (body: unknown) => Reply | Streaming,
+): Reply | Streaming {
   if (method !== 'POST') {
     const problem = `405 Method Not Allowed. Expecting one of { 'POST' }, but received '${method}'.`;
     return { status: 405, headers: { allow: 'POST', 'content-type': TEXT_TYPE }, body: problem };
@@ -188,8 +188,8 @@ function withJson(
 }
 
 /**
- * Like Mesos's parser: the line, and the rest of it from the first wrong character. Where our parser does not report
- * the position, the error is at the end of the body.
+ * Formats a JSON syntax error as Mesos does, with the line number and the text from the invalid character onwards. Uses
+ * the end of the body if `JSON.parse` did not report a position.
  */
 function syntaxErrorOf(body: string, problem: string): string {
   const position = Number(/at position (\d+)/.exec(problem)?.[1] ?? body.length);
@@ -204,19 +204,19 @@ function acceptsJson(accept = '*/*'): boolean {
     .some((range) => [JSON_TYPE, 'application/*', '*/*'].includes(range.split(';', 1)[0]?.trim() ?? ''));
 }
 
-function done(status: 200 | 202): Answer {
+function done(status: 200 | 202): Reply {
   return { status, headers: {}, body: '' };
 }
 
-function text(status: number, body: string): Answer {
+function text(status: number, body: string): Reply {
   return { status, headers: { 'content-type': TEXT_TYPE }, body };
 }
 
-function json(body: unknown): Answer {
+function json(body: unknown): Reply {
   return { status: 200, headers: { 'content-type': JSON_TYPE }, body: JSON.stringify(body) };
 }
 
-/** The local Mesos ignores nothing that Mesos does. */
-function unsupported(what: string): Answer {
-  return text(501, `501 Not Implemented. The local Mesos does not do ${what}.`);
+/** Unsupported features are rejected explicitly instead of being silently ignored. */
+function unsupported(what: string): Reply {
+  return text(501, `501 Not Implemented. The local Mesos does not support ${what}.`);
 }

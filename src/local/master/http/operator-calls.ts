@@ -9,7 +9,7 @@ import { MESOS_BUILD } from '../state/mesos-build.ts';
 import type { MaintenanceWindow } from '../state/registry.ts';
 import { showAgents, showFrameworks, showMachine, showMaintenance, showTasks } from './operator-views.ts';
 
-/** JSON, an empty 200, or an error. */
+/** The response to an operator call. `done` is HTTP 200 with an empty body. */
 export type OperatorAnswer =
   | { readonly kind: 'json'; readonly body: unknown }
   | { readonly kind: 'done' }
@@ -22,8 +22,8 @@ const FORBIDDEN: OperatorAnswer = { kind: 'rejected', status: 403, message: '403
 type Handler = (master: Master, body: unknown, principal: string | null) => OperatorAnswer;
 
 /**
- * Answers a call of the v1 operator API.
- * @param principal that of the request; `null` where it needs no credentials
+ * Handles a v1 operator API call.
+ * @param principal the authenticated principal, or `null` if authentication is disabled
  */
 export function answerOperator(master: Master, call: unknown, principal: string | null): OperatorAnswer {
   const fields = (typeof call === 'object' && call !== null ? call : {}) as Readonly<Record<string, unknown>>;
@@ -35,7 +35,7 @@ export function answerOperator(master: Master, call: unknown, principal: string 
   const view = VIEWS[type];
   if (view !== undefined) return { kind: 'json', body: { type, [field]: view(master, principal) } };
   const handler = HANDLERS[type];
-  if (handler === undefined) return { kind: 'unsupported', what: `the operator's call ${type}` };
+  if (handler === undefined) return { kind: 'unsupported', what: `the operator call ${type}` };
   return handler(master, fields[field], principal);
 }
 
@@ -61,7 +61,7 @@ const id = z.looseObject({ value: z.string() });
 const agentShape = z.looseObject({ agent_id: id });
 const drainShape = z.looseObject({
   agent_id: id,
-  // A duration of Google's, unlike the others of the API: it has no field `nanoseconds`.
+  // This is a `google.protobuf.Duration`. Unlike other durations in the API, it has no `nanoseconds` field.
   max_grace_period: z
     .looseObject({ seconds: z.union([z.number(), z.string()]).optional(), nanos: z.number().optional() })
     .optional(),

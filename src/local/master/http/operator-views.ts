@@ -8,9 +8,7 @@ import { AGENT_CAPABILITIES, MESOS_BUILD } from '../state/mesos-build.ts';
 import type { Drain, MachineId } from '../state/registry.ts';
 import { offeredIn, offersOn, offersTo, usedBy, usedOn } from '../state/usage.ts';
 
-/*
- * The answers to the calls of the operator API that read. A principal sees only what the ACLs allow.
- */
+/* Builds the responses to read-only operator API calls. Results are filtered by the ACLs. */
 
 export function showAgents(master: Master) {
   return {
@@ -41,7 +39,7 @@ export function showTasks(master: Master, principal: string | null) {
   };
 }
 
-/** The machines that will be away, with the answers of frameworks to the inverse offers. */
+/** Lists the machines scheduled for maintenance, with the frameworks' responses to the inverse offers. */
 export function showMaintenance(master: Master, principal: string | null) {
   const machines = master.maintenance
     .flatMap(({ machine_ids }) => machine_ids)
@@ -50,7 +48,7 @@ export function showMaintenance(master: Master, principal: string | null) {
   return { status: machines.length === 0 ? {} : { draining_machines: machines } };
 }
 
-/** A machine as ACLs name it. */
+/** Formats a machine ID for matching against ACLs. */
 export function showMachine({ hostname, ip }: MachineId): string {
   return JSON.stringify({ hostname, ip });
 }
@@ -146,7 +144,7 @@ function showTask(task: Task) {
   };
 }
 
-/** The frameworks that `principal` may see, the newest first. */
+/** Returns the frameworks that `principal` is allowed to view, newest first. */
 export function visibleFrameworks(
   { config }: Master,
   principal: string | null,
@@ -157,7 +155,7 @@ export function visibleFrameworks(
   );
 }
 
-/** Those of the framework's `tasks` that `principal` may see. */
+/** Returns the tasks that `principal` is allowed to view. */
 export function visibleTasks(
   { config }: Master,
   principal: string | null,
@@ -173,7 +171,7 @@ function showResources(field: string, resources: Resources) {
   return resources.length === 0 ? {} : { [field]: resources.map(withRole) };
 }
 
-/** Beside its reservations Mesos shows a resource's `role`, and a single dynamic reservation in the older form. */
+/** Adds the legacy `role` field, as Mesos does. Also adds `reservation` if there is a single dynamic reservation. */
 export function withRole(resource: Resource) {
   const role = reservationRole(resource) ?? '*';
   const reservation = resource.reservations?.length === 1 ? resource.reservations[0] : undefined;

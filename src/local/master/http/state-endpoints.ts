@@ -21,9 +21,7 @@ import { AGENT_CAPABILITIES, MASTER_CAPABILITIES, MESOS_BUILD } from '../state/m
 import { offeredIn, offersOn, offersTo, usedBy, usedOn } from '../state/usage.ts';
 import { visibleFrameworks, visibleTasks, withRole } from './operator-views.ts';
 
-/*
- * The JSON endpoints that are older than the operator API.
- */
+/* The legacy JSON endpoints, which predate the v1 operator API. */
 
 export function showState(master: Master, principal: string | null) {
   const { config, leadership } = master;
@@ -68,7 +66,7 @@ export function showSlaves(master: Master) {
   };
 }
 
-/** The roles of all frameworks. None has a quota. */
+/** Lists the roles of all frameworks. Quotas are always empty. */
 export function showRoles(master: Master) {
   const names = [...master.frameworks.values()].flatMap(({ info }) => info.roles);
   return {
@@ -80,7 +78,7 @@ export function showRoles(master: Master) {
   };
 }
 
-/** Tasks in an answer of `/tasks`: Mesos's default. */
+/** Mesos's default limit on the number of tasks in a `/tasks` response. */
 const TASKS_MAX = 100;
 
 export function showTasks(master: Master, principal: string | null) {
@@ -212,7 +210,7 @@ function showStatus({ state, timestamp, labels, container_status, healthy }: Tas
   };
 }
 
-/** The flags in use; the others as a master shows them that was started without any. */
+/** Returns the master's flags. Flags that the local Mesos does not use are shown with Mesos's defaults. */
 function showFlags(config: MasterConfig): Readonly<Record<string, string>> {
   return {
     ...DEFAULT_FLAGS,
@@ -278,7 +276,7 @@ const DEFAULT_FLAGS = {
   zk_session_timeout: '10secs',
 } as const;
 
-/** Totals by name, as these endpoints show resources. */
+/** Sums resources by name, which is the format that the legacy endpoints use. */
 function totals(resources: Resources): Readonly<Record<string, number | string>> {
   const sums: Record<string, number | string> = { disk: 0, mem: 0, gpus: 0, cpus: 0 };
   for (const { name, type } of resources) {
@@ -291,7 +289,6 @@ function totals(resources: Resources): Readonly<Record<string, number | string>>
   return sums;
 }
 
-/** The reserved resources by role. */
 function byRole(resources: Resources): ReadonlyMap<string, Resources> {
   const reserved = resources.filter((resource) => reservationRole(resource) !== null);
   return Map.groupBy(reserved, (resource) => reservationRole(resource) ?? '');

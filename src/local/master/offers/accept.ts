@@ -11,7 +11,7 @@ import { operate, sendOperationError } from './resource-operation.ts';
 type Accept = Extract<Call, { type: 'ACCEPT' }>['accept'];
 type Decline = Extract<Call, { type: 'DECLINE' }>['decline'];
 
-/** Carries out the operations of an ACCEPT in their order. What they leave unused of the offers counts as declined. */
+/** Executes the operations of an ACCEPT call in order. Unused resources are treated as declined. */
 export function acceptOffers(master: Master, framework: Framework, body: Accept): void {
   const offers = outstanding(master, framework, body);
   const problem = offersProblem(body, offers);
@@ -24,14 +24,14 @@ export function acceptOffers(master: Master, framework: Framework, body: Accept)
   }
   const offered = offeredIn(offers);
   const acceptance: Acceptance = { framework, agent, role: first.role, offered, remaining: offered };
-  for (const operation of body.operations) carryOut(master, acceptance, operation);
+  for (const operation of body.operations) execute(master, acceptance, operation);
   const converted = subtractResources(acceptance.remaining, offered);
   const resources = subtractResources(acceptance.remaining, converted);
   const unused = { role: first.role, agentId: agent.id, resources };
   addFilter(master, framework, unused, body.filters?.refuse_seconds);
 }
 
-/** Offers that are not outstanding any more are ignored. */
+/** Ignores offers that are no longer outstanding. */
 export function declineOffers(master: Master, framework: Framework, body: Decline): void {
   for (const { role, agentId, offer } of outstanding(master, framework, body)) {
     master.offers.delete(offer.id.value);
@@ -51,7 +51,7 @@ function outstanding(
   });
 }
 
-/** Why the operations of an ACCEPT cannot be carried out on its offers; `null` when they can. */
+/** Returns an error message if the offers in an ACCEPT call are invalid, otherwise `null`. */
 function offersProblem(body: Accept, offers: readonly OutstandingOffer[]): string | null {
   const seen = new Set<string>();
   for (const { value } of body.offer_ids) {
@@ -93,32 +93,32 @@ function rejectOperations(
   }
 }
 
-function carryOut(master: Master, acceptance: Acceptance, operation: Operation): void {
+function execute(master: Master, acceptance: Acceptance, operation: Operation): void {
   const { role } = acceptance;
   if (operation.type === 'LAUNCH') {
     for (const task of operation.launch.task_infos) {
-      launchTask(master, acceptance, completed(task, role));
+      launchTask(master, acceptance, withDefaults(task, role));
     }
   } else if (operation.type === 'LAUNCH_GROUP') {
     const { executor, task_group: group } = operation.launch_group;
-    const resources = allocated(executor.resources, role);
-    const tasks = group.tasks.map((task) => completed(task, role));
+    const resources = withAllocation(executor.resources, role);
+    const tasks = group.tasks.map((task) => withDefaults(task, role));
     launchGroup(master, acceptance, { executor: { ...executor, resources }, tasks });
   } else {
-    operate(master, acceptance, withResources(operation, allocated(resourcesOf(operation), role)));
+    operate(master, acceptance, withResources(operation, withAllocation(resourcesOf(operation), role)));
   }
 }
 
-/** With the role of the offer where the framework has left it out. */
-function allocated(resources: Resources, role: string): Resources {
+/** Fills in the offer's role on resources that have no `allocation_info`. */
+function withAllocation(resources: Resources, role: string): Resources {
   return resources.map((resource) =>
     resource.allocation_info === undefined ? { ...resource, allocation_info: { role } } : resource,
   );
 }
 
-/** With the defaults that Mesos adds to a task and shows from then on. */
-function completed(task: TaskInfo, role: string): TaskInfo {
-  const resources = allocated(task.resources, role);
+/** Fills in the default values that Mesos adds to a task. */
+function withDefaults(task: TaskInfo, role: string): TaskInfo {
+  const resources = withAllocation(task.resources, role);
   const check = task.health_check;
   if (check === undefined) return { ...task, resources };
   const protocol = { protocol: 'IPv4' };

@@ -8,13 +8,13 @@ import {
   subtractResources,
 } from '../../resources/resources.ts';
 
-/** A framework in one of its roles, to which resources can be offered. */
+/** A framework and role pair that can receive offers. */
 export interface Recipient {
   readonly frameworkId: string;
   readonly role: string;
-  /** The resources of all agents that the framework uses or has on offer in this role. */
+  /** The resources that the framework is using or has been offered in this role, across all agents. */
   readonly allocated: Resources;
-  /** Whether its filters exclude these resources of that agent now. */
+  /** Whether the framework's current offer filters exclude the given resources on the given agent. */
   refuses(agentId: string, resources: Resources): boolean;
 }
 
@@ -31,14 +31,14 @@ export interface Allocation {
   readonly resources: Resources;
 }
 
-/** Less is not offered: `min_allocatable_resources` of Mesos, `cpus:0.01|mem:32`. */
+/** The minimum offer size. Matches Mesos's default `min_allocatable_resources` of `cpus:0.01|mem:32`. */
 const CPUS_MILLI_MIN = 10;
 const MEM_MILLI_MIN = 32_000;
 
 /**
- * Allocates the free resources of every agent by dominant resource fairness: first to the role, then to the framework
- * in it, with the smallest dominant share of the cluster. Reserved resources go only to their role. As in
- * Mesos, a framework gets everything of an agent that its role may have, and the next one the rest.
+ * Allocates each agent's free resources using dominant resource fairness (DRF). Roles are sorted by dominant share, and
+ * so are the frameworks within each role. Reserved resources are offered only to their role. As in Mesos, each
+ * framework in turn is offered all remaining resources on the agent that its role can use.
  */
 export function allocate(
   supplies: readonly Supply[],
@@ -62,7 +62,7 @@ export function allocate(
   return allocations;
 }
 
-/** Whether one of the filters covers all of `offered`. More than was refused is offered again. */
+/** Whether any filter covers all of `offered`. An offer larger than the declined resources is not filtered. */
 export function isRefused(
   filters: readonly { readonly resources: Resources }[],
   offered: Resources,
@@ -70,7 +70,7 @@ export function isRefused(
   return filters.some(({ resources }) => containsResources(resources, offered));
 }
 
-/** In the order of the recorded offers: first unreserved ranges, then what is reserved, then unreserved scalars. */
+/** Returns the resources that the role can use, in Mesos's order (unreserved ranges, reserved, unreserved scalars). */
 function offerable(free: Resources, role: string): Resources {
   const unreserved = free.filter((resource) => reservationRole(resource) === null);
   return [
@@ -80,7 +80,7 @@ function offerable(free: Resources, role: string): Resources {
   ];
 }
 
-/** The reservations of a role are also for the roles below it: those of `eng` for `eng/web`. */
+/** Child roles can use a parent role's reservations. For example, `eng/web` can use resources reserved for `eng`. */
 function isReservedFor(reserved: string | null, role: string): boolean {
   return reserved !== null && (reserved === role || role.startsWith(`${reserved}/`));
 }
@@ -89,7 +89,7 @@ function isWorthwhile(resources: Resources): boolean {
   return scalarMilli(resources, 'cpus') >= CPUS_MILLI_MIN || scalarMilli(resources, 'mem') >= MEM_MILLI_MIN;
 }
 
-/** The recipient with the smallest share first. */
+/** Sorts the recipients by dominant share, smallest first. */
 function byShare(allocated: ReadonlyMap<Recipient, Resources>, cluster: Resources): readonly Recipient[] {
   const byRole = new Map<string, Resources>();
   for (const [{ role }, resources] of allocated) {

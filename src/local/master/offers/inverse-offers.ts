@@ -7,8 +7,8 @@ import { offersOn, tasksOn } from '../state/usage.ts';
 import { agentsToOffer, filterMsOf, nextOfferId, unavailabilityOf } from './offers.ts';
 
 /**
- * Asks the frameworks to release agents whose machine will be away. A framework gets an inverse offer if it has tasks
- * or offers there, no inverse offer is outstanding, and the filter of its last answer has ended.
+ * Sends inverse offers to every framework that has tasks or offers on an agent scheduled for maintenance. Skips a
+ * framework if it already has an outstanding inverse offer or an unexpired filter for the agent.
  */
 export function makeInverseOffers(master: Master): void {
   const byFramework = new Map<Framework, InverseOffer[]>();
@@ -51,7 +51,7 @@ function frameworksToAsk(master: Master, agent: Agent): readonly Framework[] {
   });
 }
 
-/** Stores a framework's answer. Inverse offers that are not outstanding any more are ignored. */
+/** Records a framework's response to inverse offers. Ignores inverse offers that are no longer outstanding. */
 export function answerInverseOffers(
   master: Master,
   framework: Framework,
@@ -74,7 +74,6 @@ export function answerInverseOffers(
   }
 }
 
-/** Withdraws the inverse offers of an agent. */
 export function rescindInverseOffers(master: Master, agentId: string): void {
   for (const [id, outstanding] of master.inverseOffers) {
     if (outstanding.agentId !== agentId) continue;
@@ -88,7 +87,7 @@ export function rescindInverseOffers(master: Master, agentId: string): void {
   }
 }
 
-/** Another scheduler of the framework, if one subscribes, is asked again. */
+/** Discards a framework's inverse offers and filters, so that its next scheduler receives new inverse offers. */
 export function forgetInverseOffers(master: Master, framework: Framework): void {
   framework.inverseFilters.clear();
   for (const [id, { frameworkId }] of master.inverseOffers) {

@@ -7,7 +7,7 @@ import { resourcesProblem } from './resource-problem.ts';
 const ID_CHARACTERS_MAX = 255;
 const PORT_MAX = 65_535;
 
-/** Why a task is invalid, with Mesos's messages where the recordings have them; `null` when it is valid. */
+/** Returns an error message if the task is invalid, otherwise `null`. Uses Mesos's wording if it is known. */
 export function taskProblem(
   { config }: Master,
   { framework, agent }: { readonly framework: Framework; readonly agent: Agent },
@@ -31,12 +31,12 @@ export function taskProblem(
   );
 }
 
-/** Why Mesos does not accept `id` for a task, an executor or a volume; `null` when it does. */
+/** Returns an error message if `id` is not a valid task, executor or volume ID, otherwise `null`. */
 export function idProblem(id: string): string | null {
   if (id === '') return 'ID must not be empty';
   if (id.length > ID_CHARACTERS_MAX) return `ID must not be greater than ${ID_CHARACTERS_MAX} characters`;
   if (id === '.' || id === '..') return `'${id}' is disallowed`;
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the check is meant to find control characters.
   return /[/\\\s\u0000-\u001f\u007f]/.test(id) ? `'${id}' contains invalid characters` : null;
 }
 
@@ -47,15 +47,16 @@ function unsupportedProblem(
   isInGroup: boolean,
 ): string | null {
   const field = unsupportedFieldOf(task, isInGroup);
-  if (field !== null) return `The local Mesos does not do TaskInfo.${field}`;
+  if (field !== null) return `The local Mesos does not support TaskInfo.${field}`;
   const user = task.command?.user;
   if (user !== undefined && user !== info.user) {
     return `The local Mesos runs tasks as its own user, not as CommandInfo.user '${user}'`;
   }
   const healthCheck = task.health_check?.type ?? 'TCP';
-  if (!healthCheckTypes.has(healthCheck)) return `The local Mesos does not make ${healthCheck} health checks`;
+  if (!healthCheckTypes.has(healthCheck))
+    return `The local Mesos does not support ${healthCheck} health checks`;
   const check = task.check?.type ?? 'TCP';
-  return check === 'TCP' ? null : `The local Mesos does not make ${check} checks`;
+  return check === 'TCP' ? null : `The local Mesos does not support ${check} checks`;
 }
 
 function commandProblem({ command }: TaskInfo): string | null {
@@ -74,7 +75,7 @@ function checkProblem(check: HealthCheck | CheckInfo | undefined, what: string):
   if (check?.type !== 'TCP') return null;
   const port = check.tcp?.port ?? 0;
   if (Number.isInteger(port) && port >= 1 && port <= PORT_MAX) return null;
-  return `Task uses invalid ${what}: port ${port} is not of 1 … ${PORT_MAX}`;
+  return `Task uses invalid ${what}: port ${port} is not between 1 and ${PORT_MAX}`;
 }
 
 function taskResourcesProblem({ resources }: TaskInfo): string | null {
@@ -83,7 +84,7 @@ function taskResourcesProblem({ resources }: TaskInfo): string | null {
   return mergeResources(resources).length === 0 ? 'Task uses no resources' : null;
 }
 
-/** Why the executor of a task group is invalid; `null` when it is valid. */
+/** Returns an error message if a task group's executor is invalid, otherwise `null`. */
 export function executorProblem({
   type,
   executor_id: id,
@@ -91,9 +92,9 @@ export function executorProblem({
   resources,
 }: ExecutorInfo): string | null {
   if (type === undefined) return "'ExecutorInfo.type' must be set";
-  if (type === 'CUSTOM') return 'The local Mesos does not do executors of the framework’s own';
+  if (type === 'CUSTOM') return 'The local Mesos does not support custom executors';
   if (container?.type === 'DOCKER' || (container?.network_infos ?? []).length > 0) {
-    return 'The local Mesos does not do ExecutorInfo.container.network_infos, nor containers of type DOCKER';
+    return 'The local Mesos does not support ExecutorInfo.container.network_infos or DOCKER containers';
   }
   const problem = resourcesProblem(resources);
   return idProblem(id.value) ?? (problem === null ? null : `Executor uses invalid resources: ${problem}`);

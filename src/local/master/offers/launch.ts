@@ -7,7 +7,7 @@ import { type MasterStatus, sendTaskUpdate, sendToAgent } from '../state/sending
 import { sum } from '../state/usage.ts';
 import { executorProblem, taskProblem } from './launch-validation.ts';
 
-/** An ACCEPT in progress: each operation changes what remains for the next. */
+/** The state of an ACCEPT call in progress. Each operation updates `remaining` for the next operation. */
 export interface Acceptance {
   readonly framework: Framework;
   readonly agent: Agent;
@@ -16,7 +16,6 @@ export interface Acceptance {
   remaining: Resources;
 }
 
-/** Tasks that live and die together under one executor. */
 export interface TaskGroup {
   readonly executor: ExecutorInfo;
   readonly tasks: readonly TaskInfo[];
@@ -42,10 +41,7 @@ export function launchTask(master: Master, acceptance: Acceptance, task: TaskInf
   sendToAgent(master, agent, { kind: 'launch', framework: framework.info, role, task });
 }
 
-/**
- * Launches all tasks of a group, or sends TASK_ERROR for each. The executor is started unless one with its ID runs on
- * the agent.
- */
+/** Launches a task group, or sends TASK_ERROR for every task. Reuses a running executor that has the same ID. */
 export function launchGroup(master: Master, acceptance: Acceptance, group: TaskGroup): void {
   const { framework, agent, role } = acceptance;
   const { executor, tasks } = group;
@@ -82,8 +78,8 @@ function groupProblem(master: Master, acceptance: Acceptance, { executor, tasks 
   return problem ?? executorProblem(executor);
 }
 
-function firstOf(tasks: readonly TaskInfo[], look: (task: TaskInfo) => string | null): string | null {
-  return tasks.map(look).find((found) => found !== null) ?? null;
+function firstOf(tasks: readonly TaskInfo[], check: (task: TaskInfo) => string | null): string | null {
+  return tasks.map(check).find((found) => found !== null) ?? null;
 }
 
 function shortageProblem(needed: Resources, available: Resources, who: string): string | null {

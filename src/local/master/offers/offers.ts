@@ -14,11 +14,11 @@ import { sendEvent } from '../state/sending.ts';
 import { availableOn, offeredIn, offersTo, sum, usedBy } from '../state/usage.ts';
 import { type Allocation, allocate, isRefused, type Recipient, type Supply } from './allocator.ts';
 
-/** Mesos's default of a filter, in seconds. */
+/** Mesos's default offer filter duration. */
 const REFUSE_SECONDS_DEFAULT = 5;
-/** Longer filters end after a year. */
+/** Filter durations are capped at one year. */
 const REFUSE_SECONDS_MAX = 366 * 86_400;
-/** Filters of one framework for one agent and role; the oldest are removed. */
+/** The maximum number of filters per framework, agent and role. The oldest filters are dropped first. */
 const FILTERS_MAX = 100;
 
 /** Offers the free resources of the agents in `allocateNow`. Each framework gets all its offers in one event. */
@@ -27,7 +27,7 @@ export function makeOffers(master: Master): void {
   if (supplies.length === 0) return;
   const cluster = sum([...master.agents.values()].map(({ total }) => total));
   const byFramework = new Map<Framework, Offer[]>();
-  // In the recordings the last allocation of a framework is its first offer.
+  // Reverse the allocations to match the offer order observed in Apache Mesos.
   for (const allocation of allocate(supplies, recipientsOf(master), cluster).toReversed()) {
     const { frameworkId, role, agentId } = allocation;
     const framework = master.frameworks.get(frameworkId);
@@ -42,12 +42,12 @@ export function makeOffers(master: Master): void {
   }
 }
 
-/** The agent is connected, and its resources may be offered. */
+/** Whether the agent is connected and has not been deactivated. */
 export function isActive(master: Master, agent: Agent): boolean {
   return agent.link !== null && !master.deactivated.has(agent.id);
 }
 
-/** The active agents whose resources are to be offered now. */
+/** Returns the active agents to include in the current allocation. */
 export function agentsToOffer(master: Master): readonly Agent[] {
   const { allocateNow } = master;
   return [...master.agents.values()].filter(
@@ -55,7 +55,7 @@ export function agentsToOffer(master: Master): readonly Agent[] {
   );
 }
 
-/** Does not offer these resources to the framework for a while. */
+/** Adds a filter that temporarily stops these resources from being offered to the framework. */
 export function addFilter(
   master: Master,
   framework: Framework,
@@ -64,14 +64,14 @@ export function addFilter(
 ): void {
   const filterMs = filterMsOf(refuseSeconds);
   if (filterMs === 0 || refused.resources.length === 0) return;
-  // At least until the next allocation: it would offer the same at once.
+  // The filter lasts at least one allocation interval, so that the same resources are not re-offered immediately.
   const untilMs = master.now.monotonicMs + Math.max(filterMs, master.config.allocationIntervalMs);
   const key = filterKey(refused.role, refused.agentId);
   const filter: OfferFilter = { resources: withoutAllocation(refused.resources), untilMs };
   framework.filters.set(key, [...currentFilters(master, framework, key), filter].slice(-FILTERS_MAX));
 }
 
-/** @param refuseSeconds `undefined` and values below 0 stand for the default */
+/** @param refuseSeconds the filter duration. The default is used if this is `undefined` or negative. */
 export function filterMsOf(refuseSeconds: number | undefined): number {
   const seconds = refuseSeconds === undefined || refuseSeconds < 0 ? REFUSE_SECONDS_DEFAULT : refuseSeconds;
   return Math.min(seconds, REFUSE_SECONDS_MAX) * 1000;
@@ -134,7 +134,7 @@ export function nextOfferId(master: Master): string {
   return id;
 }
 
-/** When the agent's machine will be away, if maintenance is scheduled there. */
+/** Returns the maintenance window scheduled for the agent's machine, if any. */
 export function unavailabilityOf(
   { maintenance }: Master,
   description: AgentDescription,

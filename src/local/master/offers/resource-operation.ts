@@ -17,7 +17,7 @@ import type { Acceptance } from './launch.ts';
 import { idProblem } from './launch-validation.ts';
 import { resourcesProblem } from './resource-problem.ts';
 
-/** Converts offered resources, and has the agent do the same; or sends OPERATION_ERROR. */
+/** Applies an operation to the offered resources and forwards it to the agent. Sends OPERATION_ERROR on failure. */
 export function operate(master: Master, acceptance: Acceptance, operation: ResourceOperation): void {
   const { framework, agent } = acceptance;
   const problem =
@@ -38,7 +38,7 @@ export function operate(master: Master, acceptance: Acceptance, operation: Resou
   sendToAgent(master, agent, { kind: 'apply-operation', frameworkId, operationUuid: uuid, operation });
 }
 
-/** Mesos reports the failure only of operations that have an ID. */
+/** Mesos reports a failure only if the operation has an ID. */
 export function sendOperationError(
   master: Master,
   framework: Framework,
@@ -49,7 +49,7 @@ export function sendOperationError(
   sendOperationStatus(master, framework, { operation_id: id, state: 'OPERATION_ERROR', message });
 }
 
-/** Why an operation is invalid, apart from a lack of resources; `null` when it is valid. */
+/** Returns an error message if the operation is invalid, otherwise `null`. Does not check resource availability. */
 function operationProblem(
   master: Master,
   { framework, agent, role }: Acceptance,
@@ -75,11 +75,11 @@ function operationProblem(
 interface OperationContext {
   /** The role of the offer. */
   readonly role: string;
-  /** That of the framework. */
+  /** The framework's principal. */
   readonly principal: string | undefined;
-  /** All resources of the agent. */
+  /** The agent's total resources. */
   readonly total: Resources;
-  /** Those that its tasks use. */
+  /** The resources in use on the agent. */
   readonly used: Resources;
 }
 
@@ -135,7 +135,7 @@ function destroyProblem(resource: Resource, { total, used }: OperationContext): 
   return has(total) ? null : 'Persistent volumes not found';
 }
 
-/** A framework with a principal must name it in its reservations and volumes. */
+/** If a framework has a principal, its reservations and volumes must specify the same principal. */
 function principalProblem(
   what: string,
   principal: string | undefined,

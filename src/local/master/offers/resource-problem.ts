@@ -1,12 +1,12 @@
 import type { ReservationInfo, Resource } from '../../../mesos/wire.ts';
 
-/** Why a resource from a framework is invalid, with Mesos's messages; `null` when it is valid. */
+/** Returns Mesos's error message if the resource is invalid, otherwise `null`. */
 export function resourceProblem(resource: Resource): string | null {
   if (resource.name === '') return 'Empty resource name';
   return valueProblem(resource) ?? reservationProblem(resource.reservations ?? []) ?? diskProblem(resource);
 }
 
-/** The same for several: that of the first which is not valid. */
+/** Returns the error message for the first invalid resource, or `null` if all resources are valid. */
 export function resourcesProblem(resources: readonly Resource[]): string | null {
   return resources.map(resourceProblem).find((problem) => problem !== null) ?? null;
 }
@@ -26,15 +26,15 @@ function isIndex(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
 }
 
-/** A resource can be reserved again for a role below that of its reservation, but only dynamically. */
+/** A refined reservation must be dynamic, and its role must be a descendant of the previous reservation's role. */
 function reservationProblem(reservations: readonly ReservationInfo[]): string | null {
   for (const [at, { type, role }] of reservations.entries()) {
     if (role === '*') return 'Invalid reservation: role "*" cannot be reserved';
-    const below = reservations[at - 1];
-    if (below === undefined) continue;
+    const parent = reservations[at - 1];
+    if (parent === undefined) continue;
     if (type === 'STATIC') return 'Invalid refined reservation: A refined reservation cannot be STATIC';
-    if (!role.startsWith(`${below.role}/`)) {
-      return `Invalid refined reservation: role '${role}' is not a refinement of '${below.role}'`;
+    if (!role.startsWith(`${parent.role}/`)) {
+      return `Invalid refined reservation: role '${role}' is not a refinement of '${parent.role}'`;
     }
   }
   return null;

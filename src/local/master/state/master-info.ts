@@ -19,7 +19,7 @@ export function masterInfo(config: MasterConfig): LocalMasterInfo {
   };
 }
 
-/** The same as the v1 API shows it to schedulers. */
+/** Returns the master info in the form that the v1 scheduler API uses. */
 export function masterInfoInV1(config: MasterConfig): LocalMasterInfo {
   const capabilities = MASTER_CAPABILITIES.map((type) => (UNNAMED_IN_V1.has(type) ? {} : { type }));
   return { ...masterInfo(config), capabilities };

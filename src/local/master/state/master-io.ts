@@ -2,40 +2,40 @@ import type { MasterInfo } from '../../../mesos/wire.ts';
 import type { AgentToMaster, MasterToAgent } from '../../messages/messages.ts';
 import type { Registry } from './registry.ts';
 
-/** A master as its subscribers and its node in ZooKeeper show it. */
+/** The master info that is sent to schedulers and published in ZooKeeper. */
 export interface LocalMasterInfo extends MasterInfo {
   readonly id: string;
   readonly hostname: string;
   readonly port: number;
-  /** As `master@127.0.0.1:5050`. */
+  /** The libprocess PID, such as `master@127.0.0.1:5050`. */
   readonly pid: string;
-  /** The four bytes of the IPv4 address as one number, the first byte the lowest. */
+  /** The IPv4 address as a little-endian integer. */
   readonly ip: number;
 }
 
 export type MasterInput =
-  /** A complete HTTP request. `exchange` is the caller's name for it, never used twice. */
+  /** A complete HTTP request. `exchange` is a unique request ID chosen by the caller. */
   | {
       readonly kind: 'request';
       readonly exchange: string;
       readonly method: string;
-      /** With its query, as in the request line. */
+      /** The request path, including the query string. */
       readonly path: string;
-      /** By lower-case name. */
+      /** Header names are in lower case. */
       readonly headers: Readonly<Record<string, string>>;
       readonly body: string;
     }
-  /** The client of an event stream has closed it. */
+  /** The client has closed its event stream. */
   | { readonly kind: 'stream-closed'; readonly exchange: string }
-  /** `link` is the caller's name for the connection of an agent; a new connection has a new name. */
+  /** A message from an agent. `link` is a unique connection ID chosen by the caller. */
   | { readonly kind: 'agent-message'; readonly link: string; readonly message: AgentToMaster }
   | { readonly kind: 'agent-link-lost'; readonly link: string }
   /**
-   * Only to one of several masters: it leads from now on, and continues with what was stored last (`null`: nothing).
-   * Has no effect on the leader.
+   * This master has won the election, and recovers from the stored registry (`null` if nothing is stored). This input
+   * is ignored if the master is already the leader.
    */
   | { readonly kind: 'elected'; readonly registry: Registry | null }
-  /** Only to one of several masters: another master leads, or none (`null`). */
+  /** Another master is now the leader, or there is no leader (`null`). Used only with multiple masters. */
   | { readonly kind: 'leader'; readonly leader: LocalMasterInfo | null }
   | { readonly kind: 'tick' };
 
@@ -45,22 +45,22 @@ export type MasterOutput =
       readonly kind: 'respond';
       readonly exchange: string;
       readonly status: number;
-      /** By lower-case name. */
+      /** Header names are in lower case. */
       readonly headers: Readonly<Record<string, string>>;
       readonly body: string;
     }
-  /** The head of a response whose body is a RecordIO stream that stays open. */
+  /** The status and headers of a response whose body is a long-lived RecordIO stream. */
   | {
       readonly kind: 'open-stream';
       readonly exchange: string;
       readonly status: number;
       readonly headers: Readonly<Record<string, string>>;
     }
-  /** One record of an open stream: JSON text, to be framed as RecordIO. */
+  /** One JSON record for an open stream. The caller adds the RecordIO framing. */
   | { readonly kind: 'record'; readonly exchange: string; readonly json: string }
   | { readonly kind: 'close-stream'; readonly exchange: string }
   | { readonly kind: 'send'; readonly link: string; readonly message: MasterToAgent }
-  /** Only from one of several masters. Must be durable before the outputs after it are carried out. */
+  /** The registry must be durable before any later output is executed. Used only with multiple masters. */
   | { readonly kind: 'store'; readonly registry: Registry }
-  /** The master has lost the leadership: its process ends, and nothing is handled any more. */
+  /** The master has lost leadership, so its process must exit. All further input is ignored. */
   | { readonly kind: 'exit'; readonly message: string };

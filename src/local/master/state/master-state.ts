@@ -21,48 +21,48 @@ import type { MasterAuthentication } from '../access/authentication.ts';
 import type { LocalMasterInfo, MasterOutput } from './master-io.ts';
 import type { Drain, MaintenanceWindow, UnreachableAgent } from './registry.ts';
 
-/** The state of a master. Functions in several files change it, each a part. All maps have the oldest entry first. */
+/** The mutable state of a master, shared by the master's modules. All maps are ordered oldest first. */
 export interface Master {
   readonly config: MasterConfig;
   leadership: MasterLeadership;
   readonly ids: Ids;
-  /** The time of the input that is being handled. */
+  /** The time at which the current input arrived. */
   now: Instant;
-  /** Those of the input that is being handled. */
+  /** The outputs produced by the current input. */
   outputs: MasterOutput[];
   /** Agents whose free resources are offered as soon as the input has been handled. */
   allocateNow: 'all' | Set<string>;
-  /** By ID. */
+  /** Keyed by framework ID. */
   readonly frameworks: Map<string, Framework>;
   readonly completedFrameworks: Map<string, Framework>;
-  /** By ID: the registered agents, connected or not. */
+  /** All registered agents, including disconnected ones, keyed by agent ID. */
   readonly agents: Map<string, Agent>;
-  /** The ID of the agent on each link. */
+  /** Maps connection IDs to agent IDs. */
   readonly links: Map<string, string>;
-  /** Agents that an earlier leader admitted and that have not registered with this one yet. */
+  /** Agents that were recovered from the registry after a failover and have not re-registered yet. */
   readonly recoveredAgents: Map<string, AgentDescription>;
-  /** When the recovered agents become unreachable; `null` where there are none. */
+  /** The deadline for the recovered agents to re-register, or `null` if there are no recovered agents. */
   recoveredDueMs: number | null;
   readonly unreachableAgents: Map<string, UnreachableAgent>;
   readonly goneAgents: Set<string>;
-  /** By agent. */
+  /** Keyed by agent ID. */
   readonly drains: Map<string, Drain>;
   /** Agents whose resources are not offered. */
   readonly deactivated: Set<string>;
   maintenance: readonly MaintenanceWindow[];
   readonly offers: Map<string, OutstandingOffer>;
   readonly inverseOffers: Map<string, OutstandingInverseOffer>;
-  /** The newest answers to inverse offers, by agent and framework. */
+  /** The latest responses to inverse offers, keyed by agent ID and then by framework ID. */
   readonly inverseAnswers: Map<string, Map<string, InverseAnswer>>;
-  /** By the UUID that the master has given them. */
+  /** Keyed by the operation UUID that the master assigned. */
   readonly operations: Map<string, OperationRecord>;
   nextFramework: number;
   nextAgent: number;
-  /** Offers and inverse offers are numbered together. */
+  /** Offers and inverse offers share this counter. */
   nextOffer: number;
 }
 
-/** A master that is alone always leads. A standby redirects to the leader. */
+/** A standalone master is always the leader. A standby redirects requests to the leader. */
 export type MasterLeadership =
   | { readonly kind: 'leading'; readonly electedWallMs: number }
   | { readonly kind: 'standby'; readonly leader: LocalMasterInfo | null };
@@ -79,7 +79,7 @@ export interface MasterConfig {
   readonly agentPingTimeoutsMax: number;
   readonly agentReregisterTimeoutMs: number;
   readonly healthCheckTypes: ReadonlySet<HealthCheck['type']>;
-  /** `null`: no request needs credentials. */
+  /** `null` if authentication is disabled. */
   readonly authentication: MasterAuthentication | null;
   readonly authorize: Authorizer;
 }
@@ -89,18 +89,18 @@ export interface Framework {
   info: FrameworkInfo;
   /** `null` while no scheduler is subscribed. */
   stream: { readonly exchange: string; readonly streamId: string; nextHeartbeatMs: number } | null;
-  /** Only agents have reported it: no scheduler has subscribed to this master yet. */
+  /** True if the framework is known only from agent reports, and its scheduler has not subscribed yet. */
   recovered: boolean;
   readonly registeredWallMs: number;
   reregisteredWallMs: number;
   unregisteredWallMs: number | null;
-  /** When it is removed unless a scheduler subscribes. */
+  /** The time at which the framework will be removed if no scheduler has subscribed. */
   failoverDueMs: number | null;
-  /** Roles without offers. */
+  /** The roles for which offers are suppressed. */
   readonly suppressed: Set<string>;
-  /** By {@link filterKey}: what is not offered for a while. */
+  /** The framework's offer filters, keyed by {@link filterKey}. */
   readonly filters: Map<string, OfferFilter[]>;
-  /** By agent: until when it gets no inverse offer. */
+  /** The expiry time of each inverse offer filter, keyed by agent ID. */
   readonly inverseFilters: Map<string, number>;
   readonly tasks: Map<string, Task>;
   readonly unreachableTasks: Map<string, Task>;
@@ -121,32 +121,32 @@ export interface Task {
   readonly agentId: string;
   readonly role: string;
   readonly info: TaskInfo;
-  /** The executor of its group; `null` for a command task. */
+  /** The ID of the task group's executor, or `null` for a command task. */
   readonly executorId: string | null;
-  /** The newest state that its agent has reported. A terminal one has freed its resources. */
+  /** The latest state reported by the agent. A task in a terminal state no longer holds resources. */
   state: TaskStatus['state'];
-  /** The newest state that was sent to its framework; `null` before the first. */
+  /** The latest state sent to the framework, or `null` if no update has been sent yet. */
   updateState: TaskStatus['state'] | null;
   updateUuid: string | null;
-  /** The newest status of each state, in the order of the states. */
+  /** The task's status history, with only the latest update kept for each state. */
   statuses: TaskStatus[];
 }
 
 export interface Agent {
   readonly id: string;
   readonly description: AgentDescription;
-  /** `null` while it is not connected. */
+  /** The connection ID, or `null` while the agent is disconnected. */
   link: string | null;
   readonly registeredWallMs: number;
   reregisteredWallMs: number | null;
-  /** All its resources, with dynamic reservations and volumes. */
+  /** The agent's total resources, including dynamic reservations and volumes. */
   total: Resources;
-  /** Running executors of task groups, by {@link executorKey}. */
+  /** The running task group executors, keyed by {@link executorKey}. */
   readonly executors: Map<string, AgentExecutor>;
-  /** Kills that are sent when it connects again. */
+  /** The kill requests to send when the agent reconnects. */
   readonly killsPending: Map<string, MasterToAgent>;
   nextPingMs: number;
-  /** It has not answered the last ping yet. */
+  /** Whether the master is still waiting for a response to its last ping. */
   pinged: boolean;
   pingTimeouts: number;
 }
@@ -178,25 +178,24 @@ export interface OperationRecord {
   readonly frameworkId: string;
   readonly agentId: string;
   readonly operation: ResourceOperation;
-  /** `null` until the agent has reported it. */
+  /** `null` until the agent has reported the outcome. */
   outcome: AgentOperation | null;
 }
 
-/** Limits of what is kept of the past: Mesos's defaults. */
+/** Limits on the history that the master keeps. The framework and task limits match Mesos's defaults. */
 export const COMPLETED_FRAMEWORKS_MAX = 50;
 export const TASKS_REMEMBERED_MAX = 1000;
 export const AGENTS_REMEMBERED_MAX = 10_000;
-/** Frameworks at a time: more come from a client in an endless loop. */
+/** Limits the number of frameworks, to protect against a client that registers in an endless loop. */
 export const FRAMEWORKS_MAX = 1000;
-/** Operations that were not acknowledged. Beyond it new ones fail. */
+/** The maximum number of unacknowledged operations. New operations fail once this limit is reached. */
 export const OPERATIONS_MAX = 10_000;
 
-/** Masters list everything in this order. */
+/** Mesos masters list entries newest first in their responses. */
 export function newestFirst<Value>(entries: ReadonlyMap<string, Value>): readonly Value[] {
   return [...entries.values()].reverse();
 }
 
-/** Moves a task to the framework's completed ones. */
 export function completeTask(framework: Framework, task: Task): void {
   framework.tasks.delete(task.info.task_id.value);
   framework.completedTasks.push(task);

@@ -1,4 +1,4 @@
-/** The local Mesos behaves like this release, and reports the build of it. */
+/** The Mesos release that the local Mesos imitates and reports as its own version. */
 export const MESOS_VERSION = '1.11.0';
 export const MESOS_BUILD = {
   version: MESOS_VERSION,
@@ -10,7 +10,7 @@ export const MESOS_BUILD = {
 } as const;
 
 export const MASTER_CAPABILITIES = ['AGENT_UPDATE', 'AGENT_DRAINING', 'QUOTA_V2'] as const;
-/** The v1 API has no name for these: schedulers get an empty object for each. */
+/** These capabilities are missing from the v1 API's enum, so schedulers receive them as empty objects. */
 export const UNNAMED_IN_V1: ReadonlySet<string> = new Set(['QUOTA_V2']);
 export const AGENT_CAPABILITIES = [
   'MULTI_ROLE',

@@ -1,7 +1,7 @@
 import type { Master } from './master-state.ts';
 import type { Registry } from './registry.ts';
 
-/** What the next leader needs to know. */
+/** Returns the state that must survive a master failover. */
 export function registryOf(master: Master): Registry {
   const agents = [...master.agents.values()].map(({ id, description }) => [id, description] as const);
   return {
@@ -15,7 +15,7 @@ export function registryOf(master: Master): Registry {
   };
 }
 
-/** Continues with what the last leader has stored. Its agents have a while to register again. */
+/** Restores the state stored by the previous leader, and starts the timeout for agents to re-register. */
 export function recover(master: Master, registry: Registry): void {
   for (const [id, description] of Object.entries(registry.admitted)) {
     master.recoveredAgents.set(id, description);

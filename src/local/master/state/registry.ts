@@ -2,12 +2,12 @@ import type { Offer } from '../../../mesos/wire.ts';
 import type { AgentDescription } from '../../messages/messages.ts';
 
 /**
- * What the leading one of several masters stores for the next leader, as plain JSON. Like Mesos's registry it holds no
- * frameworks and tasks: schedulers and agents report them when they come back.
+ * The state that the leading master stores for its successor, as plain JSON. As in Mesos, the registry contains no
+ * frameworks or tasks, because schedulers and agents report those when they reconnect.
  */
 export interface Registry {
   readonly schemaVersion: 1;
-  /** By ID: the agents that have registered and are neither gone nor unreachable. */
+  /** The registered agents that are neither gone nor unreachable, keyed by agent ID. */
   readonly admitted: Readonly<Record<string, AgentDescription>>;
   readonly unreachable: Readonly<Record<string, UnreachableAgent>>;
   readonly gone: readonly string[];
@@ -20,24 +20,24 @@ export interface UnreachableAgent {
   readonly sinceWallMs: number;
 }
 
-/** An operator has asked for the end of all tasks on an agent. Kept until the agent is reactivated or gone. */
+/** An operator's request to kill all tasks on an agent. The entry is kept until the agent is reactivated or gone. */
 export interface Drain {
   readonly state: 'DRAINING' | 'DRAINED';
-  /** `null`: every task has its own grace period. */
+  /** The maximum kill grace period, or `null` to use each task's own grace period. */
   readonly maxGraceMs: number | null;
-  /** The drained agent is marked gone. */
+  /** Whether to mark the agent as gone once it is drained. */
   readonly markGone: boolean;
   readonly startedWallMs: number;
 }
 
-/** Machines that will be away at the same time. */
+/** A set of machines that will be unavailable during the same period. */
 export interface MaintenanceWindow {
   readonly machine_ids: readonly MachineId[];
   readonly unavailability: Unavailability;
 }
 export type Unavailability = NonNullable<Offer['unavailability']>;
 
-/** The agents on a machine have its host name and its address. */
+/** An agent belongs to a machine if both the host name and the IP address match. */
 export interface MachineId {
   readonly hostname?: string;
   readonly ip?: string;

@@ -1,31 +1,31 @@
 import type { ContainerInfo, TaskInfo } from '../../../mesos/wire.ts';
 
-/** A feature of Mesos that the local one does not have. */
+/** A Mesos feature that the local Mesos does not support. */
 interface Unsupported {
   readonly what: string;
-  /** The answer to a request for it. */
+  /** Describes how the local Mesos responds when the feature is requested. */
   readonly answer: string;
-  /** The types of its scheduler calls. */
+  /** The scheduler call types to reject. */
   readonly calls?: readonly string[];
-  /** The types of its operations in an ACCEPT. */
+  /** The ACCEPT operation types to reject. */
   readonly operations?: readonly string[];
-  /** Its fields in a TaskInfo. */
+  /** The TaskInfo fields to reject. */
   readonly taskFields?: readonly string[];
 }
 
-const NOT_IMPLEMENTED = '501 with its name; nothing of the request is done';
-const TASK_ERROR = 'TASK_ERROR, REASON_TASK_INVALID, with its name';
+const NOT_IMPLEMENTED = 'The entire request is rejected with HTTP 501 and the name of the feature';
+const TASK_ERROR = 'TASK_ERROR with REASON_TASK_INVALID and the name of the feature';
 
-/** The master rejects requests by this table, and `docs/reference/local-mesos-limits.md` shows it. */
+/** This table is used both to reject requests and to generate `docs/reference/local-mesos-limits.md`. */
 const UNSUPPORTED: readonly Unsupported[] = [
   {
-    what: 'Changing the size of volumes, disks of resource providers (CSI)',
+    what: 'Volume resizing and resource provider (CSI) disks',
     answer: NOT_IMPLEMENTED,
     operations: ['GROW_VOLUME', 'SHRINK_VOLUME', 'CREATE_DISK', 'DESTROY_DISK'],
   },
   {
-    what: 'Custom executors and the calls and fields for them: SHUTDOWN, MESSAGE, `TaskInfo.executor`, `TaskInfo.data`',
-    answer: `${NOT_IMPLEMENTED}; the fields: ${TASK_ERROR}`,
+    what: 'Custom executors and the related calls and fields: SHUTDOWN, MESSAGE, `TaskInfo.executor`, `TaskInfo.data`',
+    answer: `${NOT_IMPLEMENTED}. A task that uses these fields gets ${TASK_ERROR}`,
     calls: ['SHUTDOWN', 'MESSAGE'],
     taskFields: ['executor', 'data'],
   },
@@ -47,19 +47,19 @@ const UNSUPPORTED: readonly Unsupported[] = [
     taskFields: ['limits', 'max_completion_time'],
   },
   {
-    what: 'Fetching the URIs of a task group by its executor',
+    what: 'Fetching a task group’s URIs in the executor',
     answer:
-      'The agent fetches them first. If one fails, all tasks of the group get TASK_FAILED, SOURCE_AGENT, ' +
+      'The agent fetches the URIs. If a fetch fails, all tasks in the group get TASK_FAILED, SOURCE_AGENT, ' +
       'REASON_CONTAINER_LAUNCH_FAILED',
   },
-  { what: 'Checks and health checks of the types HTTP and COMMAND', answer: TASK_ERROR },
+  { what: 'HTTP and COMMAND checks and health checks', answer: TASK_ERROR },
   { what: 'A `CommandInfo.user` other than the framework’s', answer: TASK_ERROR },
   {
     what:
       'Operator calls other than GET_HEALTH, GET_VERSION, GET_AGENTS, GET_FRAMEWORKS, GET_TASKS, MARK_AGENT_GONE, ' +
       'TEARDOWN, DRAIN_AGENT, DEACTIVATE_AGENT, REACTIVATE_AGENT, UPDATE_MAINTENANCE_SCHEDULE and ' +
-      'GET_MAINTENANCE_STATUS, such as those for quotas, weights, the start of maintenance, reservations and the event ' +
-      'stream',
+      'GET_MAINTENANCE_STATUS. For example, there are no calls for quotas, weights, starting maintenance, ' +
+      'reservations or the event stream',
     answer: NOT_IMPLEMENTED,
   },
   {
@@ -69,18 +69,19 @@ const UNSUPPORTED: readonly Unsupported[] = [
   { what: 'Protobuf instead of JSON', answer: NOT_IMPLEMENTED },
   {
     what: 'Frameworks without the capabilities MULTI_ROLE, RESERVATION_REFINEMENT, PARTITION_AWARE and TASK_KILLING_STATE',
-    answer: 'ERROR on the stream, which names the capability; the stream ends',
+    answer: 'The master sends an ERROR event with the missing capability, then closes the stream',
   },
   {
-    what: 'A registry on disk for a master that is alone',
+    what: 'A persistent registry for a standalone master',
     answer:
-      'A restarted master has a new ID and accepts agents and frameworks that come back. It has forgotten which agents ' +
-      'were gone, unreachable or drained, and the maintenance schedule. Several masters share a directory instead of a ' +
-      'replicated log',
+      'A restarted master has a new ID and accepts agents and frameworks that reconnect. The master loses the ' +
+      'maintenance schedule and its list of gone, unreachable and drained agents. Multiple masters keep ' +
+      'their registry in a shared directory instead of a replicated log',
   },
   {
-    what: 'Authentication of agents; other ACLs than those that the error of `--acls` lists',
-    answer: 'Agents need no credentials; a master with an unknown ACL does not start',
+    what: 'Agent authentication, and some ACL actions',
+    answer:
+      'Agents need no credentials. If `--acls` has an unknown action, the master lists the valid actions and exits',
   },
   {
     what: 'Isolation',
@@ -88,10 +89,10 @@ const UNSUPPORTED: readonly Unsupported[] = [
       'As with `posix/*`: cpus, memory and disk are counted, but not limited. Tasks run as the agent’s user',
   },
   {
-    what: 'URIs of `ftp:`, `hdfs:`, `s3:` and so on; unpacking archives: `extract`, which is true by default',
+    what: 'URI schemes such as `ftp:`, `hdfs:` and `s3:`, and unpacking archives (`extract` is true by default)',
     answer: 'TASK_FAILED, REASON_CONTAINER_LAUNCH_FAILED',
   },
-  { what: 'The cache of the fetcher', answer: 'A URI with `cache: true` is fetched for each task' },
+  { what: 'The fetcher cache', answer: 'A URI with `cache: true` is fetched for each task' },
   { what: 'TLS, addresses other than loopback', answer: 'The master or agent does not start' },
 ];
 
@@ -102,14 +103,14 @@ export const UNSUPPORTED_CALLS = namesOf('calls');
 export const UNSUPPORTED_OPERATIONS = namesOf('operations');
 const UNSUPPORTED_TASK_FIELDS = namesOf('taskFields');
 
-/** The first unsupported field of a task; `null` for none. */
+/** Returns the first unsupported field of a task, or `null` if all fields are supported. */
 export function unsupportedFieldOf(task: TaskInfo, isInGroup: boolean): string | null {
   const isSupported = isInGroup && hasParentPathsOnly(task.container);
   const fields = Object.keys(task).filter((field) => UNSUPPORTED_TASK_FIELDS.has(field));
   return fields.find((field) => !(isSupported && field === 'container')) ?? null;
 }
 
-/** The container of a task in a group may have directories of its executor's sandbox, and nothing else. */
+/** Whether the container specifies only volumes from the executor's sandbox. No other setting is supported. */
 function hasParentPathsOnly(container: ContainerInfo | undefined): boolean {
   if (container === undefined) return true;
   const { type, volumes = [], ...rest } = container;
@@ -117,16 +118,16 @@ function hasParentPathsOnly(container: ContainerInfo | undefined): boolean {
   return volumes.every(({ source }) => source?.sandbox_path?.type === 'PARENT');
 }
 
-/** `docs/reference/local-mesos-limits.md`. */
+/** Generates `docs/reference/local-mesos-limits.md`. */
 export function renderUnsupported(): string {
   return [
     '# What the local Mesos does not do',
     '',
-    '`etcd-mesos local` is a Mesos for development and trials. It has the v1 API of Mesos 1.11, and runs tasks as',
-    'processes of this machine. This table lists what it lacks, and the answer to a request for it. `npm run docs` makes',
-    'this page from the sources.',
+    '`etcd-mesos local` imitates Mesos for development and testing. It implements the v1 API of Mesos 1.11 and runs',
+    'tasks as local processes. This table lists the unsupported features and what happens if you use them.',
+    'This page is generated by `npm run docs`.',
     '',
-    '| in Mesos | here |',
+    '| unsupported feature | behaviour of the local Mesos |',
     '| --- | --- |',
     ...UNSUPPORTED.map(({ what, answer }) => `| ${what} | ${answer} |`),
     '',

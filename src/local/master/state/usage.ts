@@ -7,7 +7,6 @@ import {
 } from '../../resources/resources.ts';
 import type { Agent, Framework, Master, OutstandingOffer, Task } from './master-state.ts';
 
-/** The tasks of all frameworks on an agent. */
 export function tasksOn(master: Master, agentId: string): readonly Task[] {
   return [...master.frameworks.values()].flatMap((framework) =>
     [...framework.tasks.values()].filter((task) => task.agentId === agentId),
@@ -22,13 +21,13 @@ export function offersTo(master: Master, framework: Framework): readonly Outstan
   return [...master.offers.values()].filter(({ frameworkId }) => frameworkId === framework.id);
 }
 
-/** What the tasks and the executors of task groups on an agent use. */
+/** Returns the resources used by the tasks and task group executors on an agent. */
 export function usedOn(master: Master, agent: Agent): Resources {
   const executors = [...agent.executors.values()].map(({ executor }) => executor.resources);
   return sum([...usedByTasks(tasksOn(master, agent.id)), ...executors]);
 }
 
-/** The same of one framework on all agents. */
+/** Returns the resources used by a framework's tasks and executors across all agents. */
 export function usedBy(master: Master, framework: Framework): Resources {
   const executors = [...master.agents.values()]
     .flatMap((agent) => [...agent.executors.values()])
@@ -45,7 +44,7 @@ export function offeredIn(offers: readonly OutstandingOffer[]): Resources {
   return sum(offers.map(({ offer }) => offer.resources));
 }
 
-/** What of an agent is neither used nor offered. */
+/** Returns the agent's resources that are neither used nor offered. */
 export function availableOn(master: Master, agent: Agent): Resources {
   const taken = [usedOn(master, agent), offeredIn(offersOn(master, agent.id))];
   return taken.reduce(
