@@ -1,40 +1,40 @@
-/** Those of etcd's own settings that are the same for every member of a cluster. */
+/** The etcd settings that are the same for every member of a cluster. */
 export interface EtcdTuning {
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
   readonly quotaBytes: number;
-  /** Applied entries between two snapshots of the raft log. */
+  /** The number of applied entries between two Raft snapshots. */
   readonly snapshotCount: number;
 }
 
-/** How one etcd is started. Nothing in it is secret: everybody can read a command line. */
+/** The settings for starting an etcd process. They must not contain secrets, as command lines are public. */
 export interface EtcdStart {
-  /** Of etcd 3. */
+  /** The etcd version. The major version is always 3. */
   readonly version: { readonly minor: number; readonly patch: number };
   readonly name: string;
-  /** Absolute. */
+  /** An absolute path. */
   readonly dataDirectory: string;
-  /** Absolute; `null`: the log lies in the data directory. */
+  /** The absolute path of the WAL directory, or `null` to keep the WAL in the data directory. */
   readonly logDirectory: string | null;
-  /** Of each address to bind, see {@link listenHosts}. */
+  /** One URL for each address to bind. See {@link listenHosts}. */
   readonly listenPeerUrls: readonly string[];
   readonly listenClientUrls: readonly string[];
-  /** Under which peers and clients reach it. */
+  /** The URLs that the member advertises to peers and clients. */
   readonly peerUrl: string;
   readonly clientUrl: string;
   /**
-   * `new` only for the first start of a bootstrap. Every other start has `existing`, so that an etcd whose data has
-   * vanished cannot form a cluster of its own.
+   * `new` is used only when a member first starts during a bootstrap. All other starts use `existing`, so that a member
+   * that has lost its data cannot form a separate cluster.
    */
   readonly state: 'new' | 'existing';
   readonly token: string;
   readonly initialCluster: readonly { readonly name: string; readonly peerUrl: string }[];
   readonly options: EtcdTuning;
-  /** Without the check of its data against its peers' before it serves. Default: with it. */
+  /** If true, etcd starts without its initial corruption check. Defaults to false. */
   readonly unchecked?: boolean;
 }
 
-/** The command line, without the program. Pure; the same input gives the same text. */
+/** Returns etcd's command-line arguments. The result depends only on the input. */
 export function etcdArguments(start: EtcdStart): readonly string[] {
   const { options } = start;
   return [
@@ -57,17 +57,17 @@ export function etcdArguments(start: EtcdStart): readonly string[] {
     '--log-outputs=stderr',
     '--log-level=info',
     '--metrics=basic',
-    // Keeps a member that comes back from unseating the leader; the default from 3.5 on.
+    // Pre-vote prevents a rejoining member from disrupting the leader. It is the default since etcd 3.5.
     ...(start.version.minor <= 4 ? ['--pre-vote=true'] : []),
-    ...(joinsNextMinor(start.version) ? ['--next-cluster-version-compatible=true'] : []),
-    ...(start.unchecked === true ? [] : [checkOf(start.version.minor)]),
+    ...(hasNextVersionFlag(start.version) ? ['--next-cluster-version-compatible=true'] : []),
+    ...(start.unchecked === true ? [] : [corruptionCheckFlag(start.version.minor)]),
   ];
 }
 
 /**
- * Which addresses to bind so that peers and clients reach `host` and the supervisor reaches loopback.
- * @param localAddresses of this machine's interfaces. A host that is none of them (a name, an address that is
- *   translated on the way) leaves only every address.
+ * Returns the addresses to bind, so that peers and clients can connect to `host` and the supervisor to loopback.
+ * @param localAddresses the addresses of this machine's interfaces. If `host` is not among them (for example, a DNS
+ * name or a NAT address), the wildcard address is returned.
  */
 export function listenHosts(host: string, localAddresses: readonly string[]): readonly string[] {
   if (host === '127.0.0.1' || host === 'localhost') return ['127.0.0.1'];
@@ -75,13 +75,13 @@ export function listenHosts(host: string, localAddresses: readonly string[]): re
   return host.includes(':') ? ['::'] : ['0.0.0.0'];
 }
 
-/** The option lets a member of 3.4 replace one of 3.5 on its data; it changes nothing else. */
-function joinsNextMinor({ minor, patch }: EtcdStart['version']): boolean {
+/** Whether etcd has `--next-cluster-version-compatible`, whose only effect is to let 3.4 run on 3.5 data. */
+function hasNextVersionFlag({ minor, patch }: EtcdStart['version']): boolean {
   return minor === 4 && patch >= 32;
 }
 
-/** The check of the data against the peers' before serving. */
-function checkOf(minor: number): string {
+/** Returns the flag that makes etcd compare its data with its peers before it serves clients. */
+function corruptionCheckFlag(minor: number): string {
   return minor <= 5
     ? '--experimental-initial-corrupt-check=true'
     : '--feature-gates=InitialCorruptCheck=true';

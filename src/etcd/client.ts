@@ -24,9 +24,9 @@ import {
 import { type EtcdClient, EtcdError, type KvClient, type KvHash } from './port.ts';
 
 export interface EtcdEndpoint {
-  /** `http://` or `https://`, host and port of a member's client listener. */
+  /** The member's client URL: `http://` or `https://`, followed by host and port. */
   readonly url: string;
-  /** For `https`: PEM. Absent parts are the system's roots and no client certificate. */
+  /** PEM data for `https`. By default, the system's root certificates are used, without a client certificate. */
   readonly credentials?: {
     readonly rootCertificates?: Buffer;
     readonly privateKey?: Buffer;
@@ -34,35 +34,35 @@ export interface EtcdEndpoint {
   };
 }
 
-/** No other call lasts longer, whatever its signal allows: etcd itself gives a request up after 5 s + 2 elections. */
+/** The default deadline of a call. etcd's own request timeout is 5 s plus two election timeouts. */
 const ETCD_CALL_MS_MAX = 15_000;
-/** For calls that read or write the entire database. The caller knows its size, and limits the call by its signal. */
+/** The deadline for calls that process the entire database. Callers set a tighter limit with their signal. */
 const LONG_CALL_MS_MAX = 3_600_000;
-/** Members and status of a cluster of seven fit many times over. */
+/** This limit is much larger than the member list or status of a seven-member cluster. */
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 const CHANNEL_OPTIONS: ChannelOptions = {
-  // A MemberAdd that is repeated may add two members: the caller decides whether to repeat a call.
+  // Retries are left to the caller, because a retried MemberAdd could add two members.
   'grpc.enable_retries': 0,
   'grpc.service_config_disable_resolution': 1,
-  // The default first pause is a second, longer than an etcd restart takes.
+  // The default initial backoff of one second is longer than an etcd restart takes.
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 500,
-  // Above etcd's --grpc-keepalive-min-time of 5 s, and only while a call is open: else etcd closes the connection.
+  // etcd disconnects clients that ping while idle, or more often than every 5 s (--grpc-keepalive-min-time).
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 3_000,
   'grpc.keepalive_permit_without_calls': 0,
   'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
   'grpc.max_send_message_length': MESSAGE_BYTES_MAX,
-  // Never through a proxy of the environment, and each client on a connection of its own.
+  // Ignore proxy environment variables, and give each client its own connection.
   'grpc.enable_http_proxy': 0,
   'grpc.use_local_subchannel_pool': 1,
 };
 
 /**
- * A client of exactly one member. Connects at the first call.
- * @param transport for the cluster version, which etcd reports over HTTP only. `null`: it stays unknown.
+ * Creates a client for a single member. The client connects on the first call.
+ * @param transport fetches the cluster version, which etcd reports only over HTTP. If `null`, the version is unknown.
  */
 export function createEtcdClient(
   endpoint: EtcdEndpoint,
@@ -70,7 +70,7 @@ export function createEtcdClient(
   transport: HttpTransport | null = null,
 ): EtcdClient {
   const { call, close } = openChannel(endpoint, clock);
-  /** For a single value: --max-request-bytes may allow one that is larger than any other answer. */
+  /** This channel has no response size limit, because --max-request-bytes may allow a single very large value. */
   let unlimited: ReturnType<typeof openChannel> | null = null;
   const callUnlimited: Call = (...args) => {
     unlimited ??= openChannel(endpoint, clock, { 'grpc.max_receive_message_length': -1 });
@@ -79,7 +79,7 @@ export function createEtcdClient(
   return {
     status: (signal) => call(statusMethod, null, signal),
     clusterVersion: async (signal) =>
-      transport === null ? null : await askClusterVersion(transport, endpoint.url, signal),
+      transport === null ? null : await fetchClusterVersion(transport, endpoint.url, signal),
     confirmQuorum: async (signal) => {
       try {
         await call(confirmMethod, null, signal);
@@ -114,17 +114,17 @@ export function createEtcdClient(
   };
 }
 
-/** As {@link EtcdClient.hashKv}. */
+/** Implements {@link EtcdClient.hashKv}. */
 export async function askHashKv(call: Call, revision: string, signal: AbortSignal): Promise<KvHash> {
-  const ask = async (at: string) => await call(hashKvMethod, at, signal, LONG_CALL_MS_MAX);
+  const hashAt = async (at: string) => await call(hashKvMethod, at, signal, LONG_CALL_MS_MAX);
   try {
-    return hashOf(await ask(revision));
+    return hashOf(await hashAt(revision));
   } catch (error) {
     if (!(error instanceof EtcdError && error.code === 'compacted')) throw error;
-    // After a compaction up to the present revision etcd computes the hash only if no revision is named.
-    const present = await ask('0');
-    if (present.presentRevision !== revision) throw error;
-    return hashOf(present);
+    // If the store is compacted up to the current revision, HashKV works only without an explicit revision.
+    const current = await hashAt('0');
+    if (current.presentRevision !== revision) throw error;
+    return hashOf(current);
   }
 }
 
@@ -132,10 +132,10 @@ function hashOf({ hash, compactRevision }: KvHash): KvHash {
   return { hash, compactRevision };
 }
 
-/** What `/version` answers with is some fifty bytes. */
+/** A normal `/version` response is about 50 bytes. */
 const VERSION_BYTES_MAX = 4096;
 
-async function askClusterVersion(
+async function fetchClusterVersion(
   transport: HttpTransport,
   url: string,
   signal: AbortSignal,
@@ -151,7 +151,7 @@ async function askClusterVersion(
   return typeof etcdcluster === 'string' && /^\d+\.\d+\.\d+/.test(etcdcluster) ? etcdcluster : null;
 }
 
-/** Reads and writes keys through exactly one member. */
+/** Creates a client that reads and writes keys through a single member. */
 export function createKvClient(endpoint: EtcdEndpoint, clock: Clock): KvClient {
   const { call, close } = openChannel(endpoint, clock);
   return {
@@ -163,7 +163,7 @@ export function createKvClient(endpoint: EtcdEndpoint, clock: Clock): KvClient {
 
 type Call = ReturnType<typeof openChannel>['call'];
 
-/** One channel to one member; a call on it ends by its signal or its deadline. */
+/** Opens a gRPC channel to a member. Each call is cancelled when its signal aborts or its deadline expires. */
 export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: ChannelOptions = {}) {
   const all = { ...CHANNEL_OPTIONS, ...options };
   const client = new Client(targetOf(endpoint.url), credentialsOf(endpoint), all);
@@ -211,7 +211,7 @@ function unary<Request, Response>(
       (error: ServiceError | null, response?: Response) => {
         for (const signal of signals) signal.removeEventListener('abort', cancel);
         if (error !== null) reject(etcdErrorOf(name, error.code, error.details, error));
-        else if (response === undefined) reject(new EtcdError('protocol', `${name}: no answer`));
+        else if (response === undefined) reject(new EtcdError('protocol', `${name}: no response`));
         else resolve(response);
       },
     );

@@ -1,17 +1,17 @@
 import { EtcdError } from './port.ts';
 
-/** The gRPC status codes that matter here; numbers of the protocol. */
+/** Standard gRPC status codes. */
 const CANCELLED = 1;
 const DEADLINE_EXCEEDED = 4;
 const INTERNAL = 13;
 const UNAVAILABLE = 14;
 const UNIMPLEMENTED = 12;
 
-const NAMELESS = 'user name is empty';
+const EMPTY_USER_NAME = 'user name is empty';
 
 /**
- * Refusals of etcd differ only by their texts (`api/v3rpc/rpctypes/error.go`, the same in 3.4 to 3.6). The first text that
- * is contained decides, so the longer of two similar texts comes first.
+ * etcd's errors can be told apart only by their messages (`api/v3rpc/rpctypes/error.go`, identical in 3.4 to 3.6). The
+ * first matching substring wins, so more specific entries must come first.
  */
 const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [
   ['unhealthy cluster', 'unhealthy-cluster'],
@@ -31,31 +31,33 @@ const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [
   ['request timed out', 'timeout'],
   ['database space exceeded', 'no-space'],
   ['corrupt cluster', 'corrupt-cluster'],
-  [NAMELESS, 'needs-user'],
+  [EMPTY_USER_NAME, 'needs-user'],
   ['required revision has been compacted', 'compacted'],
   ['required revision is a future revision', 'future-revision'],
   ['message larger than max', 'answer-too-large'],
 ];
 
 /**
- * What a failed call means.
- * @param detail the gRPC status message; etcd's text after `etcdserver: `.
+ * Converts a failed gRPC call to an `EtcdError`.
+ * @param detail the gRPC status message, which contains etcd's error text after `etcdserver: `
  */
 export function etcdErrorOf(call: string, code: number, detail: string, cause: unknown): EtcdError {
   const known = TEXTS.find(([text]) => detail.includes(text));
-  const said = detail === '' ? `gRPC status ${code}` : detail;
-  // etcd's own text does not explain it.
-  const why = known?.[1] === 'needs-user' ? 'etcd’s authentication is on, and no user is known here: ' : '';
-  const message = `${call}: ${why}${said}`;
+  const reason = detail === '' ? `gRPC status ${code}` : detail;
+  // etcd's own message, "user name is empty", does not explain the cause.
+  const why =
+    known?.[1] === 'needs-user' ? 'etcd authentication is enabled, but etcd-mesos has no etcd user: ' : '';
+  const message = `${call}: ${why}${reason}`;
   return new EtcdError(known?.[1] ?? byStatus(code), message, { cause });
 }
 
 /**
- * With authentication on, or under a CORRUPT alarm, etcd refuses a read only after a quorum has confirmed the read index.
- * So such a refusal proves a quorum. etcdctl's `endpoint health` does the same for the first.
+ * Whether a read error proves that the cluster has a quorum. etcd checks authentication and the CORRUPT alarm only
+ * after a quorum has confirmed the read index. `etcdctl endpoint health` likewise treats "permission denied" as
+ * healthy.
  */
 export function provesQuorum(detail: string): boolean {
-  return ['permission denied', NAMELESS, 'corrupt cluster'].some((text) => detail.includes(text));
+  return ['permission denied', EMPTY_USER_NAME, 'corrupt cluster'].some((text) => detail.includes(text));
 }
 
 function byStatus(code: number): EtcdError['code'] {

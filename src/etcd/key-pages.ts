@@ -1,15 +1,15 @@
 import { type EtcdClient, EtcdError, type KeySizes } from './port.ts';
 
-/** Keys and values of a page: well below what a client accepts in one answer. */
+/** The target size of a page, including keys and values. It is well below the client's response size limit. */
 const PAGE_BYTES = 1024 * 1024;
 const PAGE_KEYS_FIRST = 128;
 const PAGE_KEYS_MAX = 4_096;
-/** Before every key. */
+/** The smallest possible key. */
 const START = new Uint8Array([0]);
 
 /**
- * All keys of a member with their sizes, page by page in their order. Each page has about a megabyte, whatever the size
- * of the values; an answer that is too large is asked for again with fewer keys.
+ * Yields all keys of a member with their sizes, in key order. The number of keys per page is adjusted so that each page
+ * is about one megabyte. If a response is too large, the request is retried with fewer keys.
  */
 export async function* keyPages(
   client: Pick<EtcdClient, 'keySizes'>,
@@ -21,7 +21,7 @@ export async function* keyPages(
     yield page;
     const last = page.keys.at(-1);
     if (!page.more || last === undefined) return;
-    // The key right after it.
+    // Appending a zero byte gives the smallest key after the last key of the page.
     from = Uint8Array.from([...last.key, 0]);
     countMax = nextCount(page.keys);
   }
@@ -42,7 +42,7 @@ async function pageFrom(
   }
 }
 
-/** The next page has keys of about the same size. */
+/** Returns how many keys to request next, assuming that their sizes are similar to those on the previous page. */
 function nextCount(keys: KeySizes['keys']): number {
   const bytes = keys.reduce((sum, key) => sum + key.bytes, 0);
   const each = Math.max(1, bytes / Math.max(1, keys.length));

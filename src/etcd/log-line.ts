@@ -1,33 +1,33 @@
-/** Characters of a line that are kept in a status. */
+/** Log lines are truncated to this many characters in a status report. */
 const LOG_TEXT_MAX = 500;
 
 /**
- * Whether etcd says that the cluster removed it. It then exits with code 0, which is no success: it can never be a member
- * again on this data.
+ * Whether the log line reports that the member was removed from the cluster. etcd then exits with code 0, but it can
+ * never rejoin with this data directory.
  */
 export function saysRemoved(line: string): boolean {
   return line.includes('the member has been permanently removed from the cluster');
 }
 
-/** Whether etcd says that its peers can reach it: 3.4 and 3.5 by the first text, 3.6 by the second. */
+/** Whether etcd reports that it accepts peer connections. 3.4 and 3.5 log the first message, 3.6 the second. */
 export function saysServesPeers(line: string): boolean {
   return line.includes('serving peer traffic') || line.includes('cmux::serve');
 }
 
-/** Whether etcd refuses to serve because its data, compared with that of its peers, is not the same. */
+/** Whether etcd reports that it refuses to serve because its data is inconsistent with its peers. */
 export function saysDiffers(line: string): boolean {
   return line.includes('found data inconsistency with peers');
 }
 
-/** Whether etcd ended because the file system is full. A full quota does not end it. */
+/** Whether etcd reports a full file system, which is fatal. Exceeding the backend quota is not fatal. */
 export function saysDiskFull(line: string): boolean {
   return line.includes('no space left on device');
 }
 
-/** Keeps what to report when a process has ended: its first fatal line, else its last. */
+/** Tracks the log line that best explains why a process exited: the first fatal line, or else the last line. */
 export interface LastWords {
   add(line: string): void;
-  /** Empty when there was no line. */
+  /** Returns an empty string if the process logged nothing. */
   text(): string;
 }
 
@@ -45,9 +45,9 @@ export function createLastWords(): LastWords {
   };
 }
 
-/** Of the lines that etcd writes with zap, as JSON. */
+/** The fatal levels in etcd's JSON (zap) log lines. */
 const FATAL_LEVELS: readonly unknown[] = ['dpanic', 'panic', 'fatal'];
-/** What the Go runtime and the parser of the command line print before the process ends. */
+/** Matches fatal errors printed by the Go runtime or by etcd's flag parser. */
 const FATAL_LINE = /^(panic:|fatal error:|runtime:|etcd: |flag provided|error verifying flags)/;
 
 function textOf(entry: Readonly<Record<string, unknown>>): string {
@@ -55,7 +55,7 @@ function textOf(entry: Readonly<Record<string, unknown>>): string {
   return `${String(entry['msg'] ?? '')}${error}`;
 }
 
-/** `null`: the line is no JSON object. */
+/** Returns `null` if the line is not a JSON object. */
 function parseObject(line: string): Readonly<Record<string, unknown>> | null {
   if (!line.startsWith('{')) return null;
   try {

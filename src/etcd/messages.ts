@@ -22,7 +22,7 @@ export interface EtcdAlarm {
   readonly alarm: string;
 }
 
-/** By their numbers. */
+/** The index is the value of etcd's `AlarmType` enum. */
 const ALARMS: readonly string[] = ['NONE', 'NOSPACE', 'CORRUPT'];
 
 export const statusMethod: UnaryMethod<null, EtcdStatus> = {
@@ -30,7 +30,7 @@ export const statusMethod: UnaryMethod<null, EtcdStatus> = {
   encode: () => encodeFields([]),
   decode: decodeStatus,
 };
-/** A count of one key that nobody writes: the cheapest read that goes through the leader. */
+/** A count-only read of an unused key, which is the cheapest read that goes through the leader. */
 export const confirmMethod: UnaryMethod<null, 'answered'> = {
   path: '/etcdserverpb.KV/Range',
   encode: () =>
@@ -39,10 +39,10 @@ export const confirmMethod: UnaryMethod<null, 'answered'> = {
       [3, 1n],
       [9, true],
     ]),
-  // grpc-js takes a null for "no message came".
+  // The result must not be null, because grpc-js treats null as a missing response.
   decode: () => 'answered',
 };
-/** `linearizable` stays unset, so 3.5 and later answer from local state as 3.4 always does. */
+/** Leaves `linearizable` unset, so that etcd 3.5 and later respond from local state, as 3.4 always does. */
 export const memberListMethod: UnaryMethod<null, readonly EtcdMember[]> = {
   path: '/etcdserverpb.Cluster/MemberList',
   encode: () => encodeFields([]),
@@ -60,7 +60,7 @@ export const memberAddMethod: UnaryMethod<{ peerUrl: string; isLearner: boolean 
 export const memberRemoveMethod = idMethod('/etcdserverpb.Cluster/MemberRemove');
 export const memberPromoteMethod = idMethod('/etcdserverpb.Cluster/MemberPromote');
 export const moveLeaderMethod = idMethod('/etcdserverpb.Maintenance/MoveLeader');
-/** Actions ENABLE (1) and, without a version, CANCEL (2). */
+/** Sends the action ENABLE (1), or CANCEL (2) if `to` is `null`. */
 export const downgradeMethod: UnaryMethod<{ to: string | null }, 'answered'> = {
   path: '/etcdserverpb.Maintenance/Downgrade',
   encode: ({ to }) =>
@@ -74,7 +74,7 @@ export const downgradeMethod: UnaryMethod<{ to: string | null }, 'answered'> = {
     ),
   decode: () => 'answered',
 };
-/** Action GET (0) for all members and alarms (0). */
+/** An empty request means the action GET (0) for all members and all alarm types. */
 export const alarmMethod: UnaryMethod<null, readonly EtcdAlarm[]> = {
   path: '/etcdserverpb.Maintenance/Alarm',
   encode: () => encodeFields([]),
@@ -84,7 +84,7 @@ export const alarmMethod: UnaryMethod<null, readonly EtcdAlarm[]> = {
       .map((alarm) => ({ memberId: hexOf(uint64Of(alarm, 1)), alarm: alarmName(uint64Of(alarm, 2)) })),
 };
 
-/** Action DEACTIVATE (2). */
+/** Sends the action DEACTIVATE (2). */
 export const disarmMethod: UnaryMethod<{ memberId: string; alarm: AlarmName }, 'answered'> = {
   path: '/etcdserverpb.Maintenance/Alarm',
   encode: ({ memberId, alarm }) =>
@@ -109,7 +109,7 @@ export const compactMethod: UnaryMethod<{ revision: string; physical: boolean },
     ]),
   decode: () => 'answered',
 };
-/** Revision 0 means the present one; the answer has its number. */
+/** Revision 0 means the current revision, whose number is returned in the response header. */
 export const hashKvMethod: UnaryMethod<string, KvHash & { readonly presentRevision: string }> = {
   path: '/etcdserverpb.Maintenance/HashKV',
   encode: (revision) => encodeFields([[1, BigInt(revision)]]),
@@ -122,7 +122,7 @@ export const hashKvMethod: UnaryMethod<string, KvHash & { readonly presentRevisi
     };
   },
 };
-/** Serializable, from that key to the last. */
+/** A serializable read of the range that starts at `from` and has no upper bound. */
 export const keySizesMethod: UnaryMethod<{ from: Uint8Array; countMax: number }, KeySizes> = {
   path: '/etcdserverpb.KV/Range',
   encode: ({ from, countMax }) =>
@@ -135,10 +135,10 @@ export const keySizesMethod: UnaryMethod<{ from: Uint8Array; countMax: number },
   decode: (bytes) => {
     const fields = decodeFields(bytes);
     const keys = bytesOf(fields, 2).map((pair) => {
-      const of = decodeFields(pair);
-      // A copy: a view would hold the page with all its values.
-      const key = Uint8Array.from(bytesOf(of, 1).at(-1) ?? []);
-      return { key, bytes: key.length + (bytesOf(of, 5).at(-1)?.length ?? 0) };
+      const pairFields = decodeFields(pair);
+      // Copy the key, because a view would keep the entire response in memory.
+      const key = Uint8Array.from(bytesOf(pairFields, 1).at(-1) ?? []);
+      return { key, bytes: key.length + (bytesOf(pairFields, 5).at(-1)?.length ?? 0) };
     });
     return { keys, more: uint64Of(fields, 3) !== 0n };
   },
@@ -174,18 +174,18 @@ export const rangeMethod: UnaryMethod<
       })),
 };
 
-/** `mvccpb.KeyValue` (`api/mvccpb/kv.proto`, 3.4 to 3.6), what etcd stores for each change of a key. */
+/** The fields of `mvccpb.KeyValue` (`api/mvccpb/kv.proto`, 3.4 to 3.6). etcd stores one per key change. */
 export interface KeyValueFields {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly createRevision: bigint;
   readonly modRevision: bigint;
   readonly version: bigint;
-  /** 0 where it has none. */
+  /** 0 if the key has no lease. */
   readonly lease: bigint;
 }
 
-/** All fields of a KeyValue message. Throws an `EtcdError` `protocol` when the bytes are none. */
+/** Decodes a KeyValue message. Throws an `EtcdError` with code `protocol` if the message is malformed. */
 export function decodeKeyValue(message: Uint8Array): KeyValueFields {
   const fields = decodeFields(message);
   return {
@@ -198,7 +198,7 @@ export function decodeKeyValue(message: Uint8Array): KeyValueFields {
   };
 }
 
-/** etcd prints ids as hex without leading zeros. */
+/** etcd prints IDs in hex without leading zeros. */
 export const hexOf = (id: bigint): string => id.toString(16);
 
 function idMethod(path: string): UnaryMethod<string, 'answered'> {
@@ -255,7 +255,7 @@ function alarmName(alarm: bigint): string {
   return ALARMS[Number(alarm)] ?? `ALARM_${alarm}`;
 }
 
-/** A store that was never compacted says -1. */
+/** etcd reports -1 if the store was never compacted. */
 function compactRevisionOf(value: bigint): string {
   const signed = BigInt.asIntN(64, value);
   return (signed < 0n ? 0n : signed).toString();

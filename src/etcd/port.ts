@@ -1,17 +1,17 @@
 import { CodedError } from '../base/errors.ts';
 
 /**
- * A client of one etcd member: one channel, a deadline on every call, no retries. Fields mean what they do in etcd's
- * `rpc.proto` (Maintenance, Cluster, KV). All 64-bit numbers are decimal text, ids are hex.
+ * A client for a single etcd member. It uses one channel, sets a deadline on every call and never retries. Fields are
+ * defined in etcd's `rpc.proto` (Maintenance, Cluster, KV). IDs are hex strings, and other 64-bit integers are decimal.
  */
 export interface EtcdClient {
-  /** Maintenance.Status: local, answers without a leader. */
+  /** Maintenance.Status. The member responds from local state, even without a leader. */
   status(signal: AbortSignal): Promise<EtcdStatus>;
-  /** `GET /version`: the cluster version as the member knows it, as `3.5.0`; `null` while it knows none. */
+  /** Returns the cluster version from `GET /version`, e.g. `3.5.0`, or `null` if the member does not know it. */
   clusterVersion(signal: AbortSignal): Promise<string | null>;
-  /** Resolves when a linearizable read was answered: the member sees a quorum. A learner refuses. */
+  /** Performs a linearizable read to confirm that the member can reach a quorum. Learners reject this call. */
   confirmQuorum(signal: AbortSignal): Promise<QuorumAnswer>;
-  /** Cluster.MemberList by local evidence; after {@link confirmQuorum} it holds every change committed before. */
+  /** Cluster.MemberList, from local state. Call {@link confirmQuorum} first to see all committed changes. */
   members(signal: AbortSignal): Promise<readonly EtcdMember[]>;
   /** Maintenance.Alarm GET, which needs a quorum. */
   alarms(signal: AbortSignal): Promise<readonly { readonly memberId: string; readonly alarm: string }[]>;
@@ -20,40 +20,41 @@ export interface EtcdClient {
   memberPromote(memberId: string, signal: AbortSignal): Promise<void>;
   moveLeader(memberId: string, signal: AbortSignal): Promise<void>;
   /**
-   * Maintenance.Downgrade ENABLE, since 3.6: the cluster is prepared for members of the minor before its own, as `3.5`.
-   * Rejects with `downgrade-enabled` where that was done before.
+   * Maintenance.Downgrade ENABLE (since etcd 3.6). Prepares the cluster for a downgrade to the previous minor version,
+   * e.g. `3.5`. Rejects with `downgrade-enabled` if a downgrade is already enabled.
    */
   enableDowngrade(to: string, signal: AbortSignal): Promise<void>;
-  /** Maintenance.Downgrade CANCEL. Rejects with `no-downgrade` where none is enabled, or does nothing then. */
+  /** Maintenance.Downgrade CANCEL. If no downgrade is enabled, it does nothing or rejects with `no-downgrade`. */
   cancelDowngrade(signal: AbortSignal): Promise<void>;
   /**
-   * Maintenance.Defragment: this member rewrites its database without the free pages, and may not answer until that is
-   * done. It continues when the call is given up. Only `signal` limits the call.
+   * Maintenance.Defragment. The member rewrites its database without the free pages and may be unresponsive meanwhile.
+   * Use `signal` to set a timeout. Aborting the call does not stop the defragmentation.
    */
   defragment(signal: AbortSignal): Promise<void>;
   /**
-   * KV.Compact: removes superseded values up to that revision, on all members. With `physical` it resolves when this
-   * member's pages are free. Rejects with `compacted` where that was done before.
+   * KV.Compact. Removes superseded values up to `revision` on all members. If `physical` is set, the call waits until
+   * this member has freed the pages. Rejects with `compacted` if the revision is already compacted.
    */
   compact(revision: string, physical: boolean, signal: AbortSignal): Promise<void>;
-  /** Maintenance.Alarm DEACTIVATE, which needs a quorum. An alarm that is not raised is disarmed already. */
+  /** Maintenance.Alarm DEACTIVATE, which needs a quorum. Disarming an inactive alarm is a no-op. */
   disarm(memberId: string, alarm: AlarmName, signal: AbortSignal): Promise<void>;
   /**
-   * Maintenance.HashKV by local evidence: of every key up to that revision. Two members' are comparable at the same
-   * revision and compact revision. Rejects with `compacted` or `future-revision` where it cannot be computed.
+   * Maintenance.HashKV. Hashes all keys in the member's local store up to `revision`. Hashes are comparable only if
+   * both the revision and the compact revision match. Rejects with `compacted` or `future-revision` if out of range.
    */
   hashKv(revision: string, signal: AbortSignal): Promise<KvHash>;
-  /** KV.Range by local evidence: the sizes of at most `countMax` keys from that one on, in their order; not empty. */
+  /**
+   * Returns the sizes of up to `countMax` keys from the local store, in order, starting at the non-empty key `from`.
+   */
   keySizes(from: Uint8Array, countMax: number, signal: AbortSignal): Promise<KeySizes>;
-  /** Open calls and later ones reject with `aborted`. */
+  /** Closes the channel. Pending and future calls reject with `aborted`. */
   close(): void;
 }
 
-/** How a quorum was confirmed. */
 export interface QuorumAnswer {
   /**
-   * The read itself was refused, since etcd's authentication is on and requires a user. It asks a quorum before that.
-   * Which other calls such an etcd refuses depends on its version.
+   * True if etcd confirmed the quorum but then rejected the read because authentication is enabled. In that case etcd
+   * also rejects some other calls, depending on its version.
    */
   readonly needsUser: boolean;
 }
@@ -63,24 +64,24 @@ export type AlarmName = 'NOSPACE' | 'CORRUPT';
 export interface KvHash {
   /** CRC-32C. */
   readonly hash: number;
-  /** Up to which the store was compacted; `0`: never. */
+  /** The revision up to which the store was compacted, or `0` if it was never compacted. */
   readonly compactRevision: string;
 }
 
 export interface KeySizes {
-  /** Bytes of the key and of its value. */
+  /** `bytes` is the combined size of the key and its value. */
   readonly keys: readonly { readonly key: Uint8Array; readonly bytes: number }[];
-  /** There are keys after the last of these. */
+  /** Whether more keys follow this page. */
   readonly more: boolean;
 }
 
-/** Keys and values through one member, linearizable. Keys and values are text, as UTF-8. */
+/** Linearizable reads and writes through a single member. Keys and values are UTF-8 strings. */
 export interface KvClient {
-  /** Resolves when the write is acknowledged; a rejection leaves its outcome open. */
+  /** Resolves when the write is acknowledged. If the call rejects, the write may still have been applied. */
   put(key: string, value: string, signal: AbortSignal): Promise<{ readonly revision: string }>;
-  /** Keys in [from, to) in their order, at most `countMax`. */
+  /** Returns up to `countMax` keys in the range [from, to), in key order. */
   range(from: string, to: string, countMax: number, signal: AbortSignal): Promise<readonly KeyValue[]>;
-  /** As {@link EtcdClient.close}. */
+  /** See {@link EtcdClient.close}. */
   close(): void;
 }
 export interface KeyValue {
@@ -90,31 +91,31 @@ export interface KeyValue {
 }
 
 /**
- * What a backup reads from one member: its entire store, and all changes. No retries. Leaving an iteration, or aborting
- * its signal, ends the call.
+ * The client that backups use to read a member's snapshot and watch all changes. It never retries. To cancel a stream,
+ * stop iterating or abort its signal.
  */
 export interface StreamClient {
   status(signal: AbortSignal): Promise<EtcdStatus>;
   /**
-   * Maintenance.Snapshot: the backend file in pieces of some 32 KiB, and at last 32 bytes that are the SHA-256 of all
-   * before. It ends early only by throwing an {@link EtcdError}.
+   * Maintenance.Snapshot. Yields the backend file in chunks of about 32 KiB, followed by the file's 32-byte SHA-256.
+   * Throws an {@link EtcdError} if the stream is cut short.
    */
   snapshot(signal: AbortSignal): AsyncIterable<Uint8Array>;
   /**
-   * Watches all keys from a revision on, with the answers of `Watch.Watch`: fragments are not joined, progress is
-   * reported. Ends with a cancelled answer or throws an {@link EtcdError}, also when the member loses its leader.
+   * Watches all keys from `startRevision`. Yields the raw responses, including fragments and progress notifications,
+   * until etcd cancels the watch. Throws an {@link EtcdError} if the stream fails or the member loses its leader.
    */
   watchAll(startRevision: bigint, signal: AbortSignal): AsyncIterable<WatchAnswer>;
-  /** Seconds that a lease was granted for; `null` when there is no such lease (any more). */
+  /** Returns the granted TTL of a lease in seconds, or `null` if the lease does not exist. */
   leaseTtl(leaseId: bigint, signal: AbortSignal): Promise<bigint | null>;
-  /** As {@link EtcdClient.hashKv}. */
+  /** See {@link EtcdClient.hashKv}. */
   hashKv(revision: string, signal: AbortSignal): Promise<KvHash>;
   /**
-   * Auth.AuthStatus, which needs a quorum: rises with every change of users and roles, which no watch reports.
-   * `null` where there is no such call: before etcd 3.5.
+   * Returns the auth revision, which increases whenever users or roles change. Watches do not report such changes. The
+   * call needs a quorum. Returns `null` before etcd 3.5, which added Auth.AuthStatus.
    */
   authRevision(signal: AbortSignal): Promise<bigint | null>;
-  /** As {@link EtcdClient.close}. */
+  /** See {@link EtcdClient.close}. */
   close(): void;
 }
 
@@ -122,23 +123,23 @@ export interface StreamClient {
 export interface WatchAnswer {
   readonly clusterId: string;
   readonly memberId: string;
-  /** Of the member's store. Says how far the events went only in an answer without events that reports nothing else. */
+  /** The member's store revision. It indicates the watch's position only in a progress notification. */
   readonly revision: bigint;
   readonly created: boolean;
   readonly cancelled: boolean;
   readonly cancelReason: string;
-  /** Of a watch that was cancelled because its start revision is compacted; else 0. */
+  /** Non-zero only if the watch was cancelled because its start revision has been compacted. */
   readonly compactRevision: bigint;
-  /** More of the same answer follows. */
+  /** Whether more fragments of this response follow. */
   readonly isFragment: boolean;
-  /** `mvccpb.Event` messages as they came. */
+  /** The undecoded `mvccpb.Event` messages. */
   readonly events: readonly Uint8Array[];
 }
 
-/** A member as etcd lists it. */
+/** An entry in etcd's member list. */
 export interface EtcdMember {
   readonly id: string;
-  /** Empty until the member has started and published itself. */
+  /** Empty until the member has started and published its attributes. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
@@ -149,7 +150,7 @@ export interface EtcdStatus {
   readonly version: string;
   readonly clusterId: string;
   readonly memberId: string;
-  /** `null` while it knows no leader. */
+  /** `null` if the member has no leader. */
   readonly leaderId: string | null;
   readonly isLearner: boolean;
   readonly raftTerm: string;
@@ -159,56 +160,56 @@ export interface EtcdStatus {
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
   readonly errors: readonly string[];
-  /** The oldest minor that can read the member's files, as `3.5.0`; `null` before 3.6, and while etcd cannot tell. */
+  /** The oldest version that can read the member's files, e.g. `3.5.0`. `null` if unknown or before etcd 3.6. */
   readonly storageVersion: string | null;
-  /** The minor that the cluster is prepared to go back to, as `3.5.0`; `null`: none, and before 3.6. */
+  /** The downgrade target version, e.g. `3.5.0`. `null` if no downgrade is enabled or before etcd 3.6. */
   readonly downgradeTo: string | null;
 }
 
-/** What asking an etcd member can end in. */
+/** A failed request to an etcd member. */
 export class EtcdError extends CodedError<
-  /** Nobody answers at its address, or the connection broke. */
+  /** The member is unreachable, or the connection was lost. */
   | 'unavailable'
-  /** It did not answer in time. It may have done what it was asked for. */
+  /** The member did not respond in time. The request may still have been applied. */
   | 'timeout'
-  /** The caller gave up. */
+  /** The caller aborted the request. */
   | 'aborted'
-  /** It knows no leader, so it answers nothing that needs one. */
+  /** The request needs a leader, but the member has none. */
   | 'no-leader'
-  /** It refuses a change of members while too few of them are healthy. */
+  /** etcd rejected a membership change because too few members are healthy. */
   | 'unhealthy-cluster'
   | 'member-not-found'
   | 'member-exists'
-  /** Another member has that peer URL. */
+  /** Another member already uses the peer URL. */
   | 'peer-url-exists'
-  /** The cluster has as many learners as it takes. */
+  /** The cluster already has the maximum number of learners. */
   | 'too-many-learners'
   /** The learner is too far behind to be promoted. */
   | 'learner-not-ready'
   /** Only a learner can be promoted. */
   | 'not-a-learner'
-  /** The cluster is prepared for an older minor already. */
+  /** A downgrade is already enabled. */
   | 'downgrade-enabled'
-  /** No downgrade can be cancelled, as none is enabled. */
+  /** There is no downgrade to cancel. */
   | 'no-downgrade'
-  /** Leadership can only be moved by who has it. */
+  /** Only the leader can transfer leadership. */
   | 'not-leader'
-  /** A learner does not serve this. */
+  /** Learners do not support this request. */
   | 'refused-on-learner'
-  /** Writes are refused: a member’s database has reached its quota, and the alarm stands. */
+  /** Writes are rejected because a member's database reached its quota and the NOSPACE alarm is active. */
   | 'no-space'
-  /** Reads and writes are refused: a member was found to differ from the others, and the alarm stands. */
+  /** Reads and writes are rejected because a member's data is inconsistent and the CORRUPT alarm is active. */
   | 'corrupt-cluster'
-  /** Its authentication is on, and it answers nobody without a name. */
+  /** Authentication is enabled, so etcd rejects anonymous requests. */
   | 'needs-user'
-  /** That revision was compacted. */
+  /** The requested revision has been compacted. */
   | 'compacted'
-  /** That revision is yet to come. */
+  /** The requested revision does not exist yet. */
   | 'future-revision'
-  /** The answer is larger than is taken: ask for less at once. */
+  /** The response exceeds the client's size limit. Request less data at a time. */
   | 'answer-too-large'
-  /** The answer is not what etcd's API promises. */
+  /** The response does not conform to etcd's API. */
   | 'protocol'
-  /** Anything else that etcd said; the message has it. */
+  /** Any other etcd error. See the message for details. */
   | 'other'
 > {}

@@ -1,9 +1,9 @@
 import { EtcdError } from './port.ts';
 
 /**
- * The part of the protobuf wire format that etcd's messages use: varints and length-delimited fields, with 64-bit integers
- * as BigInt. Written by hand, since loading a reflection library would take longer than all the rest of a supervisor's
- * start.
+ * The subset of the protobuf wire format that etcd's messages use: varints and length-delimited fields. 64-bit integers
+ * are represented as BigInt. No protobuf library is used, because loading one would more than double the supervisor's
+ * startup time.
  */
 export type ProtoFields = ReadonlyMap<number, readonly ProtoValue[]>;
 export type ProtoValue = bigint | Uint8Array;
@@ -13,10 +13,10 @@ const FIXED64 = 1;
 const DELIMITED = 2;
 const FIXED32 = 5;
 const VARINT_BYTES_MAX = 10;
-/** Bytes of the longest varint that a plain number holds exactly. */
+/** Varints of up to this many bytes fit in a JavaScript number without losing precision. */
 const NUMBER_VARINT_BYTES = 7;
 
-/** Every field of a message, repeated ones in order. Throws an {@link EtcdError} `protocol` on malformed bytes. */
+/** Decodes all fields, keeping repeated values in order. Throws an {@link EtcdError} on malformed input. */
 export function decodeFields(bytes: Uint8Array): ProtoFields {
   const fields = new Map<number, ProtoValue[]>();
   let offset = 0;
@@ -33,7 +33,7 @@ export function decodeFields(bytes: Uint8Array): ProtoFields {
   return fields;
 }
 
-/** The last value of a scalar field, 0 where it is absent, as protobuf has it. */
+/** Returns the last value of a scalar field, or 0 if the field is absent, as protobuf specifies. */
 export function uint64Of(fields: ProtoFields, number: number): bigint {
   const value = fields.get(number)?.at(-1);
   if (value === undefined) return 0n;
@@ -54,7 +54,7 @@ export function textsOf(fields: ProtoFields, number: number): readonly string[] 
 
 export const textOf = (fields: ProtoFields, number: number): string => textsOf(fields, number).at(-1) ?? '';
 
-/** One field of a message to be sent. Zero and `false` are left out, as protobuf has it. */
+/** A field of an outgoing message. Zero and `false` are protobuf defaults and are not encoded. */
 export type ProtoField = readonly [number: number, value: bigint | boolean | string | Uint8Array];
 
 export function encodeFields(fields: readonly ProtoField[]): Buffer {
@@ -81,17 +81,17 @@ function readValue(bytes: Uint8Array, start: number, wireType: number): { value:
 }
 
 function readSlice(bytes: Uint8Array, start: number, length: number): { value: Uint8Array; end: number } {
-  if (start + length > bytes.length) throw malformed('a field ends beyond the message');
+  if (start + length > bytes.length) throw malformed('a field extends past the end of the message');
   return { value: bytes.subarray(start, start + length), end: start + length };
 }
 
 function readVarint(bytes: Uint8Array, start: number): { value: bigint; end: number } {
-  // Nearly all integers fit a plain number and are read as one, since a backup reads millions.
+  // Fast path without BigInt arithmetic. A backup decodes millions of integers, and nearly all are small.
   let low = 0;
   let index = 0;
   for (let factor = 1; index < NUMBER_VARINT_BYTES; index += 1, factor *= 128) {
     const byte = bytes[start + index];
-    if (byte === undefined) throw malformed('an integer does not end');
+    if (byte === undefined) throw malformed('unterminated varint');
     low += (byte & 0x7f) * factor;
     if (byte < 0x80) return { value: BigInt(low), end: start + index + 1 };
   }
@@ -102,7 +102,7 @@ function readVarint(bytes: Uint8Array, start: number): { value: bigint; end: num
     value |= BigInt(byte & 0x7f) << BigInt(7 * index);
     if (byte < 0x80) return { value: BigInt.asUintN(64, value), end: start + index + 1 };
   }
-  throw malformed('an integer does not end');
+  throw malformed('unterminated varint');
 }
 
 function varint(value: bigint): Buffer {
@@ -116,7 +116,6 @@ function varint(value: bigint): Buffer {
   return Buffer.from(bytes);
 }
 
-/** What etcd sent is not what its API promises. */
 export function malformed(what: string): EtcdError {
-  return new EtcdError('protocol', `etcd answered with a malformed message: ${what}`);
+  return new EtcdError('protocol', `etcd sent a malformed message: ${what}`);
 }

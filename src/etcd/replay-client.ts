@@ -4,12 +4,12 @@ import { headerOf, type UnaryMethod } from './messages.ts';
 import { EtcdError } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
-/** A replay writes complete revisions, and leases with given ids. */
+/** The client used to replay a backup. It writes one complete revision at a time and recreates leases by ID. */
 export interface ReplayClient {
-  /** One transaction of all of them; resolves with its revision. */
+  /** Applies all operations in a single transaction and returns the resulting revision. */
   write(operations: readonly ReplayOperation[], signal: AbortSignal): Promise<bigint>;
   grantLease(id: bigint, ttlSeconds: bigint, signal: AbortSignal): Promise<void>;
-  /** Ids of all leases. */
+  /** Returns the IDs of all leases. */
   leases(signal: AbortSignal): Promise<readonly bigint[]>;
   close(): void;
 }
@@ -17,12 +17,12 @@ export type ReplayOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array; readonly lease: bigint }
   | { readonly type: 'delete'; readonly key: Uint8Array };
 
-/** A revision may be large. */
+/** The timeout is long because a single revision can be very large. */
 const WRITE_MS_MAX = 600_000;
 
-/** Of exactly one member that nobody else writes to. */
+/** Creates a client for a single member, which must have no other writers. */
 export function createReplayClient(endpoint: EtcdEndpoint, clock: Clock): ReplayClient {
-  // A revision may be as large as the transaction that made it, and the answer has a part for each of its writes.
+  // Disable the size limits, because a transaction can be very large and its response has one entry per write.
   const { call, close } = openChannel(endpoint, clock, {
     'grpc.max_send_message_length': -1,
     'grpc.max_receive_message_length': -1,

@@ -13,28 +13,28 @@ import { EtcdError, type StreamClient, type WatchAnswer } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
 /**
- * Bytes that may be under way: with HTTP/2's own 64 KiB a snapshot waits for the network after every second piece.
- * It bounds what a slow reader has to hold.
+ * The HTTP/2 flow-control window, which also limits how much data is buffered for a slow reader. With the default of 64
+ * KiB, a snapshot would wait for a network round trip after every second chunk.
  */
 const FLOW_CONTROL_BYTES = 4 * 1024 * 1024;
 
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot';
 const WATCH_PATH = '/etcdserverpb.Watch/Watch';
 
-/** As key and as range end: every key there is. */
+/** Using this value as both the key and the range end selects all keys. */
 const EVERY_KEY = new Uint8Array([0]);
 
-/** A client of exactly one member. Connects at the first call. */
+/** Creates a client for a single member. The client connects on the first call. */
 export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): StreamClient {
   const { client, call, closed, close } = openChannel(endpoint, clock, {
     'grpc-node.flow_control_window': FLOW_CONTROL_BYTES,
-    // One revision may be as large as its transaction, whatever --max-request-bytes allows.
+    // No size limit, because a single revision can be as large as --max-request-bytes allows.
     'grpc.max_receive_message_length': -1,
   });
   return {
     status: (signal) => call(statusMethod, null, signal),
     snapshot: (signal) =>
-      answersOf('Snapshot', [signal, closed], () =>
+      readResponses('Snapshot', [signal, closed], () =>
         client.makeServerStreamRequest(
           SNAPSHOT_PATH,
           () => encodeFields([]),
@@ -45,8 +45,8 @@ export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): Stream
         ),
       ),
     watchAll: (startRevision, signal) => {
-      const answers = answersOf('Watch', [signal, closed], () => {
-        // Without it a member that has lost its leader sends nothing.
+      const responses = readResponses('Watch', [signal, closed], () => {
+        // Without `hasleader`, the watch would silently stall when the member loses its leader.
         const metadata = new Metadata();
         metadata.set('hasleader', 'true');
         const stream: ClientDuplexStream<Buffer, WatchAnswer> = client.makeBidiStreamRequest(
@@ -59,9 +59,9 @@ export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): Stream
         stream.write(watchRequest(startRevision));
         return stream;
       });
-      return untilCancelled(answers);
+      return untilCancelled(responses);
     },
-    // grpc-js takes a null for "no message came".
+    // The result is wrapped in an object, because grpc-js treats null as a missing response.
     leaseTtl: async (leaseId, signal) => (await call(leaseTtlMethod, leaseId, signal)).grantedSeconds,
     hashKv: (revision, signal) => askHashKv(call, revision, signal),
     authRevision: async (signal) => {
@@ -77,7 +77,7 @@ export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): Stream
   };
 }
 
-/** WatchRequest.create_request: all keys, with progress, in fragments. */
+/** Encodes a WatchCreateRequest for all keys, with progress notifications and fragmentation enabled. */
 function watchRequest(startRevision: bigint): Buffer {
   const create = encodeFields([
     [1, EVERY_KEY],
@@ -94,7 +94,7 @@ const leaseTtlMethod: UnaryMethod<bigint, { readonly grantedSeconds: bigint | nu
   encode: (leaseId) => encodeFields([[1, leaseId]]),
   decode: (bytes) => {
     const fields = decodeFields(bytes);
-    // TTL is -1 for a lease that is not there.
+    // The TTL is -1 if the lease does not exist.
     const isGone = BigInt.asIntN(64, uint64Of(fields, 3)) < 0n;
     return { grantedSeconds: isGone ? null : uint64Of(fields, 4) };
   },
@@ -126,18 +126,18 @@ function decodeWatchAnswer(bytes: Buffer): WatchAnswer {
   };
 }
 
-/** After a cancelled watch the stream stays open for others. */
+/** Stops after the watch is cancelled, because etcd keeps the stream open for other watches. */
 async function* untilCancelled(
-  answers: AsyncIterable<WatchAnswer>,
+  responses: AsyncIterable<WatchAnswer>,
 ): AsyncGenerator<WatchAnswer, void, undefined> {
-  for await (const answer of answers) {
-    yield answer;
-    if (answer.cancelled) return;
+  for await (const response of responses) {
+    yield response;
+    if (response.cancelled) return;
   }
 }
 
-/** The answers of a stream, one at a time: a slow reader slows the member down. */
-async function* answersOf<Answer>(
+/** Yields the responses of a stream one at a time, so that a slow reader applies backpressure to the member. */
+async function* readResponses<Answer>(
   name: string,
   signals: readonly AbortSignal[],
   open: () => ClientReadableStream<Answer>,
@@ -145,11 +145,11 @@ async function* answersOf<Answer>(
   if (signals.some((signal) => signal.aborted)) throw new EtcdError('aborted', `${name}: aborted`);
   const stream = open();
   const cancel = (): void => stream.cancel();
-  // Errors after the end of the iteration do not matter.
+  // Ignore errors that arrive after the iteration has finished.
   stream.on('error', () => undefined);
   for (const signal of signals) signal.addEventListener('abort', cancel, { once: true });
   try {
-    for await (const answer of stream) yield answer as Answer;
+    for await (const response of stream) yield response as Answer;
   } catch (error) {
     if (error instanceof EtcdError) throw error;
     const { code, details } = error as ServiceError;

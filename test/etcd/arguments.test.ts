@@ -21,7 +21,7 @@ const start = (version: string, changes: Partial<EtcdStart> = {}): EtcdStart => 
   ...changes,
 });
 
-test('a first start of 3.4', () => {
+test('builds the arguments for the first start of etcd 3.4', () => {
   expect(etcdArguments(start('3.4.23'))).toEqual([
     '--name=etcd-0',
     '--data-dir=/volume/epoch-1/data',
@@ -46,7 +46,7 @@ test('a first start of 3.4', () => {
   ]);
 });
 
-test('an etcd 3.4 that can take over the data of 3.5 gets the option for it', () => {
+test('passes --next-cluster-version-compatible to the etcd 3.4 releases that support it', () => {
   const flag = '--next-cluster-version-compatible=true';
   const has = (version: string): boolean => etcdArguments(start(version)).includes(flag);
   expect(['3.4.31', '3.4.32', '3.5.36'].map(has)).toEqual([false, true, false]);
@@ -56,11 +56,11 @@ test.for([
   ['3.5.16', ['--experimental-initial-corrupt-check=true']],
   ['3.6.4', ['--feature-gates=InitialCorruptCheck=true']],
   ['3.7.0', ['--feature-gates=InitialCorruptCheck=true']],
-] as const)('the check of data before serving is named as %s names it', ([version, expected]) => {
+] as const)('uses the correct initial corruption check flag for etcd %s', ([version, expected]) => {
   expect(etcdArguments(start(version)).slice(-2)).toEqual(['--metrics=basic', ...expected]);
 });
 
-test.for(['3.4.23', '3.5.30', '3.6.4'])('%s can be started without that check', (version) => {
+test.for(['3.4.23', '3.5.30', '3.6.4'])('etcd %s can start without the corruption check', (version) => {
   const unchecked = etcdArguments(start(version, { unchecked: true }));
   const checked = etcdArguments(start(version));
   expect(unchecked).toEqual(checked.filter((argument) => !/corrupt-?check/i.test(argument)));
@@ -75,6 +75,6 @@ test.for([
   ['agent-1.example', ['127.0.0.1', '10.0.0.1'], ['0.0.0.0']],
   ['fd00::1', ['127.0.0.1', 'fd00::1'], ['fd00::1', '127.0.0.1']],
   ['fd00::2', ['127.0.0.1'], ['::']],
-] as const)('for %s among %j it binds %j', ([host, local, expected]) => {
+] as const)('host %s with local addresses %j binds %j', ([host, local, expected]) => {
   expect(listenHosts(host, local)).toEqual(expected);
 });

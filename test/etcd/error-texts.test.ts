@@ -27,15 +27,15 @@ test.for([
   expect(error.message).toBe(`MemberAdd: ${detail}`);
 });
 
-test('the message of a refusal for lack of a user explains it', () => {
+test('explains the error that etcd returns for an anonymous request', () => {
   const error = etcdErrorOf('Snapshot', 2, 'auth: user name is empty', null);
   expect(error.code).toBe('needs-user');
   expect(error.message).toBe(
-    'Snapshot: etcd’s authentication is on, and no user is known here: auth: user name is empty',
+    'Snapshot: etcd authentication is enabled, but etcd-mesos has no etcd user: auth: user name is empty',
   );
 });
 
-test('a refusal for lack of permission proves a quorum', () => {
+test('a permission error proves that there is a quorum', () => {
   expect(provesQuorum('etcdserver: permission denied')).toBe(true);
   expect(provesQuorum('etcdserver: user name is empty')).toBe(true);
   expect(provesQuorum('etcdserver: no leader')).toBe(false);

@@ -5,7 +5,7 @@ const removed =
   '{"level":"warn","ts":"2026-11-23T02:35:12.452Z","caller":"etcdserver/server.go:1078","msg":"server error",' +
   '"error":"the member has been permanently removed from the cluster"}';
 
-test('a JSON line becomes its message and error', () => {
+test('extracts the message and error from a JSON log line', () => {
   const words = createLastWords();
   words.add(removed);
   expect(words.text()).toBe('server error: the member has been permanently removed from the cluster');
@@ -17,14 +17,14 @@ test.for([
   ['{"level":"panic","msg":"failed to open WAL"}', 'failed to open WAL'],
   ['{"broken', 'the next line'],
   ['goroutine 1 [running]:', 'the next line'],
-] as const)('after %j the last words are %j', ([line, expected]) => {
+] as const)('after the log line %j, the exit reason is %j', ([line, expected]) => {
   const words = createLastWords();
   words.add(line);
   words.add('the next line');
   expect(words.text()).toBe(expected);
 });
 
-test('the last words are the first fatal line, not the trace after it', () => {
+test('the exit reason is the first fatal line, not the stack trace that follows', () => {
   const words = createLastWords();
   words.add('{"level":"info","msg":"starting"}');
   words.add('{"level":"fatal","msg":"discovery failed","error":"no space left on device"}');
@@ -32,7 +32,7 @@ test('the last words are the first fatal line, not the trace after it', () => {
   expect(words.text()).toBe('discovery failed: no space left on device');
 });
 
-test('without one they are the last line', () => {
+test('the exit reason is the last line if no line is fatal', () => {
   const words = createLastWords();
   expect(words.text()).toBe('');
   words.add('{"level":"error","msg":"bad"}');

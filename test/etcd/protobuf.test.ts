@@ -4,7 +4,7 @@ import { statusMethod } from '../../src/etcd/messages.ts';
 import { EtcdError } from '../../src/etcd/port.ts';
 import { decodeFields, encodeFields, type ProtoField, textsOf, uint64Of } from '../../src/etcd/protobuf.ts';
 
-test('64-bit integers, texts and flags come back as they were, repeated ones in order', () => {
+test('round-trips 64-bit integers, strings, booleans and repeated fields', () => {
   const bytes = encodeFields([
     [1, 2n ** 64n - 1n],
     [2, 'a'],
@@ -19,7 +19,7 @@ test('64-bit integers, texts and flags come back as they were, repeated ones in 
   expect(fields.has(4)).toBe(false);
 });
 
-test('any malformed bytes throw a typed error', () => {
+test('malformed input throws a typed error', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
       try {
@@ -31,7 +31,7 @@ test('any malformed bytes throw a typed error', () => {
   );
 });
 
-test('a status is read with hex ids, decimal positions and no leader', () => {
+test('decodes a leaderless status with hex IDs and decimal indexes', () => {
   const header = encodeFields([
     [1, 0xe013e6057f0d5f2fn],
     [2, 0x0fn],
@@ -67,7 +67,7 @@ test('a status is read with hex ids, decimal positions and no leader', () => {
   });
 });
 
-test('a status has the version that the cluster is prepared to go back to', () => {
+test('a status includes the downgrade target version', () => {
   const told = (info: readonly ProtoField[]) => {
     const bytes = encodeFields([
       [11, '3.5.0'],
