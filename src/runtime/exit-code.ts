@@ -30,14 +30,14 @@ const EXIT = {
   etcd: 7,
   notFirstStart: 8,
   artifact: 9,
-  /** An option has changed that cannot change. */
+  /** An immutable option was changed. */
   frozen: 10,
   /** An unexpected error, which is a bug. */
   internal: 70,
 } as const;
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/** The exit code for an error that ended a command. */
+/** Returns the exit code for the error that a command failed with. */
 export function exitCodeOf(error: unknown): ExitCode {
   if (error instanceof OptionsError) return EXIT.badOptions;
   if (error instanceof StartError) return START_CODES[error.code];
@@ -58,7 +58,7 @@ export function exitCodeOf(error: unknown): ExitCode {
 
 const isBadInput = ({ code }: RestoreError): boolean => code === 'bad-target' || code === 'bad-output';
 
-/** If the scheduler of a local cluster has ended, its exit code is used. */
+/** If the scheduler of a local cluster has exited, its exit code is passed through. */
 function trialCode({ code, exitCode }: LocalTrialError): ExitCode {
   if (code === 'directory-unusable') return EXIT.badOptions;
   if (code === 'directory-in-use') return EXIT.state;

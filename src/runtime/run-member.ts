@@ -21,9 +21,9 @@ import { createProcesses } from './machine/processes.ts';
 import { StartError } from './start-error.ts';
 
 /**
- * Runs `etcd-mesos run-member`, the supervisor of a member, which is configured by {@link LAUNCH_VARIABLE}. Its own log
- * goes to stdout as JSON, the log of etcd to stderr. Resolves when etcd has ended after `signal` has aborted. Rejects
- * with a {@link StartError}, an `EtcdBinaryError`, an `OrderKeyError` or an `OrphanError`.
+ * Runs `etcd-mesos run-member`, a member's supervisor, with the configuration in {@link LAUNCH_VARIABLE}. The
+ * supervisor logs JSON to stdout and forwards etcd's log to stderr. Resolves once `signal` has aborted and etcd has
+ * exited. Rejects with a {@link StartError}, an `EtcdBinaryError`, an `OrderKeyError` or an `OrphanError`.
  */
 export async function runMember(options: {
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -67,7 +67,7 @@ export async function runMember(options: {
   const running = supervisor.run(signal);
   try {
     const server = await serve(supervisor, running, { launch, hosts, log });
-    // The client is needed when etcd has started. It is loaded now, while the supervisor waits for orders.
+    // Preload the etcd client while the supervisor is idle, so that it is ready when etcd starts.
     void loadEtcdClient();
     await running;
     await server?.close();
@@ -77,7 +77,7 @@ export async function runMember(options: {
   }
 }
 
-/** Returns a function that loads the client for etcd once. */
+/** Returns a function that imports the etcd client on first use. */
 function createClientLoader(clock: Clock): () => Promise<{ connect(url: string): EtcdClient }> {
   const load = async () => {
     const [{ createEtcdClient }, { createHttpTransport }] = await Promise.all([
@@ -98,7 +98,7 @@ function volumeOptions({ wal, storage }: Launch, sandbox: string): FileVolumeOpt
 
 /** Parses the configuration of a member's task. Throws a {@link StartError}. */
 export function readLaunch(text: string | undefined): Launch {
-  const hint = 'Do not start run-member yourself: the scheduler starts it as a Mesos task.';
+  const hint = 'Do not start run-member yourself. The scheduler starts it as a Mesos task.';
   if (text === undefined || text === '') {
     throw new StartError('launch-unusable', `${LAUNCH_VARIABLE} is not set`, { hint });
   }
@@ -113,7 +113,7 @@ export function readLaunch(text: string | undefined): Launch {
   throw new StartError('launch-unusable', `${LAUNCH_VARIABLE}: ${z.prettifyError(parsed.error)}`, { hint });
 }
 
-/** Waits until the volume was read. Before that, the status would describe an empty volume. */
+/** Starts the HTTP server only after the volume has been read. Until then, the status shows an empty volume. */
 async function serve(
   supervisor: Supervisor,
   running: Promise<void>,
@@ -129,7 +129,7 @@ async function serve(
     const code = error.code === 'port-in-use' ? 'port-in-use' : 'cannot-listen';
     throw new StartError(code, holder === null ? error.message : `${error.message}; ${holder}`, {
       cause: error,
-      hint: 'Mesos has reserved the port for this task, so the other process uses it without Mesos.',
+      hint: 'Mesos allocated the port to this task. Check whether a process outside Mesos is using it.',
     });
   }
 }

@@ -1,23 +1,23 @@
 import { CodedError } from '../base/errors.ts';
 
-/** Why the scheduler or a supervisor cannot start. Wrong options and errors of other modules have their own classes. */
+/** The scheduler or a supervisor cannot start. Invalid options and module-specific failures use other classes. */
 export class StartError extends CodedError<
-  /** The file of --config. */
+  /** The --config file cannot be read or parsed. */
   | 'config-unreadable'
-  /** A file with a token or a secret. */
+  /** A token or secret file is unreadable or invalid. */
   | 'secret-unreadable'
-  /** A file with CA certificates. */
+  /** A CA certificate file is unreadable or invalid. */
   | 'ca-unusable'
-  /** The order key cannot be used. */
+  /** The key for signing orders cannot be read or stored. */
   | 'state-unusable'
-  /** The members know an order key that is missing. */
+  /** A cluster exists, but the signing key that its members trust is missing. */
   | 'order-key-missing'
   /** The configuration of a member's task is missing or invalid. */
   | 'launch-unusable'
   | 'port-in-use'
   | 'cannot-listen'
-  /** The directory of --archive. */
+  /** The --archive path is not a directory. */
   | 'archive-unusable'
-  /** The tarball to serve. */
+  /** The tarball is unreadable or has the wrong checksum. */
   | 'artifact-unusable'
 > {}

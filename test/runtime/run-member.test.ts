@@ -16,7 +16,7 @@ const launch = {
   etcd: {},
 };
 
-test('a launch gets the defaults of etcd', () => {
+test('a launch configuration is completed with the default etcd settings', () => {
   expect(readLaunch(JSON.stringify(launch)).etcd).toMatchObject({ heartbeatIntervalMs: 100 });
 });
 
@@ -28,7 +28,7 @@ test.for([
   ['a wrong port', JSON.stringify({ ...launch, ports: { ...launch.ports, peer: 0 } }), 'ports.peer'],
   ['an unknown field', JSON.stringify({ ...launch, colour: 'red' }), 'colour'],
   ['a wrong slot', JSON.stringify({ ...launch, slot: 'member-1' }), 'etcd-0'],
-] as const)('a launch with %s is rejected', ([, text, message]) => {
+] as const)('a launch configuration with %s is rejected', ([, text, message]) => {
   expect(() => readLaunch(text)).toThrow(
     expect.objectContaining({ code: 'launch-unusable', message: expect.stringContaining(message) }) as Error,
   );

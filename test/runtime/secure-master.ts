@@ -81,7 +81,7 @@ export async function startSecureMaster(
   };
 }
 
-/** Returns the claims of a token; `null` if the account's key has not signed it. */
+/** Returns a token's claims, or `null` if the token is not signed with the account's key. */
 function claimsOf(token: string, accountKey: KeyObject): { uid: string; exp: number } | null {
   const [head = '', payload = '', signature = ''] = token.split('.');
   const signed = Buffer.from(`${head}.${payload}`, 'utf8');

@@ -13,30 +13,27 @@ import { readSecret } from '../machine/secret-file.ts';
 import { StartError } from '../start-error.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 
-/** Where an archive is, as options name it. */
+/** The location of an archive, as specified on the command line. */
 export interface ArchivePlace {
   /** A directory, or `s3://bucket/prefix`. */
   readonly archive: string;
-  /** Default: Amazon's. With its scheme. */
+  /** The endpoint URL, including the scheme. Defaults to Amazon S3. */
   readonly s3Endpoint?: string;
-  /** Default: the one that AWS' own tools use. */
+  /** Defaults to the region that the AWS CLI would use. */
   readonly s3Region?: string;
   readonly s3PathStyle?: true;
   /** A PEM file. */
   readonly s3CaFile?: string;
-  /** A file with the key of an encrypted archive. */
+  /** The file that contains the archive's encryption key. */
   readonly keyFile?: string;
 }
 
-/**
- * Opens an archive for reading: nothing is written there. Rejects with an `ArchiveError`, an {@link ArchiveStoreError}
- * or a {@link StartError}.
- */
+/** Opens an archive read-only. Rejects with an `ArchiveError`, `ArchiveStoreError` or `StartError`. */
 export async function openArchiveToRead(place: ArchivePlace, signal: AbortSignal): Promise<Archive> {
   return await openArchiveToChange(place, { readOnly: true }, signal);
 }
 
-/** As {@link openArchiveToRead}, also for writing unless `readOnly` is set. */
+/** Like {@link openArchiveToRead}, but also allows writing unless `readOnly` is set. */
 export async function openArchiveToChange(
   place: ArchivePlace,
   options: { readonly readOnly: boolean },
@@ -44,26 +41,26 @@ export async function openArchiveToChange(
 ): Promise<Archive> {
   const key = place.keyFile === undefined ? null : await readArchiveKey('--key-file', place.keyFile);
   const store = await openArchiveStore(place, options, signal);
-  const known = key === null ? store : sealedStore(store, key);
-  return await openArchive(known, { archiveId: null, owner: null }, signal);
+  const decrypted = key === null ? store : sealedStore(store, key);
+  return await openArchive(decrypted, { archiveId: null, owner: null }, signal);
 }
 
 export function isInS3(archive: string): boolean {
   return /^s3:/i.test(archive);
 }
 
-/** Reads the key of an encrypted archive. Rejects with a {@link StartError} `secret-unreadable`. */
+/** Reads an archive's encryption key. Rejects with a {@link StartError} (`secret-unreadable`) on failure. */
 export async function readArchiveKey(option: string, file: string): Promise<ArchiveKey> {
   const key = archiveKeyOf(await readSecret(option, file));
   if (key !== null) return key;
   throw new StartError('secret-unreadable', `${file} (${option}) does not contain a key`, {
-    hint: 'It must contain 64 hex digits. To create a key, use `openssl rand -hex 32`.',
+    hint: 'The file must contain 64 hex digits. To create a key, use `openssl rand -hex 32`.',
   });
 }
 
 /**
- * Opens the directory or bucket; its objects may be encrypted. Rejects with an {@link ArchiveStoreError}.
- * @param options.readOnly nothing is made or written there
+ * Opens the directory or bucket, without the encryption layer. Rejects with an {@link ArchiveStoreError}.
+ * @param options.readOnly if true, nothing is created or written
  */
 export async function openArchiveStore(
   place: Omit<ArchivePlace, 'keyFile'>,
@@ -75,7 +72,7 @@ export async function openArchiveStore(
     if (!/^\w+:\/\//.test(place.archive)) {
       return await openDirectoryArchiveStore(place.archive, options);
     }
-    throw new ArchiveStoreError('unsuitable', `${place.archive} cannot be an archive`, {
+    throw new ArchiveStoreError('unsuitable', `${place.archive} is not a valid archive location`, {
       hint: 'Use a directory, or s3://bucket/prefix.',
     });
   }
@@ -108,8 +105,8 @@ async function certificatesIn(file: string): Promise<string> {
 }
 
 /**
- * Reads all of an archive and, if `restores` is set, tests that it can be restored. Temporary files are in a directory
- * below `within`, which is removed in the end.
+ * Reads the entire archive and, if `restores` is set, tests that it can be restored. Temporary files go into a
+ * subdirectory of `within` and are removed afterwards.
  */
 export async function verifyWithin(
   archive: Archive,
@@ -122,7 +119,7 @@ export async function verifyWithin(
   );
 }
 
-/** Makes a new full backup from the newest one and the log. Temporary files as for {@link verifyWithin}. */
+/** Creates a full backup from the newest full backup and the log. Temporary files go under `within`. */
 export async function synthesizeWithin(
   archive: Archive,
   options: Pick<SynthesisOptions, 'epoch' | 'onProgress' | 'signal'> & { readonly within: string | null },

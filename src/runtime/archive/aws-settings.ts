@@ -4,7 +4,7 @@ import { externalDataInterceptor } from '@smithy/core/config';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { readTextFile } from '../machine/text-file.ts';
 
-/** The files in which AWS' tools keep region and credentials, and the variables that name other files. */
+/** The AWS config and credentials files, each with the environment variable that overrides its path. */
 const FILES = [
   ['AWS_CONFIG_FILE', 'config'],
   ['AWS_SHARED_CREDENTIALS_FILE', 'credentials'],
@@ -23,9 +23,9 @@ const VARIABLES = [
 let problems: readonly string[] = [];
 
 /**
- * Reads the region and the credentials for the S3 client, with the same tolerance as our own files. The client itself
- * would find no profile in UTF-16, wait for ever for a pipe, and sign with a line break. It keeps using the present
- * content of the files until this is called again.
+ * Loads the AWS region and credentials for the S3 client with our own, more tolerant file reader. On its own, the client
+ * cannot parse UTF-16 files, blocks forever on a pipe, and treats a trailing newline as part of a key. The file
+ * contents are cached until this function is called again.
  */
 export async function readAwsSettings(): Promise<void> {
   for (const name of VARIABLES) {
@@ -54,7 +54,7 @@ export async function readAwsSettings(): Promise<void> {
 }
 
 /**
- * Why credentials may be missing. Only to be reported if there are none, since they may come from elsewhere, as from
- * the machine.
+ * Returns the problems found while loading the AWS settings. Report them only if no credentials were found, because
+ * credentials can also come from other sources, such as the instance role.
  */
 export const problemsOfAwsSettings = (): readonly string[] => problems;

@@ -18,19 +18,19 @@ import { syncDirectory } from '../../member/durable-file.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { GrowingFile, readFileParts, writeNewFile } from './object-file.ts';
 
-/** Objects are written here, then renamed or linked. No key begins with a dot. */
+/** The directory for temporary files ("drafts"). Its name cannot clash with a key, as no key starts with a dot. */
 const DRAFTS = '.drafts';
-/** A draft that was not written to for so long was left by a crash. */
+/** A temporary file that has not been modified for this long is assumed to be left over from a crash. */
 const DRAFT_AGE_MS_MAX = 24 * 60 * 60 * 1000;
 const DIRECTORY_MODE = 0o700;
 
 /**
- * Opens an archive in a directory: on a disk, or on a mount that all schedulers share. An object is written to a draft
- * and synced, then it gets its name and the directory is synced: so a crash leaves all of it or nothing but a draft.
- * New names are hard links, since of two writers only one gets the name, also over NFS.
+ * Opens an archive in a directory, either on a local disk or on a mount that all schedulers share. Each object is
+ * written to a temporary file, synced and moved into place, and then the directory is synced. A crash therefore never
+ * leaves a partial object. Exclusive creation uses hard links, because `link` is atomic even over NFS.
  *
- * Rejects with an {@link ArchiveStoreError} if the directory cannot be made or written, or does not take hard links.
- * @param options.readOnly nothing is made: the directory must exist, and only be readable.
+ * Rejects with an {@link ArchiveStoreError} if the directory cannot be created or written, or lacks hard link support.
+ * @param options.readOnly if true, the directory must already exist, and only read access is needed
  */
 export async function openDirectoryArchiveStore(
   root: string,
@@ -66,7 +66,7 @@ export async function openDirectoryArchiveStore(
     try {
       return await directory.put(file, parts(), options);
     } catch (error) {
-      throw error === contentError ? error : storeError(root, `${key} was not stored`, error);
+      throw error === contentError ? error : storeError(root, `${key} could not be stored`, error);
     }
   };
 
@@ -87,28 +87,28 @@ export async function openDirectoryArchiveStore(
     remove: async (key, signal) => {
       throwIfAborted(signal);
       const file = directory.pathOf(key);
-      await attempt(`${key} was not removed`, async () => await unlessAbsent(directory.remove(file)));
+      await attempt(`${key} could not be removed`, async () => await unlessAbsent(directory.remove(file)));
     },
     growing: {
       create: async (key, first, signal) => {
         await put(key, first, { ifAbsent: true, signal });
         const open = async () => await GrowingFile.open(directory.pathOf(key));
-        const file = await attempt(`${key} cannot be appended to`, open);
+        const file = await attempt(`cannot append to ${key}`, open);
         return {
           append: async (bytes) =>
-            await attempt(`${key} was not appended to`, async () => await file.append(bytes)),
-          close: async () => await attempt(`${key} was not closed`, async () => await file.close()),
+            await attempt(`failed to append to ${key}`, async () => await file.append(bytes)),
+          close: async () => await attempt(`${key} could not be closed`, async () => await file.close()),
         };
       },
     },
   };
 }
 
-/** Gives files their names, and removes them, so that a crash undoes neither. Rejects with the errors of the system. */
+/** Creates and removes files durably, so that the changes survive a crash. Methods reject with raw system errors. */
 class ObjectDirectory {
   readonly #root: string;
   readonly #drafts: string;
-  /** Directories whose names are on the disk. */
+  /** Directories whose entry in the parent directory has been synced to disk. */
   readonly #synced = new Set<string>();
 
   constructor(root: string) {
@@ -121,7 +121,7 @@ class ObjectDirectory {
     return path.join(this.#root, ...key.split('/'));
   }
 
-  /** Makes the directory, tests it, and removes drafts that crashes left. */
+  /** Creates the directory, removes stale temporary files, and checks that writing works. */
   async prepare(): Promise<void> {
     await this.#makeParentOf(path.join(this.#drafts, 'any'));
     await access(this.#drafts, constants.W_OK | constants.X_OK);
@@ -141,12 +141,12 @@ class ObjectDirectory {
     }
   }
 
-  /** Resolves with the size. */
+  /** Returns the size of the file in bytes. */
   async put(file: string, content: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
     const draft = path.join(this.#drafts, randomUUID());
     try {
       const sizeBytes = await writeNewFile(draft, content, options.signal);
-      await this.#nameDraft(draft, file, options.ifAbsent);
+      await this.#publishDraft(draft, file, options.ifAbsent);
       return sizeBytes;
     } finally {
       await rm(draft, { force: true }).catch(() => undefined);
@@ -159,7 +159,7 @@ class ObjectDirectory {
     await this.#removeEmpty(path.dirname(file));
   }
 
-  async #nameDraft(draft: string, file: string, ifAbsent: boolean): Promise<void> {
+  async #publishDraft(draft: string, file: string, ifAbsent: boolean): Promise<void> {
     const directory = path.dirname(file);
     const name = async (): Promise<void> => {
       await this.#makeParentOf(file);
@@ -168,17 +168,17 @@ class ObjectDirectory {
     try {
       await name();
     } catch (error) {
-      // The caller relies on the file that is there, and its writer may have failed to sync the name.
+      // The caller will rely on the existing file, but the file's writer may not have synced the directory.
       if (hasCode(error, 'EEXIST')) await syncDirectory(directory);
       if (!hasCode(error, 'ENOENT')) throw error;
-      // Another process has removed the directory since it was made.
+      // Another process has removed the directory in the meantime.
       this.#synced.delete(directory);
       await name();
     }
     await syncDirectory(directory);
   }
 
-  /** Syncs the names of all directories up to the root, also of those that exist: their maker may have failed to. */
+  /** Creates the parent directories and syncs them all, because existing ones may never have been synced. */
   async #makeParentOf(file: string): Promise<void> {
     const directory = path.dirname(file);
     if (this.#synced.has(directory)) return;
@@ -190,7 +190,7 @@ class ObjectDirectory {
     this.#synced.add(directory);
   }
 
-  /** If another process writes to one of them at this moment, it makes the directory again. */
+  /** Removes the directory and its parents if they are empty. A concurrent writer recreates them as needed. */
   async #removeEmpty(directory: string): Promise<void> {
     let folder = directory;
     while (folder.startsWith(path.join(this.#root, path.sep))) {
@@ -205,7 +205,7 @@ class ObjectDirectory {
   }
 }
 
-/** Sorted by whole keys: a directory counts as its name with a slash. */
+/** Lists files in key order. To get that order, directories are sorted as if their names ended with a slash. */
 async function* listFiles(
   root: string,
   prefix: string,
@@ -259,13 +259,13 @@ function storeError(root: string, failure: string, cause: unknown): ArchiveStore
   if (hasCode(cause, 'ENOSPC', 'EDQUOT', 'EFBIG')) {
     return new ArchiveStoreError('full', message, {
       cause,
-      hint: 'Free some space on its disk, or keep fewer backups.',
+      hint: 'Free some space on the archive’s disk, or keep fewer backups.',
     });
   }
   if (hasCode(cause, 'EACCES', 'EPERM', 'EROFS')) {
     return new ArchiveStoreError('denied', message, {
       cause,
-      hint: 'This user needs read access. To write, it also needs write access, and the file system must support hard links.',
+      hint: 'This user needs read access. Writing also requires write access and a file system with hard links.',
     });
   }
   return new ArchiveStoreError('unavailable', message, { cause });

@@ -2,16 +2,16 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { assertWithin, type ReadOptions, throwIfAborted } from '../../backup/store/store-port.ts';
 
-/** The files that an archive's objects are in. Everything here rejects with the errors of the system. */
+/** Reads and writes the files that store an archive's objects. All functions reject with raw system errors. */
 
 const FILE_MODE = 0o600;
 const READ_BYTES = 256 * 1024;
-/** Small parts of an object are written together. */
+/** Small chunks are buffered until they reach this size, and then written together. */
 const WRITE_BYTES = 1024 * 1024;
-/** The most that is synced at once: an etcd, or the log of an archive, may need the same disk. */
+/** Sync after this many bytes, because one large sync could stall etcd or the archive log on the same disk. */
 const SYNC_BYTES = 16 * 1024 * 1024;
 
-/** Writes a new file, which is on the disk when this resolves with its size. */
+/** Writes a new file, syncs it to disk and returns its size. */
 export async function writeNewFile(
   path: string,
   content: AsyncIterable<Uint8Array>,
@@ -102,7 +102,7 @@ async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
   }
 }
 
-/** A file that is appended to. */
+/** An append-only file. */
 export class GrowingFile {
   readonly #path: string;
   readonly #file: FileHandle;
@@ -117,13 +117,13 @@ export class GrowingFile {
     return new GrowingFile(path, await open(path, constants.O_WRONLY | constants.O_APPEND));
   }
 
-  /** The bytes are on the disk when this resolves. After a rejection every later call rejects. */
+  /** Appends the bytes and syncs them to disk. After one failure, all later calls reject. */
   async append(bytes: Uint8Array): Promise<void> {
-    if (this.#state !== 'open') throw new Error(`it is ${this.#state}`);
+    if (this.#state !== 'open') throw new Error(`the file is ${this.#state}`);
     try {
       await writeAll(this.#file, bytes);
       await this.#file.datasync();
-      await this.#assertThere();
+      await this.#assertSameFile();
     } catch (error) {
       this.#state = 'broken';
       throw error;
@@ -136,15 +136,15 @@ export class GrowingFile {
     await this.#file.close();
   }
 
-  /** Bytes are lost if the file was removed, or its directory replaced, as by a mount. */
-  async #assertThere(): Promise<void> {
-    const [ours, there] = await Promise.all([this.#file.stat(), stat(this.#path)]);
-    if (ours.ino === there.ino && ours.dev === there.dev) return;
+  /** Throws if the file was removed or replaced (by a mount, for example), as appended data would be lost. */
+  async #assertSameFile(): Promise<void> {
+    const [opened, onDisk] = await Promise.all([this.#file.stat(), stat(this.#path)]);
+    if (opened.ino === onDisk.ino && opened.dev === onDisk.dev) return;
     throw new Error(`${this.#path} was replaced by another file`);
   }
 }
 
-/** @param key of the object, for messages */
+/** @param key the object's key, for error messages */
 export async function* readFileParts(
   path: string,
   key: string,
@@ -161,7 +161,7 @@ export async function* readFileParts(
       throwIfAborted(signal);
       const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, end - offset));
       const { bytesRead } = await file.read(buffer, 0, buffer.byteLength, offset);
-      if (bytesRead === 0) throw new Error(`it ends at byte ${offset} of ${end}`);
+      if (bytesRead === 0) throw new Error(`unexpected end of file at byte ${offset} of ${end}`);
       offset += bytesRead;
       yield buffer.subarray(0, bytesRead);
     }

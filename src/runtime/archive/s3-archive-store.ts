@@ -7,22 +7,22 @@ import { S3Uploads } from './s3-uploads.ts';
 
 export interface S3ArchiveStore extends ArchiveStore {
   /**
-   * Whether the server knows `If-None-Match`, so that only one of two writers gets a name. If not, a name is looked up
-   * before it is written: two writers at the same moment may both succeed.
+   * Whether the server supports `If-None-Match`, which makes exclusive creation atomic. Otherwise the store checks that
+   * a key is absent before writing it, so two concurrent writers may both succeed.
    */
   readonly isConditional: boolean;
   close(): void;
 }
 
 /**
- * All parts of an upload but the last have this size: Cloudflare's R2 rejects parts that differ. An upload may have
- * 10,000 of them, which is more than etcd's largest database.
+ * The size of every part of a multipart upload except the last. Cloudflare R2 requires equal part sizes. S3 allows
+ * 10,000 parts per upload, which is enough for the largest etcd database.
  */
 const PART_BYTES = 8 * 1024 * 1024;
 
 /**
- * Opens an archive in any server that speaks S3. Unless it is `readOnly`, an object is written and removed to test the
- * bucket. Rejects with an {@link ArchiveStoreError}.
+ * Opens an archive on an S3-compatible server. Unless `readOnly` is set, it tests the bucket by writing and deleting an
+ * object. Rejects with an {@link ArchiveStoreError}.
  */
 export async function openS3ArchiveStore(
   place: S3Place,
@@ -34,7 +34,7 @@ export async function openS3ArchiveStore(
   const uploads = new S3Uploads(bucket, partBytes);
   const close = (): void => connection.client.destroy();
   try {
-    const isConditional = readOnly ? false : await knowsCondition(bucket, uploads, signal);
+    const isConditional = readOnly ? false : await supportsConditionalWrites(bucket, uploads, signal);
     if (!readOnly) await uploads.abortOld(signal);
     return {
       place: bucket.name,
@@ -51,14 +51,14 @@ export async function openS3ArchiveStore(
         assertKey(key);
         return bucket.read(key, options);
       },
-      head: async (key, within) => {
+      head: async (key, callSignal) => {
         assertKey(key);
-        return await bucket.head(key, within);
+        return await bucket.head(key, callSignal);
       },
       list: (prefix, options) => bucket.list(prefix, options),
-      remove: async (key, within) => {
+      remove: async (key, callSignal) => {
         assertKey(key);
-        await bucket.remove(key, within);
+        await bucket.remove(key, callSignal);
       },
       growing: null,
       close,
@@ -69,8 +69,12 @@ export async function openS3ArchiveStore(
   }
 }
 
-/** Writes an object twice, and reports whether the second write was rejected because the name was taken. */
-async function knowsCondition(bucket: S3Bucket, uploads: S3Uploads, signal: AbortSignal): Promise<boolean> {
+/** Writes an object twice, and returns whether the second write was rejected because the key already existed. */
+async function supportsConditionalWrites(
+  bucket: S3Bucket,
+  uploads: S3Uploads,
+  signal: AbortSignal,
+): Promise<boolean> {
   const key = `.probe-${randomUUID()}`;
   const options = { ifAbsent: true, signal };
   try {
@@ -81,7 +85,7 @@ async function knowsCondition(bucket: S3Bucket, uploads: S3Uploads, signal: Abor
     const code = error instanceof ArchiveStoreError ? error.code : null;
     if (code === 'exists') return true;
     if (code !== 'unsuitable') throw error;
-    // Servers that do not know the condition reject it in many ways. If that was not the reason, this fails too.
+    // Servers reject `If-None-Match` with various errors. Retry without the header to confirm that it was the cause.
     await uploads.put(key, new Uint8Array([3]), { ...options, ifAbsent: false });
     return false;
   } finally {

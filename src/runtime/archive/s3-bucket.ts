@@ -20,15 +20,15 @@ import { assert } from '../../base/assert.ts';
 import type { S3Connection, S3Place } from './s3-client.ts';
 import { codeOf, storeError } from './s3-errors.ts';
 
-/** Repetitions of a request, over some ten seconds. */
+/** The maximum number of retries per request. With backoff, they take several seconds in total. */
 const RETRIES = 5;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5_000;
 
-/** The objects of a bucket whose keys begin with a prefix. Methods reject with an {@link ArchiveStoreError}. */
+/** Accesses the objects under one prefix of a bucket. Methods reject with an {@link ArchiveStoreError}. */
 export class S3Bucket {
   readonly client: S3Client;
-  /** For people. */
+  /** The `s3://` URL to show in messages. */
   readonly name: string;
   readonly bucket: string;
   readonly prefix: string;
@@ -42,12 +42,12 @@ export class S3Bucket {
     this.name = `s3://${bucket}/${this.prefix}`;
   }
 
-  /** How requests name an object. */
+  /** Returns the request parameters that identify an object. */
   at(key: string): { readonly Bucket: string; readonly Key: string } {
     return { Bucket: this.bucket, Key: this.prefix + key };
   }
 
-  /** Sends a request, and repeats it while the failure may be temporary. */
+  /** Sends a request, and retries it on transient errors. */
   async request<T>(failure: string, signal: AbortSignal, send: () => Promise<T>): Promise<T> {
     throwIfAborted(signal);
     let isAdapted = false;
@@ -87,12 +87,12 @@ export class S3Bucket {
   }
 
   async remove(key: string, signal: AbortSignal): Promise<void> {
-    await this.request(`${key} was not removed`, signal, async () => {
+    await this.request(`${key} could not be removed`, signal, async () => {
       await this.client.send(new DeleteObjectCommand(this.at(key)), { abortSignal: signal });
     });
   }
 
-  /** If the connection breaks, the rest is requested. */
+  /** Streams an object. If the connection breaks, the download resumes at the current offset. */
   async *read(key: string, { range, signal }: ReadOptions): AsyncGenerator<Uint8Array> {
     const failure = `${key} cannot be read`;
     if (range?.length === 0) {
@@ -106,33 +106,33 @@ export class S3Bucket {
     let offset = range?.offset ?? 0;
     let end = range === undefined ? null : offset + range.length;
     let etag: string | undefined;
-    /** Since the last byte that arrived. */
+    /** The number of connection failures since data last arrived. */
     let breaks = 0;
     while (end === null || offset < end) {
       const isPart = range !== undefined || offset > 0;
       const wanted = isPart ? `bytes=${offset}-${end === null ? '' : end - 1}` : undefined;
-      const answer = await this.request(failure, signal, async () => {
-        // After a break the rest must be of the same object.
+      const response = await this.request(failure, signal, async () => {
+        // `IfMatch` ensures that a resumed download reads the same version of the object.
         const command = new GetObjectCommand({ ...this.at(key), Range: wanted, IfMatch: etag });
         return await this.client.send(command, { abortSignal: signal });
       });
-      if (isPart && answer.ContentRange === undefined) {
+      if (isPart && response.ContentRange === undefined) {
         throw new ArchiveStoreError(
           'unsuitable',
           `${failure} in ${this.name}: the server ignores range requests`,
         );
       }
-      etag = answer.ETag;
-      const sizeBytes = totalSizeOf(answer);
+      etag = response.ETag;
+      const sizeBytes = totalSizeOf(response);
       assertWithin(key, range, sizeBytes);
       end ??= sizeBytes;
       try {
-        for await (const part of bodyOf(answer)) {
+        for await (const part of bodyOf(response)) {
           offset += part.byteLength;
           breaks = 0;
           yield part;
         }
-        if (offset < end) throw new Error(`it ended at byte ${offset} of ${end}`);
+        if (offset < end) throw new Error(`the download stopped at byte ${offset} of ${end}`);
       } catch (error) {
         throwIfAborted(signal);
         breaks += 1;
@@ -169,6 +169,6 @@ function totalSizeOf({ ContentRange, ContentLength }: GetObjectCommandOutput): n
 }
 
 function bodyOf({ Body }: GetObjectCommandOutput): AsyncIterable<Uint8Array> {
-  assert(Body !== undefined && Symbol.asyncIterator in Body, 'on node a body is a stream');
+  assert(Body !== undefined && Symbol.asyncIterator in Body, 'the response body must be a stream on Node.js');
   return Body as AsyncIterable<Uint8Array>;
 }

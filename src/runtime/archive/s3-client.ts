@@ -5,20 +5,20 @@ import { trustedContext } from '../http/trusted-certificates.ts';
 import { readAwsSettings } from './aws-settings.ts';
 import { isOfCredentials, regionNamedBy } from './s3-errors.ts';
 
-/** Where in S3 an archive is. */
+/** The location of an archive in S3. */
 export interface S3Place {
   readonly bucket: string;
-  /** Of the objects' names, without a slash at its end; may be empty. */
+  /** The key prefix, without a trailing slash. It may be empty. */
   readonly prefix: string;
-  /** With its scheme; `null`: Amazon's own for the region. */
+  /** The endpoint URL including the scheme, or `null` for the region's Amazon S3 endpoint. */
   readonly endpoint: string | null;
-  /** `null`: the one that AWS' own tools use. */
+  /** `null` selects the region that the AWS CLI would use. */
   readonly region: string | null;
-  /** The bucket's name is in the path, not in the host name. */
+  /** Whether the bucket name goes in the URL path instead of the host name. */
   readonly pathStyle: boolean;
-  /** PEM. CAs that may have signed the server's certificate, beside those that the system trusts. */
+  /** CA certificates in PEM format, trusted in addition to the system's CAs. */
   readonly caCertificates: string | null;
-  /** `null`: from the environment, the user's files, or the machine or container. */
+  /** If `null`, credentials come from the environment, the user's AWS files, or the instance or container role. */
   readonly credentials: S3Credentials | null;
 }
 export interface S3Credentials {
@@ -29,33 +29,30 @@ export interface S3Credentials {
 
 export interface S3Connection {
   readonly client: S3Client;
-  /**
-   * Changes the region, or reads the credentials again, if the error says that they are wrong. Resolves with whether
-   * the request is worth a retry.
-   */
+  /** Switches the region or reloads the credentials if the error calls for it. Returns whether to retry. */
   adapt(error: unknown): Promise<boolean>;
 }
 
 const CONNECT_MS_MAX = 5_000;
-/** Time that a server has to begin its answer. */
+/** The timeout for the server to start its response. */
 export const REQUEST_MS_MAX = 60_000;
-/** The longest silence on a connection. A server may need it to put parts together, or to receive a large object. */
+/** The socket idle timeout. A server can be silent for minutes while it receives or assembles a large object. */
 export const IDLE_MS_MAX = 5 * 60_000;
 const CONNECTIONS_MAX = 16;
 
-/** @param idleMsMax the longest silence on a connection */
+/** @param idleMsMax the socket idle timeout */
 export async function connectS3(place: S3Place, idleMsMax: number): Promise<S3Connection> {
   await readAwsSettings();
-  let region = place.region ?? (await usualRegion());
+  let region = place.region ?? (await defaultRegion());
   const isPlain = place.endpoint?.startsWith('http:') === true;
   const client = new S3Client({
     region: async () => await Promise.resolve(region),
     forcePathStyle: place.pathStyle,
     ...(place.endpoint === null ? {} : { endpoint: place.endpoint }),
     ...(place.credentials === null ? {} : { credentials: place.credentials }),
-    // `S3Bucket` retries.
+    // Retries are handled by `S3Bucket`.
     maxAttempts: 1,
-    // Some servers do not know the newer checksums, and all objects of an archive have hashes of their own.
+    // Some servers do not support the newer checksums, and archive objects already have their own hashes.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     requestHandler: {
@@ -79,7 +76,7 @@ export async function connectS3(place: S3Place, idleMsMax: number): Promise<S3Co
         return true;
       }
       if (place.credentials !== null || !isOfCredentials(error)) return false;
-      // Temporary credentials are renewed in the same files, and the client has cached those.
+      // Bypass the client's cache, because the files may now contain renewed temporary credentials.
       await readAwsSettings();
       await loadSharedConfigFiles({ ignoreCache: true });
       await client.config.credentials({ forceRefresh: true });
@@ -91,8 +88,8 @@ export async function connectS3(place: S3Place, idleMsMax: number): Promise<S3Co
 /** Amazon's default. Most other servers accept it too. */
 const REGION = 'us-east-1';
 
-/** From the environment or the user's profile, in the order of AWS' tools. */
-async function usualRegion(): Promise<string> {
+/** Reads the region from the environment or the user's profile, with the same precedence as the AWS CLI. */
+async function defaultRegion(): Promise<string> {
   const named = process.env['AWS_REGION'] || process.env['AWS_DEFAULT_REGION'];
   if (named) return named;
   const { configFile, credentialsFile } = await loadSharedConfigFiles();

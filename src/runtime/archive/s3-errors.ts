@@ -8,16 +8,16 @@ import { problemsOfAwsSettings } from './aws-settings.ts';
 
 type Code = ArchiveStoreError['code'];
 
-/** By S3's names for errors. For other names the HTTP status decides. */
+/** Maps S3 error names to error codes. Unlisted errors are classified by their HTTP status. */
 const CODES: Readonly<Record<string, Code>> = {
   NoSuchKey: 'not-found',
   NotFound: 'not-found',
   InvalidRange: 'not-found',
   PreconditionFailed: 'exists',
   NoSuchBucket: 'unsuitable',
-  // The client has corrected its clock by the answer, so the next request succeeds.
+  // The client corrects its clock offset from this response, so a retry will succeed.
   RequestTimeTooSkewed: 'unavailable',
-  // The bucket is new: until DNS knows it, requests reach another region.
+  // Requests for a new bucket can reach the wrong region until its DNS record has propagated.
   TemporaryRedirect: 'unavailable',
   AccessDenied: 'denied',
   InvalidAccessKeyId: 'denied',
@@ -28,7 +28,7 @@ const CODES: Readonly<Record<string, Code>> = {
   CredentialsProviderError: 'denied',
   QuotaExceeded: 'full',
   XMinioStorageFull: 'full',
-  // Bytes were lost or altered on the way. The status is 400, but the same request succeeds later.
+  // Data was lost or corrupted in transit. Despite the 400 status, a retry can succeed.
   RequestTimeout: 'unavailable',
   IncompleteBody: 'unavailable',
   BadDigest: 'unavailable',
@@ -52,20 +52,19 @@ const STATUS_CODES: Readonly<Record<number, Code>> = {
 
 const HINTS: Partial<Readonly<Record<Code, string>>> = {
   denied:
-    'Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the files of AWS’ tools, or the machine. ' +
-    'docs/backup.md lists the rights that they need.',
+    'Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the files in ~/.aws, or the instance role. ' +
+    'docs/backup.md lists the required permissions.',
   full: 'Free some space, or keep fewer backups.',
 };
-const NOT_REACHED =
-  'Check the address of the S3 server: --s3-endpoint, or --archive-s3-endpoint of the scheduler.';
+const NOT_REACHED = 'Check the S3 server address in --s3-endpoint (--archive-s3-endpoint for the scheduler).';
 const WRONG_TIME =
-  'Correct the clock of this machine: S3 rejects requests that are more than 15 minutes off.';
-const WRONG_PLACE = 'Check the name and the region of the bucket.';
+  'Correct the clock of this machine. S3 rejects requests if the clock is more than 15 minutes off.';
+const WRONG_LOCATION = 'Check the name and the region of the bucket.';
 const NOT_TRUSTED =
-  'Set --s3-ca-file, or --archive-s3-ca-file of the scheduler, to the CA that signed the server’s certificate, and use a ' +
-  'host name that is in the certificate.';
-/** A wrong bucket or region. */
-const PLACE_ERRORS: ReadonlySet<string> = new Set([
+  'Set --s3-ca-file (--archive-s3-ca-file for the scheduler) to the CA that signed the server’s certificate, ' +
+  'and use a host name that is in the certificate.';
+/** Errors that indicate a wrong bucket name or region. */
+const LOCATION_ERRORS: ReadonlySet<string> = new Set([
   'NoSuchBucket',
   'InvalidBucketName',
   'PermanentRedirect',
@@ -89,7 +88,7 @@ export function storeError(what: string, cause: unknown): ArchiveStoreError {
   if (cause instanceof ArchiveStoreError) return cause;
   const code = codeOf(cause);
   const hint = hintFor(cause) ?? HINTS[code];
-  return new ArchiveStoreError(code, `${what}: ${describeAnswer(cause)}`, {
+  return new ArchiveStoreError(code, `${what}: ${describeResponse(cause)}`, {
     cause,
     ...(hint === undefined ? {} : { hint }),
   });
@@ -99,11 +98,11 @@ function hintFor(error: unknown): string | null {
   if (isUntrusted(error)) return NOT_TRUSTED;
   const name = error instanceof Error ? error.name : '';
   if (name === 'RequestTimeTooSkewed') return WRONG_TIME;
-  if (PLACE_ERRORS.has(name)) return WRONG_PLACE;
+  if (LOCATION_ERRORS.has(name)) return WRONG_LOCATION;
   return codeOf(error) === 'unavailable' && statusOf(error) === null ? NOT_REACHED : null;
 }
 
-/** Errors of credentials that have expired or were replaced. `Unknown`: the answer to a HEAD request has no body. */
+/** Errors caused by expired or rotated credentials. HEAD errors have no body, so they appear as `Unknown`. */
 const CREDENTIALS_ERRORS: ReadonlySet<string> = new Set([
   'ExpiredToken',
   'InvalidToken',
@@ -124,12 +123,12 @@ export function regionNamedBy(error: unknown): string | null {
   if (!(error instanceof S3ServiceException) || status === null || status >= 500) return null;
   const { Region } = error as { readonly Region?: unknown };
   const named = error.$response?.headers['x-amz-bucket-region'] ?? Region;
-  // It becomes part of a host name.
+  // Validate the region, because it becomes part of a host name.
   return typeof named === 'string' && /^[a-z0-9-]{1,64}$/.test(named) ? named : null;
 }
 
-/** The server's own message, with its name for the error. */
-function describeAnswer(error: unknown): string {
+/** Describes an error using the server's error name and message. */
+function describeResponse(error: unknown): string {
   const status = statusOf(error);
   if (error instanceof Error && error.name === 'CredentialsProviderError') {
     return [describeError(error), ...problemsOfAwsSettings()].join('; ');
@@ -139,11 +138,11 @@ function describeAnswer(error: unknown): string {
     error instanceof S3ServiceException && error.name !== 'Unknown'
       ? messageOf(error)
       : otherMessageOf(error);
-  return `the server answered ${status}${message === '' ? ' and gave no reason' : ` ${message}`}`;
+  return `the server returned ${status}${message === '' ? ' and gave no reason' : ` ${message}`}`;
 }
 
 function messageOf(error: S3ServiceException): string {
-  // The client's own text if the server, as Ceph, sent none.
+  // The client substitutes "UnknownError" if the server (Ceph, for example) sent no message.
   const message = error.message === 'UnknownError' ? '' : `: ${error.message}`;
   const { Endpoint } = error as { readonly Endpoint?: unknown };
   return `${error.name}${message}${typeof Endpoint === 'string' ? ` (${Endpoint})` : ''}`;
@@ -151,7 +150,7 @@ function messageOf(error: S3ServiceException): string {
 
 const CHARACTERS_MAX = 300;
 
-/** The text of an answer that is not in S3's form, such as a page of a proxy. */
+/** Extracts the text of a response that is not an S3 error document, such as a proxy's error page. */
 function otherMessageOf(error: Error & { readonly $response?: { readonly body?: unknown } }): string {
   const raw = error.$response?.body;
   const { name: _name, message: _message, stack: _stack, ...parsed } = { ...error };

@@ -20,10 +20,10 @@ import {
 import type { S3Bucket } from './s3-bucket.ts';
 import { IDLE_MS_MAX, REQUEST_MS_MAX } from './s3-client.ts';
 
-/** An unfinished upload that began so long ago was left by a crash. */
+/** An unfinished upload older than this is assumed to be left over from a crash. */
 const UPLOAD_AGE_MS_MAX = 24 * 60 * 60 * 1000;
 
-/** Stores objects in a bucket. Streams that are longer than one part are uploaded in parts. */
+/** Stores objects in a bucket. Streams that are longer than one part use a multipart upload. */
 export class S3Uploads {
   readonly #bucket: S3Bucket;
   readonly #partBytes: number;
@@ -33,10 +33,10 @@ export class S3Uploads {
     this.#partBytes = partBytes;
   }
 
-  /** Resolves with the size. */
+  /** Returns the size of the object in bytes. */
   async put(key: string, content: ObjectContent, options: PutOptions): Promise<number> {
     throwIfAborted(options.signal);
-    // In one request, whatever its size: some servers know `If-None-Match` there and not for uploads in parts.
+    // Always send buffers in a single request, because some servers lack `If-None-Match` for multipart uploads.
     if (content instanceof Uint8Array) return await this.#putWhole(key, content, options);
     const reader = new ContentReader(content);
     try {
@@ -56,13 +56,13 @@ export class S3Uploads {
     const requestTimeout = bytes.byteLength > this.#partBytes ? IDLE_MS_MAX : REQUEST_MS_MAX;
     let tries = 0;
     try {
-      await this.#bucket.request(`${key} was not stored`, signal, async () => {
+      await this.#bucket.request(`${key} could not be stored`, signal, async () => {
         tries += 1;
         await client.send(new PutObjectCommand(input), { abortSignal: signal, requestTimeout });
       });
     } catch (error) {
       const exists = error instanceof ArchiveStoreError && error.code === 'exists';
-      // An earlier try may have stored it, and its answer was lost.
+      // An earlier attempt may have stored the object even though its response was lost.
       if (!exists || tries === 1 || !(await this.#holds(key, bytes, signal))) throw error;
     }
     return bytes.byteLength;
@@ -77,7 +77,7 @@ export class S3Uploads {
     return offset === bytes.byteLength;
   }
 
-  /** @param part the first one; its buffer is used for the others too. */
+  /** @param part the first part. Its buffer is reused for the remaining parts. */
   async #putInParts(
     key: string,
     part: Uint8Array,
@@ -87,7 +87,7 @@ export class S3Uploads {
     const { client } = this.#bucket;
     const { ifAbsent, signal } = options;
     const request = async <T>(send: () => Promise<T>): Promise<T> =>
-      await this.#bucket.request(`${key} was not stored`, signal, send);
+      await this.#bucket.request(`${key} could not be stored`, signal, send);
     const { UploadId } = await request(
       async () =>
         await client.send(new CreateMultipartUploadCommand(this.#bucket.at(key)), { abortSignal: signal }),
@@ -110,13 +110,13 @@ export class S3Uploads {
       await this.#complete(key, sizeBytes, input, signal);
       return sizeBytes;
     } catch (error) {
-      // Nobody sees its parts. If this fails too, `abortOld` removes them, or a rule of the bucket.
+      // If the abort fails too, the parts stay invisible until `abortOld` or a bucket lifecycle rule removes them.
       await client.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
       throw error;
     }
   }
 
-  /** If the answer was lost, the next try is told that there is no such upload: then the object counts. */
+  /** If a retry fails, checks whether an earlier attempt completed the upload and only its response was lost. */
   async #complete(
     key: string,
     sizeBytes: number,
@@ -125,7 +125,7 @@ export class S3Uploads {
   ): Promise<void> {
     let tries = 0;
     try {
-      await this.#bucket.request(`${key} was not stored`, signal, async () => {
+      await this.#bucket.request(`${key} could not be stored`, signal, async () => {
         tries += 1;
         const command = new CompleteMultipartUploadCommand(input);
         await this.#bucket.client.send(command, { abortSignal: signal, requestTimeout: IDLE_MS_MAX });
@@ -138,8 +138,8 @@ export class S3Uploads {
   }
 
   /**
-   * Removes parts of full backups that a crash left, since they cost money: as many as one answer lists. Does nothing
-   * where uploads cannot be listed.
+   * Aborts uploads of full backups that were left over from a crash, because their parts incur storage costs. Only the
+   * first page of the listing is processed. Does nothing if uploads cannot be listed.
    */
   async abortOld(signal: AbortSignal): Promise<void> {
     const { client, bucket: Bucket, prefix } = this.#bucket;
@@ -160,7 +160,7 @@ export class S3Uploads {
   }
 }
 
-/** Buckets with Object Lock require a checksum of every object and part; every server knows this one. */
+/** Buckets with Object Lock require a checksum for every object and part. All servers support Content-MD5. */
 function withChecksum(Body: Uint8Array) {
   const ContentMD5 = createHash('md5').update(Body).digest('base64');
   return { Body, ContentLength: Body.byteLength, ContentMD5 };

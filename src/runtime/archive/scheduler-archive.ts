@@ -18,13 +18,13 @@ import { StartError } from '../start-error.ts';
 import { type ArchivePlace, isInS3, openArchiveStore, readArchiveKey } from './archive-place.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 
-/** Names in the state directory. */
+/** Subdirectories of the state directory. */
 const SPOOL_DIRECTORY = 'spool';
 const VERIFICATION_DIRECTORY = 'verification';
 
 /**
- * The archive that the scheduler's options name; `null` if they name none. It is opened later. Rejects with a
- * {@link StartError} if its key cannot be read, or if its directory is a file.
+ * Sets up access to the configured archive without opening it yet. Returns `null` if no archive is configured. Rejects
+ * with a {@link StartError} if the encryption key is unreadable or the archive path is not a directory.
  */
 export async function archiveAccessOf(
   options: SchedulerOptions,
@@ -73,14 +73,14 @@ export async function archiveAccessOf(
   };
 }
 
-/** Removes the files of archiving from the state directory. Safe to repeat. */
+/** Removes the spool and verification files from the state directory. This is idempotent. */
 export async function removeArchivingFiles({ stateDir }: Pick<SchedulerOptions, 'stateDir'>): Promise<void> {
   for (const name of [SPOOL_DIRECTORY, VERIFICATION_DIRECTORY]) {
     await rm(path.join(stateDir, name), { recursive: true, force: true });
   }
 }
 
-/** Empties the directory first: a scheduler that was killed during a verification has left its files there. */
+/** Empties the directory first, in case a scheduler was killed during a verification and left files behind. */
 async function verifyIn(
   directory: string,
   archive: Archive,
@@ -95,7 +95,7 @@ async function verifyIn(
   );
 }
 
-/** A missing directory may appear later, as by a mount; a file stays a file. */
+/** Rejects a path that is not a directory. A missing path is allowed, because it may be mounted later. */
 async function assertNoFile(archive: string): Promise<void> {
   if (isInS3(archive) || !existsSync(archive)) return;
   try {

@@ -6,24 +6,24 @@ import { promisify } from 'node:util';
 import { makeDirectory } from '../machine/make-directory.ts';
 
 /*
- * Copies of the tarballs that members were launched from. A restarted member runs the same tarball again, so the
- * scheduler keeps serving them. Nothing is ever removed.
+ * Caches the tarballs that members were launched from. A restarted member needs its original tarball, so the scheduler
+ * keeps serving old tarballs. Cache entries are never removed.
  */
 
 export interface CachedTarball {
-  /** Absolute. */
+  /** An absolute path. */
   readonly path: string;
-  /** Lower-case hex. Agents check it before they run anything. */
+  /** The hash in lower-case hex. Agents verify it before they run anything from the tarball. */
   readonly sha256: string;
   readonly sizeBytes: number;
 }
 
-/** Only the newest are served. A cluster of seven members needs at most two. */
+/** Only this many of the newest tarballs are served. A seven-member cluster needs at most two. */
 const SERVED_MAX = 64;
-/** Short enough, because the manifest is the first file. */
+/** Reading the manifest is fast because it is the first file in the tarball. */
 const MANIFEST_TIMEOUT_MS = 20_000;
 
-/** Lists the tarballs in the cache, the newest first, without those whose size has changed. */
+/** Lists the cached tarballs, newest first. Skips any tarball whose size does not match its index file. */
 export async function listTarballs(cacheDirectory: string): Promise<readonly CachedTarball[]> {
   const names = await readdir(cacheDirectory).catch(() => []);
   const found: (CachedTarball & { readonly modifiedMs: number })[] = [];
@@ -35,20 +35,20 @@ export async function listTarballs(cacheDirectory: string): Promise<readonly Cac
       if (size !== index.sizeBytes || !/^[0-9a-f]{64}$/.test(index.sha256)) continue;
       found.push({ path: file, sha256: index.sha256, sizeBytes: size, modifiedMs: mtimeMs });
     } catch {
-      // An incomplete or damaged entry.
+      // Skip incomplete or damaged entries.
     }
   }
   return found.toSorted((a, b) => b.modifiedMs - a.modifiedMs).slice(0, SERVED_MAX);
 }
 
-/** The description of a tarball in the same directory. */
+/** The contents of the JSON index file that is stored next to each tarball. */
 interface TarballIndex {
   readonly name: string;
   readonly sha256: string;
   readonly sizeBytes: number;
 }
 
-/** Copies a tarball to the cache, unless it has it. Rejects with the errors of the system. */
+/** Copies a tarball to the cache unless it is already cached. Rejects with raw system errors. */
 export async function cacheTarball(tarball: CachedTarball, cacheDirectory: string): Promise<void> {
   await makeDirectory(cacheDirectory);
   const { sha256, sizeBytes } = tarball;
@@ -69,7 +69,7 @@ export async function cacheTarball(tarball: CachedTarball, cacheDirectory: strin
   }
 }
 
-/** Reads the version of etcd from the manifest of a tarball; `null` if it has none. */
+/** Reads the etcd version from a tarball's manifest. Returns `null` if the version cannot be read. */
 export async function etcdVersionIn(tarball: string): Promise<string | null> {
   const args = ['-xOf', tarball, '--occurrence=1', 'etcd-mesos/MANIFEST.json'];
   try {

@@ -9,54 +9,54 @@ import { CodedError } from '../../base/errors.ts';
 import { judgeVersion, parseEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { describeMissing, findExecutable } from '../machine/executables.ts';
 
-/** Why a tarball cannot be packed. */
+/** A failure to build the tarball. */
 export class ArtifactError extends CodedError<
-  /** etcd-mesos was not built. */
+  /** etcd-mesos has not been built. */
   | 'code-missing'
   /** node, etcd or etcdctl is missing or not executable. */
   | 'program-missing'
   /** A program does not run, or would not run on an agent. */
   | 'program-unsuitable'
-  /** A file changed while it was packed. */
+  /** A file changed while it was being packed. */
   | 'changed'
-  /** tar has failed, or the disk is full. */
+  /** tar failed, or the disk is full. */
   | 'pack-failed'
 > {}
 
 /** The programs to pack. Defaults come from this process and PATH. */
 export interface ArtifactParts {
-  /** A statically linked Node.js. Default: the one that runs this process. */
+  /** A statically linked Node.js binary. Defaults to the binary that runs this process. */
   readonly node?: string | undefined;
   /** A path, or a name in PATH. Default: `etcd`. */
   readonly etcd?: string | undefined;
   /** A path, or a name in PATH. Default: `etcdctl`. */
   readonly etcdctl?: string | undefined;
-  /** The output of `npm run build`. Default: the running build, or dist/ if this runs from source. */
+  /** The output of `npm run build`. Defaults to the running build, or to dist/ when running from source. */
   readonly code?: string | undefined;
 }
 
-/** The files of a tarball. Equal contents produce equal tarballs. */
+/** The files that go into a tarball. Identical contents produce identical tarballs. */
 export interface ArtifactContents {
   readonly manifest: ArtifactManifest;
-  /** Paths on this machine, by their paths in the tarball's top folder. */
+  /** Maps each path under the tarball's top-level directory to the source file on this machine. */
   readonly sources: ReadonlyMap<string, string>;
 }
 
-/** `MANIFEST.json` in a tarball. */
+/** The contents of a tarball's `MANIFEST.json`. */
 export interface ArtifactManifest {
   readonly name: 'etcd-mesos';
   readonly version: string;
-  /** Id of the build of etcd-mesos. */
+  /** The etcd-mesos build ID. */
   readonly build: string;
-  /** `v24.21.0` */
+  /** For example, `v24.21.0`. */
   readonly node: string;
-  /** `3.6.12` */
+  /** For example, `3.6.12`. */
   readonly etcd: string;
-  /** Sorted by path, without the manifest. */
+  /** All files except the manifest itself, sorted by path. */
   readonly files: readonly ArtifactFile[];
 }
 export interface ArtifactFile {
-  /** Relative to the tarball's top folder. */
+  /** Relative to the tarball's top-level directory. */
   readonly path: string;
   readonly sizeBytes: number;
   /** Lower-case hex. */
@@ -64,7 +64,7 @@ export interface ArtifactFile {
 }
 
 const PROGRAM_TIMEOUT_MS = 20_000;
-/** Source maps are for developers, and the compile cache belongs to one machine. */
+/** Excludes source maps, which only developers need, and the compile cache, which is machine-specific. */
 const CODE_FILES = ['etcd-mesos.js', 'package.json', 'chunks/*.js', '**/*.LEGAL.txt'];
 
 /**
@@ -111,7 +111,7 @@ export async function fingerprint(file: string): Promise<{ sizeBytes: number; sh
   return { sizeBytes, sha256: hash.digest('hex') };
 }
 
-/** The build is in dist/, and this code can be in its folder chunks/. */
+/** Returns the dist/ directory. In a build, this code runs from either dist/ or dist/chunks/. */
 function ownBuildDirectory(): string {
   if (BUILD_ID === 'source') return path.resolve(import.meta.dirname, '../../../dist');
   const here = import.meta.dirname;
@@ -140,7 +140,7 @@ async function locate(name: string, given: string): Promise<string> {
   });
 }
 
-/** Debian's Node.js needs a shared library, which agents may not have. */
+/** Rejects old or dynamically linked Node.js builds. Debian's build needs libnode, which agents may not have. */
 async function checkNode(node: string): Promise<string> {
   const script = 'JSON.stringify([process.version, Boolean(process.config.variables.node_shared)])';
   const [version, isShared] = JSON.parse(await run(node, ['-p', script])) as [string, boolean];
@@ -152,7 +152,7 @@ async function checkNode(node: string): Promise<string> {
       : null;
   if (problem === null) return version;
   throw new ArtifactError('program-unsuitable', `node: ${node} ${problem}`, {
-    hint: 'Start the etcd-mesos that npm puts into PATH: its Node.js also runs on agents.',
+    hint: 'Use the etcd-mesos command that npm installs in PATH. It comes with a Node.js that runs on agents.',
   });
 }
 
@@ -167,13 +167,13 @@ async function checkEtcd(etcd: string): Promise<string> {
 
 async function run(program: string, args: readonly string[]): Promise<string> {
   try {
-    // Without an environment, as in a sandbox.
+    // Use an empty environment, because a task sandbox does not have this process's variables.
     const options = { env: {}, timeout: PROGRAM_TIMEOUT_MS, maxBuffer: 64 * 1024 };
     return (await promisify(execFile)(program, args, options)).stdout;
   } catch (cause) {
     throw new ArtifactError('program-unsuitable', `${program} ${args.join(' ')} failed`, {
       cause,
-      hint: 'It must run on this machine, which must have the same architecture as the agents.',
+      hint: 'The program must run on this machine, which must have the same architecture as the agents.',
     });
   }
 }

@@ -21,33 +21,31 @@ export { ArtifactError, type ArtifactManifest } from './artifact-contents.ts';
 
 /** A tarball with everything that a member's task needs. */
 export interface BuiltArtifact {
-  /** Absolute. */
+  /** An absolute path. */
   readonly path: string;
-  /** Of the tarball, lower-case hex. */
+  /** The tarball's hash in lower-case hex. */
   readonly sha256: string;
   readonly sizeBytes: number;
-  /** `3.6.12` */
+  /** For example, `3.6.12`. */
   readonly etcdVersion: string;
-  /** `v24.21.0` */
+  /** For example, `v24.21.0`. */
   readonly nodeVersion: string;
-  /** Of etcd-mesos. */
+  /** The etcd-mesos version. */
   readonly version: string;
   readonly build: string;
 }
 
 export interface ArtifactOptions extends ArtifactParts {
-  /**
-   * Created if it is missing. Tarballs stay there, because members that were launched from an old one still need it.
-   */
+  /** The directory is created if missing. Old tarballs are kept for the members that were launched from them. */
   readonly cacheDirectory: string;
-  /** Aborts the work, and removes its files. */
+  /** Aborts the build and removes its temporary files. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The top folder in the tarball. */
+/** The top-level directory in the tarball. */
 const ARTIFACT_FOLDER = 'etcd-mesos';
 const PACK_TIMEOUT_MS = 10 * 60_000;
-/** Names of temporary folders start with this. */
+/** The name prefix of temporary directories. */
 const STAGING = 'staging-';
 /** Higher levels take several times as long, and save only 1 % of the size. */
 const GZIP_LEVEL = 6;
@@ -59,8 +57,8 @@ const GZIP_LEVEL = 6;
  *     etcd-mesos/bin/             node, etcd, etcdctl
  *     etcd-mesos/lib/             etcd-mesos.js and its chunks
  *
- * Equal contents produce equal bytes: files are sorted, and have no times and owners. If the cache has a tarball with
- * the same contents and the right hash, it is used. Rejects with an {@link ArtifactError} or an `EtcdBinaryError`.
+ * The build is reproducible, because files are sorted and their timestamps and owners are cleared. A cached tarball is
+ * reused if its contents and hash match. Rejects with an {@link ArtifactError} or an `EtcdBinaryError`.
  */
 export async function buildArtifact(options: ArtifactOptions): Promise<BuiltArtifact> {
   const { signal } = options;
@@ -93,14 +91,14 @@ async function createCache(directory: string): Promise<void> {
   try {
     await makeDirectory(directory);
   } catch (cause) {
-    throw new ArtifactError('pack-failed', `the tarball has no directory: ${describeError(cause)}`, {
+    throw new ArtifactError('pack-failed', `cannot create the tarball directory: ${describeError(cause)}`, {
       cause,
-      hint: 'It is stored in --state-dir: use a directory that this user can write to, such as one in the sandbox.',
+      hint: 'The tarball is stored in --state-dir. Use a directory that this user can write to, such as the sandbox.',
     });
   }
 }
 
-/** Removes temporary folders of killed processes. Each has some hundred megabytes. */
+/** Removes temporary directories left by killed processes. Each can take up a few hundred megabytes. */
 async function removeLeftovers(cacheDirectory: string): Promise<void> {
   for (const name of await readdir(cacheDirectory)) {
     const staging = path.join(cacheDirectory, name);
@@ -110,7 +108,7 @@ async function removeLeftovers(cacheDirectory: string): Promise<void> {
 }
 
 async function modifiedMs(file: string): Promise<number> {
-  // Another process may have removed it in the meantime.
+  // Another process may have removed the file in the meantime.
   return (await stat(file).catch(() => null))?.mtimeMs ?? Date.now();
 }
 
@@ -147,7 +145,7 @@ async function findCached(
   }
 }
 
-/** Copies the files, and checks the hashes of the copies, so that the manifest matches what is packed. */
+/** Copies the files and verifies the copies' hashes, so that the manifest matches the packed files. */
 async function stage(
   contents: ArtifactContents,
   manifestText: string,
@@ -162,7 +160,9 @@ async function stage(
     await copyFile(source, target);
     await chmod(target, file.path.startsWith('bin/') ? 0o755 : 0o644);
     if ((await fingerprint(target)).sha256 !== file.sha256) {
-      throw new ArtifactError('changed', `${source} changed while it was packed`, { hint: 'Try again.' });
+      throw new ArtifactError('changed', `${source} changed while it was being packed`, {
+        hint: 'Try again.',
+      });
     }
   }
   await writeFile(path.join(folder, 'MANIFEST.json'), manifestText, { mode: 0o644 });
@@ -185,7 +185,7 @@ async function pack(staging: string, target: string, signal: AbortSignal | undef
   const ended = new Promise<void>((resolve, reject) => {
     tar.once('error', reject);
     tar.once('close', (code) =>
-      code === 0 ? resolve() : reject(new Error(`tar ended with ${code}: ${errorText.trim()}`)),
+      code === 0 ? resolve() : reject(new Error(`tar exited with code ${code}: ${errorText.trim()}`)),
     );
   });
   const hash = createHash('sha256');
@@ -211,7 +211,7 @@ async function pack(staging: string, target: string, signal: AbortSignal | undef
     signal?.throwIfAborted();
     throw new ArtifactError('pack-failed', 'the tarball could not be packed', {
       cause,
-      hint: 'This needs GNU tar and about 300 MB of free disk space.',
+      hint: 'Packing requires GNU tar and about 300 MB of free disk space.',
     });
   }
   return { sha256: hash.digest('hex'), sizeBytes };

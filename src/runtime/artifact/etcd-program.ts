@@ -5,7 +5,7 @@ import { describeMissing, findExecutable } from '../machine/executables.ts';
 
 /** An etcd binary with a supported version. */
 export interface EtcdProgram {
-  /** Absolute, without links. */
+  /** An absolute path with symlinks resolved. */
   readonly path: string;
   readonly version: string;
   /** See `VersionVerdict`. */
@@ -18,7 +18,7 @@ const VERSION_TIMEOUT_MS = 20_000;
 /**
  * Finds etcd and checks its version. Rejects with an `EtcdBinaryError`.
  * @param given a path, or a name in PATH
- * @param option that sets it, for hints
+ * @param option the command-line option to mention in error hints
  */
 export async function findEtcdProgram(given: string, option = '--etcd-binary'): Promise<EtcdProgram> {
   const program = await findExecutable(given);
@@ -33,7 +33,7 @@ export async function findEtcdProgram(given: string, option = '--etcd-binary'): 
   } catch (cause) {
     throw new EtcdBinaryError('not-run', `${program} --version failed`, {
       cause,
-      hint: 'It must be an etcd for this architecture.',
+      hint: 'Use an etcd binary that is built for this architecture.',
     });
   }
   const version = parseEtcdVersion(output);

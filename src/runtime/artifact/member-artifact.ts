@@ -17,16 +17,16 @@ import { type EtcdProgram, findEtcdProgram } from './etcd-program.ts';
 /** The programs that members run, and how their agents get them. */
 export interface MemberArtifact {
   readonly artifact: Artifact;
-  /** An `ArtifactPin` for the cluster record. */
+  /** A serialized `ArtifactPin`, which identifies these programs in the cluster record. */
   readonly name: string;
-  /** The tarballs that the scheduler serves: the present one, unless it is at `--artifact-uri`, and earlier ones. */
+  /** The tarballs that the scheduler serves: older tarballs and, unless `--artifact-uri` is set, the current one. */
   readonly served: readonly ServedArtifact[];
-  /** The URIs of `served` by SHA-256. */
+  /** Maps the SHA-256 of each served tarball to its URI. */
   readonly kept: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
 }
 
-/** Finds the local etcd that members will run; `null` if the options name a tarball, which has its own. */
+/** Finds the local etcd binary for members to run. Returns `null` if the options specify a prebuilt tarball. */
 export async function findEtcdFor(options: SchedulerOptions): Promise<EtcdProgram | null> {
   if (options.artifactUri !== null || options.artifactFile !== null) return null;
   return await findEtcdProgram(options.etcdBinary ?? 'etcd');
@@ -34,7 +34,7 @@ export async function findEtcdFor(options: SchedulerOptions): Promise<EtcdProgra
 
 /**
  * Finds or packs the programs for members. Rejects with a {@link StartError} or an `ArtifactError`.
- * @param baseUrl of the scheduler's API, for agents
+ * @param baseUrl the URL at which agents reach the scheduler's API
  */
 export async function prepareMemberArtifact(
   options: SchedulerOptions,
@@ -48,14 +48,14 @@ export async function prepareMemberArtifact(
     servedFrom(path.basename(file.path), file),
   );
   const withEarlier = (
-    present: Pick<MemberArtifact, 'artifact' | 'name'>,
+    current: Pick<MemberArtifact, 'artifact' | 'name'>,
     own: readonly ServedArtifact[] = [],
     warnings: readonly string[] = [],
   ): MemberArtifact => {
     const served = [...own, ...earlier.filter(({ name }) => own.every((tarball) => tarball.name !== name))];
-    // If two have the same hash, the present one, which is the first, wins.
+    // Reverse the list so that the current tarball wins if two tarballs have the same hash.
     const kept = new Map(served.toReversed().map(({ sha256, name }) => [sha256, uriOf(name)]));
-    return { ...present, served, kept, warnings };
+    return { ...current, served, kept, warnings };
   };
   if (options.artifact === 'checkout') return withEarlier(checkoutArtifact(etcd));
   const { artifactEtcdVersion, artifactUri: uri } = options;
@@ -71,23 +71,23 @@ export async function prepareMemberArtifact(
       'artifact-unusable',
       `${file} has the SHA-256 ${sha256} instead of ${options.artifactSha256}`,
       {
-        hint: 'The tarball is damaged, or --artifact-sha256 is for another one.',
+        hint: 'The tarball is damaged, or --artifact-sha256 belongs to a different tarball.',
       },
     );
   }
   const own = servedFrom(path.basename(file), { path: file, sizeBytes, sha256 });
   const version = artifactEtcdVersion ?? (await etcdVersionIn(file));
   const pin = { id: tarballId(sha256), etcd: version, source: { from: 'scheduler' } } as const;
-  const present = {
+  const current = {
     artifact: { kind: 'uri', uri: uriOf(own.name), sha256 },
     name: writePin(pin),
   } as const;
   const warnings =
     options.artifactFile === null ? [] : await copyToCache({ path: file, sizeBytes, sha256 }, cacheDirectory);
-  return withEarlier(present, [own], warnings);
+  return withEarlier(current, [own], warnings);
 }
 
-/** The operator may remove the tarball while members still need it. */
+/** Caches the tarball in case the operator removes the original while members still need it. Returns warnings. */
 async function copyToCache(tarball: CachedTarball, cacheDirectory: string): Promise<readonly string[]> {
   try {
     await cacheTarball(tarball, cacheDirectory);

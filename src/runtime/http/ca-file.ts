@@ -4,13 +4,13 @@ import { decodeText } from '../../text/decoded-text.ts';
 import { readSmallFile } from '../machine/text-file.ts';
 import { StartError } from '../start-error.ts';
 
-/** The first byte of a certificate in DER. No PEM file starts with it. */
+/** The first byte of a DER certificate. No PEM file starts with this byte. */
 const DER = 0x30;
 
 /**
- * Reads certificates in PEM, or one in DER, and returns them as PEM. Rejects with a {@link StartError} `ca-unusable` if
- * there is none, or if one is damaged.
- * @param option that has the path, for error messages
+ * Reads a PEM bundle or a single DER certificate and returns PEM. Rejects with a {@link StartError} (`ca-unusable`) if
+ * the file contains no certificate or an invalid certificate.
+ * @param option the command-line option to mention in error messages
  */
 export async function readCaFile(option: string, file: string): Promise<string> {
   try {
@@ -27,7 +27,7 @@ export async function readCaFile(option: string, file: string): Promise<string> 
       cause,
       hint: hintOf(
         cause,
-        'It must contain the PEM certificate of the CA that signed the server’s certificate.',
+        'The file must contain the PEM certificate of the CA that signed the server’s certificate.',
       ),
     });
   }

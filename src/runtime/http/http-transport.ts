@@ -7,15 +7,15 @@ import type { Relay } from '../../framework/api/api-standby.ts';
 import { protocolMistakeOf } from './protocol-mistake.ts';
 import { isUntrusted, trustedContext } from './trusted-certificates.ts';
 
-/** Time limit for a connection, including TLS. */
+/** Includes the TLS handshake. */
 const CONNECT_TIMEOUT_MS = 5000;
-/** Time that an idle connection stays open. */
+/** How long an idle connection stays open. */
 const KEEP_ALIVE_MS = 4000;
-/** Connections to one server. Further requests wait for a free one. */
+/** The connection limit per server. Further requests wait for a free connection. */
 const CONNECTIONS_MAX = 64;
 
 export interface ClosableHttpTransport extends HttpTransport {
-  /** Like `request`, with any method, and a body that is sent while it arrives. */
+  /** Like `request`, but accepts any method and streams the request body. */
   readonly relay: Relay;
   /** Closes all connections, even if they are in use. */
   close(): Promise<void>;
@@ -27,8 +27,8 @@ export interface HttpTransportOptions {
 }
 
 /**
- * Creates an HTTP/1.1 client with its own pool of connections. It does not retry, and only limits the time to connect:
- * callers limit the rest with the signal of the request.
+ * Creates an HTTP/1.1 client with its own connection pool. The client never retries and has only a connect timeout.
+ * Callers set an overall timeout with the request's signal.
  */
 export function createHttpTransport(options: HttpTransportOptions = {}): ClosableHttpTransport {
   const agent = new Agent({
@@ -74,7 +74,7 @@ export function createHttpTransport(options: HttpTransportOptions = {}): Closabl
   };
 }
 
-/** Reading the system's certificates takes long, so this waits for the first HTTPS connection. */
+/** Loading the system's certificates is slow, so it is deferred until the first HTTPS connection. */
 function createConnector(ca: string | null): buildConnector.connector {
   const common = { allowH2: false, timeout: CONNECT_TIMEOUT_MS };
   const connect = buildConnector(common);

@@ -8,12 +8,12 @@ import { memberStatusSchema } from '../../protocol/member-status.ts';
 import { type Members, MembersError } from '../../protocol/members-port.ts';
 import { receiptSchema } from '../../protocol/orders.ts';
 
-/** A status has some kilobytes. */
+/** A normal status response is a few kilobytes. */
 const BODY_BYTES_MAX = 1024 * 1024;
 
 /**
- * Sends requests to supervisors. Callers limit the time with a signal.
- * @param protocolVersion the newest one that the caller understands
+ * Creates an HTTP client for supervisors. Callers set timeouts with a signal.
+ * @param protocolVersion the newest protocol version that the caller supports
  */
 export function createMembersHttp(http: HttpTransport, protocolVersion = PROTOCOL_VERSION): Members {
   return {
@@ -46,15 +46,15 @@ async function send<T>(http: HttpTransport, request: HttpRequest, schema: z.ZodT
   } catch (error) {
     throw membersErrorOf(request, error);
   }
-  const { text, isComplete: isWhole } = body;
+  const { text, isComplete } = body;
   if (status !== 200) {
     throw new MembersError(
       'malformed',
-      `${request.url} answered with status ${status}: ${answerExcerpt(text)}`,
+      `${request.url} responded with status ${status}: ${answerExcerpt(text)}`,
     );
   }
-  if (!isWhole)
-    throw new MembersError('malformed', `${request.url} answered with more than ${BODY_BYTES_MAX} bytes`);
+  if (!isComplete)
+    throw new MembersError('malformed', `${request.url} responded with more than ${BODY_BYTES_MAX} bytes`);
   const parsed = schema.safeParse(jsonOf(text));
   if (parsed.success) return parsed.data;
   throw new MembersError('malformed', `${request.url}: ${z.prettifyError(parsed.error)}`);

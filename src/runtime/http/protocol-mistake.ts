@@ -1,15 +1,15 @@
-/** OpenSSL reports these if the server does not answer with TLS. */
+/** OpenSSL reports these codes if the server does not speak TLS. */
 const PLAIN_CODES: ReadonlySet<string> = new Set([
   'ERR_SSL_WRONG_VERSION_NUMBER',
   'ERR_SSL_PACKET_LENGTH_TOO_LONG',
   'ERR_SSL_HTTP_REQUEST',
 ]);
-/** The first bytes of a TLS server's answer to plain HTTP. */
+/** The first bytes of a TLS server's response to a plain HTTP request. */
 const TLS_ALERT = '\u0015\u0003';
-/** Nested causes of an error that are searched. */
+/** The maximum depth to which an error's `cause` chain is searched. */
 const CAUSES_MAX = 5;
 
-/** Explains an error that is caused by HTTPS to an HTTP server, or the reverse; `null` for all other errors. */
+/** Explains an error caused by using HTTPS with an HTTP server, or vice versa. Returns `null` for other errors. */
 export function protocolMistakeOf(error: unknown): string | null {
   let cause = error;
   for (let depth = 0; depth < CAUSES_MAX && cause instanceof Error; depth += 1) {

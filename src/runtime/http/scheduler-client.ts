@@ -12,9 +12,7 @@ import { secretProblem } from '../../text/secret-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
 import { createHttpTransport, reasonOf } from './http-transport.ts';
 
-/**
- * A client of the scheduler's HTTP API for the command line. All methods reject with a {@link SchedulerClientError}.
- */
+/** The CLI's client for the scheduler's HTTP API. All methods reject with a {@link SchedulerClientError}. */
 export interface SchedulerClient {
   /** `GET /v1/view`. */
   view(): Promise<PublishedView>;
@@ -26,26 +24,26 @@ export interface SchedulerClient {
   post(path: string, body: unknown): Promise<string>;
 }
 
-/** Why a command has no response of a scheduler. `refused`: the scheduler has rejected the request and explains why. */
+/** A failed request to the scheduler. With the code `refused`, the message is the scheduler's own explanation. */
 export class SchedulerClientError extends CodedError<
   | 'unreachable'
   | 'not-a-scheduler'
   | 'refused'
-  /** The file with the token cannot be read. */
+  /** The token file cannot be read. */
   | 'token-unreadable'
 > {}
 
-/** Time limit for a complete response. */
+/** The timeout for receiving the entire response. */
 const RESPONSE_TIMEOUT_MS = 10_000;
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
-/** A restarted scheduler accepts connections within a second. These retries take two seconds. */
+/** Retry for two seconds in total. A restarting scheduler accepts connections within one second. */
 const RESTART_RETRIES = 8;
-const RESTART_PAUSE_MS = 250;
+const RETRY_DELAY_MS = 250;
 
 export interface SchedulerClientOptions {
   /** Whether to retry refused connections for two seconds, because the scheduler may be restarting. Default: false. */
   readonly outlastRestart?: boolean;
-  /** The API token. Default: `null`, which is enough on the scheduler's machine. */
+  /** The API token. It is not needed on the scheduler's own machine. */
   readonly token?: string | null;
 }
 
@@ -56,7 +54,7 @@ export function createSchedulerClient(
   const base = baseUrl.replace(/\/+$/, '');
   const retries = options.outlastRestart === true ? RESTART_RETRIES : 0;
   const { token = null } = options;
-  // The built-in fetch rejects some ports, such as 10080, but a scheduler may use them.
+  // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
   const http = createHttpTransport();
   const send = async (request: ApiRequest): Promise<string> => {
     const { status, body } = await sendWithRetries(http, base, request, retries);
@@ -69,9 +67,9 @@ export function createSchedulerClient(
     try {
       return schema.parse(JSON.parse(body));
     } catch (cause) {
-      throw new SchedulerClientError('not-a-scheduler', `${base} does not answer like a scheduler`, {
+      throw new SchedulerClientError('not-a-scheduler', `${base} did not return a valid scheduler response`, {
         cause,
-        hint: 'Check the address, and whether the scheduler has the same version.',
+        hint: 'Check the address, and that the scheduler runs the same etcd-mesos version.',
       });
     }
   };
@@ -95,7 +93,7 @@ interface ApiRequest {
   readonly body: string | null;
 }
 
-/** Reads the API token. Rejects with a {@link SchedulerClientError} `token-unreadable`. */
+/** Reads the API token. Rejects with a {@link SchedulerClientError} (`token-unreadable`) on failure. */
 export async function readToken(file: string): Promise<string> {
   let token: string;
   try {
@@ -111,7 +109,7 @@ export async function readToken(file: string): Promise<string> {
 function unreadable(file: string, reason: string, cause: unknown): SchedulerClientError {
   return new SchedulerClientError('token-unreadable', `the token file ${file} cannot be used: ${reason}`, {
     cause,
-    hint: 'It must contain only the token in the scheduler’s --api-token-file.',
+    hint: 'The file must contain only the token from the scheduler’s --api-token-file.',
   });
 }
 
@@ -126,23 +124,23 @@ async function sendWithRetries(
     return await pRetry(async () => await sendOnce(http, base, request), {
       retries,
       factor: 1,
-      minTimeout: RESTART_PAUSE_MS,
+      minTimeout: RETRY_DELAY_MS,
       shouldRetry: ({ error }) => error instanceof HttpTransportError && error.code === 'connect-failed',
     });
   } catch (cause) {
     if (cause instanceof HttpTransportError && cause.code === 'aborted') {
-      const message = `${base} has not answered within ${RESPONSE_TIMEOUT_MS / 1000} s`;
+      const message = `${base} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s`;
       throw new SchedulerClientError('unreachable', message, {
         cause,
-        hint: 'Check the address, and the log of the scheduler. It may still carry out the command.',
+        hint: 'Check the address and the scheduler’s log. The scheduler may still execute the command.',
       });
     }
     throw new SchedulerClientError(
       'unreachable',
-      `no scheduler answers at ${base}: ${reasonOf(cause instanceof HttpTransportError ? cause.cause : cause)}`,
+      `cannot reach a scheduler at ${base}: ${reasonOf(cause instanceof HttpTransportError ? cause.cause : cause)}`,
       {
         cause,
-        hint: 'Set its address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.',
+        hint: 'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.',
       },
     );
   }
@@ -164,14 +162,12 @@ async function sendOnce(
     ...(body === null ? {} : { body }),
     signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
   });
-  const { text, isComplete: isWhole } = await readBody(response.body, RESPONSE_BYTES_MAX);
-  if (!isWhole) throw new Error(`the response is longer than ${RESPONSE_BYTES_MAX} bytes`);
+  const { text, isComplete } = await readBody(response.body, RESPONSE_BYTES_MAX);
+  if (!isComplete) throw new Error(`the response is longer than ${RESPONSE_BYTES_MAX} bytes`);
   return { status: response.status, body: text };
 }
 
-/**
- * The user's name for the scheduler's record, which is not checked. Without characters that a header cannot contain.
- */
+/** Returns `user@host` as a valid header value. The scheduler records this name but does not verify it. */
 function operatorName(): string {
   return `${userName()}@${hostname()}`.replace(/[^\x21-\x7e]/g, '');
 }
@@ -185,7 +181,7 @@ function userName(): string {
   }
 }
 
-/** A scheduler returns an error and a hint as JSON. */
+/** Converts a failed response to an exception. The scheduler sends a JSON body with `error` and `hint`. */
 function errorIn(base: string, status: number, body: string): SchedulerClientError {
   try {
     const { error, hint } = JSON.parse(body) as { error?: unknown; hint?: unknown };
@@ -193,9 +189,9 @@ function errorIn(base: string, status: number, body: string): SchedulerClientErr
       return new SchedulerClientError('refused', error, typeof hint === 'string' ? { hint } : {});
     }
   } catch {
-    // Not JSON: this is another server.
+    // The body is not JSON, so the server is not a scheduler.
   }
   const text = answerExcerpt(body);
-  const message = `${base} is not a scheduler: it answers with status ${status}${text === '' ? '' : `: ${text}`}`;
+  const message = `${base} is not a scheduler: it responded with status ${status}${text === '' ? '' : `: ${text}`}`;
   return new SchedulerClientError('not-a-scheduler', message, { hint: 'Check the address.' });
 }

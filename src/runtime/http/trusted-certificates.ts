@@ -8,8 +8,8 @@ import {
 let isSystemTrusted = false;
 
 /**
- * Makes all TLS connections of this process also trust the system's CAs. By default Node.js only trusts its own list
- * and NODE_EXTRA_CA_CERTS. Reading the system's takes up to a second, so call this only before TLS is used.
+ * Adds the system's CAs to this process's trust store. By default, Node.js trusts only its bundled CAs and
+ * NODE_EXTRA_CA_CERTS. Loading the system's CAs takes up to a second, so call this only when TLS is needed.
  */
 export function trustSystem(): void {
   if (isSystemTrusted) return;
@@ -18,15 +18,15 @@ export function trustSystem(): void {
 }
 
 /**
- * Creates a context for TLS connections that trust the CAs of {@link trustSystem} and additional ones.
- * @param ca PEM certificates; `null`: none
+ * Creates a TLS context that trusts the default CAs, the system's CAs and `ca`.
+ * @param ca additional CA certificates in PEM format, or `null`
  */
 export function trustedContext(ca: string | null): SecureContext {
   trustSystem();
   return createSecureContext(ca === null ? {} : { ca: [...getCACertificates('default'), ca] });
 }
 
-/** Whether a certificate is for another host, has expired, or is not signed by a trusted CA. */
+/** Whether the error reports a certificate that is for another host, has expired, or has an untrusted issuer. */
 export function isUntrusted(error: unknown): boolean {
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   return (

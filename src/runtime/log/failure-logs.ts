@@ -2,7 +2,7 @@ import { readdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { Clock, Logger, Processes, RunningProcess } from '../../base/ports.ts';
 
-/** Lines in the file of a failure. */
+/** The number of output lines that are saved when a process fails. */
 const LAST_LINES = 400;
 const FILES_MAX = 5;
 const FAILURE_LOG = /^etcd-failure-.*\.log$/;
@@ -13,10 +13,7 @@ export interface FailureLogs {
   readonly log: Logger;
 }
 
-/**
- * Writes the last lines of each process that fails to a separate file. So the reason is not lost when the logs are
- * rotated.
- */
+/** Saves the last output lines of each failed process to a separate file, so that they survive log rotation. */
 export function withFailureLogs(processes: Processes, logs: FailureLogs): Processes {
   return {
     start: async (spec) => {
@@ -48,6 +45,6 @@ async function writeLastLines(
     const files = (await readdir(directory)).filter((name) => FAILURE_LOG.test(name)).toSorted();
     for (const name of files.slice(0, -FILES_MAX)) await rm(path.join(directory, name), { force: true });
   } catch (error) {
-    log.warn('last lines of a failed process not written', { error });
+    log.warn('could not save the output of a failed process', { error });
   }
 }

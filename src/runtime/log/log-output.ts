@@ -1,25 +1,25 @@
 import { fstatSync, writeSync } from 'node:fs';
 
-/** Writes log lines to stdout or stderr. A line that cannot be written never stops the process. */
+/** Writes log lines to stdout or stderr. Write failures never crash or block the process. */
 export interface LogOutput {
   /**
-   * Writes a line that ends with a newline. Never throws, and never waits for a reader. When this returns, a file has
-   * the line, and a pipe has it unless it is full.
+   * Writes a newline-terminated line. It never throws and never waits for a reader. The write is synchronous unless the
+   * output is a full pipe.
    */
   write(line: string): void;
 }
 
-/** Lines that could not be written since the last one that was. */
+/** The lines that were dropped since the last successful write. */
 export interface LostLines {
   readonly count: number;
-  /** The reason for the last one, such as `ENOSPC`. */
+  /** The reason for the most recent failure, such as `ENOSPC`. */
   readonly problem: string;
 }
 
-/** While a pipe is full, lines are buffered in memory up to this size. Later ones are lost. */
+/** While a pipe is full, lines are buffered in memory up to this size. Further lines are dropped. */
 const BUFFER_BYTES_MAX = 1024 * 1024;
 
-/** @param noticeOf returns a line that reports lost lines. It is written before the next line. */
+/** @param noticeOf formats a notice about dropped lines, which is written before the next log line */
 export function createLogOutput(fd: 1 | 2, noticeOf: (lost: LostLines) => string): LogOutput {
   const writeText = fstatSync(fd).isFile() ? fileWriter(fd) : streamWriter(fd);
   let lost: LostLines | null = null;
@@ -27,7 +27,7 @@ export function createLogOutput(fd: 1 | 2, noticeOf: (lost: LostLines) => string
     write: (line) => {
       const earlier = lost;
       lost = null;
-      // Starts with a newline, because the lost line may have been written partly.
+      // Start with a newline, because the dropped line may have been partially written.
       const text = earlier === null ? line : `\n${noticeOf(earlier)}${line}`;
       writeText(text, (problem) => {
         lost = { count: (lost?.count ?? 0) + (earlier?.count ?? 0) + 1, problem };
@@ -51,11 +51,11 @@ function fileWriter(fd: number): WriteText {
 
 function streamWriter(fd: 1 | 2): WriteText {
   const stream = fd === 1 ? process.stdout : process.stderr;
-  // Without a listener an error would end the process. The callback of each write gets it too.
+  // An unhandled `error` event would crash the process. Errors are handled in the write callback instead.
   stream.on('error', () => undefined);
   return (text, onLost) => {
     if (stream.writableLength > BUFFER_BYTES_MAX) {
-      onLost('nobody reads the pipe');
+      onLost('the pipe is full');
       return;
     }
     stream.write(text, (error) => {

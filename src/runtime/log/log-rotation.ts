@@ -5,11 +5,11 @@ import { hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 
 /*
- * By default Mesos never limits the logs of a task, which are files in its sandbox. If the agent has a logger that
- * rotates them, as in DC/OS, they are pipes, and this code does nothing.
+ * By default, Mesos writes a task's stdout and stderr to sandbox files that grow without limit. If the agent rotates
+ * logs itself, as on DC/OS, stdout and stderr are pipes and this module does nothing.
  */
 
-/** A larger log is moved to `stdout.1` or `stderr.1`, which replaces the previous one. */
+/** A log that exceeds this size is rotated to `stdout.1` or `stderr.1`, replacing the previous rotated file. */
 const LOG_BYTES_MAX = 16 * 1024 ** 2;
 const CHECK_MS = 60_000;
 const COPY_BYTES = 1024 ** 2;
@@ -25,7 +25,7 @@ const OWN_LOGS: readonly OpenLog[] = [
 ];
 
 export interface LogRotation {
-  /** For the rotated logs. */
+  /** The directory for rotated logs. */
   readonly directory: string;
   readonly clock: Clock;
   readonly log: Logger;
@@ -35,7 +35,7 @@ export interface LogRotation {
   readonly bytesMax?: number;
 }
 
-/** Rotates the logs until `signal` aborts. A log that cannot be rotated is reported once and tried again. */
+/** Rotates the logs until `signal` aborts. Failures are retried, but reported only once per log. */
 export async function rotateLogs(rotation: LogRotation, signal: AbortSignal): Promise<void> {
   const { clock, log, directory, logs = OWN_LOGS, bytesMax = LOG_BYTES_MAX } = rotation;
   const reported = new Set<string>();
@@ -44,7 +44,7 @@ export async function rotateLogs(rotation: LogRotation, signal: AbortSignal): Pr
       try {
         if (isTooLarge(openLog.descriptor, bytesMax)) await rotate(openLog, directory);
       } catch (error) {
-        if (!reported.has(openLog.name)) log.warn('log not rotated', { name: openLog.name, error });
+        if (!reported.has(openLog.name)) log.warn('failed to rotate log', { name: openLog.name, error });
         reported.add(openLog.name);
       }
     }
@@ -64,9 +64,8 @@ function appends(descriptor: number): boolean {
 }
 
 /**
- * Copies the file and truncates it. Renaming would not work, because the executor and the agent have it open too. No
- * line is lost: this process writes nothing between the last read and the truncation, as they are in the same event
- * loop turn.
+ * Copies the file and then truncates it. Renaming would not work, because the executor and the agent also have the file
+ * open. This process loses no lines, because the final size check and the truncation run in the same event loop turn.
  */
 async function rotate({ name, descriptor }: OpenLog, directory: string): Promise<void> {
   const target = path.join(directory, `${name}.1`);
@@ -89,7 +88,7 @@ async function rotate({ name, descriptor }: OpenLog, directory: string): Promise
     await rename(draft, target);
   } catch (error) {
     await rm(draft, { force: true });
-    // The next check can use the space of the old log.
+    // Delete the previous rotated log to free space for the next attempt.
     if (hasCode(error, 'ENOSPC')) await rm(target, { force: true });
     throw error;
   } finally {

@@ -6,13 +6,13 @@ import { createLogOutput, type LostLines } from './log-output.ts';
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** Fields, and fields of fields, whose values are never logged. */
+/** Fields with these names are redacted, both at the top level and one level down. */
 const SECRET_KEYS = ['token', 'authorization', 'password', 'secret', 'privateKey', 'private_key'] as const;
 
 /**
- * Creates a logger that writes one JSON object for each line, with `time` (ISO 8601), `level`, the fields, and `event`.
- * The line is in the file when the call returns, so a crash loses nothing. Lines that cannot be written are counted.
- * @param options.stream default: stdout
+ * Creates a logger that writes one JSON object per line, with `time` (ISO 8601), `level`, the fields, and `event`.
+ * Writes to a file are synchronous, so a crash loses no lines. Lines that cannot be written are counted.
+ * @param options.stream the destination, stdout by default
  */
 export function createLogger(options: { level: LogLevel; stream?: DestinationStream }): Logger {
   const settings = {
@@ -47,7 +47,7 @@ function wrap(logger: PinoLogger): Logger {
   };
 }
 
-/** Converts errors to their message and code, and BigInts to text, which JSON does not support. */
+/** Makes fields JSON-serializable. Errors become their message and code, and BigInts become strings. */
 function loggableFields(fields: LogFields = {}): Record<string, unknown> {
   const result: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(fields)) {

@@ -2,7 +2,7 @@ import { performance } from 'node:perf_hooks';
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/ports.ts';
 
-/** The longest timer of Node.js. A longer one would fire immediately. */
+/** The maximum `setTimeout` delay in Node.js. A timer with a longer delay would fire immediately. */
 const SLEEP_MS_MAX = 2 ** 31 - 1;
 
 export function createSystemClock(): Clock {
@@ -10,7 +10,7 @@ export function createSystemClock(): Clock {
     wallMs: () => Date.now(),
     monotonicMs: () => performance.now(),
     sleep(durationMs, signal) {
-      assert(durationMs >= 0 && durationMs <= SLEEP_MS_MAX, `a sleep of ${durationMs} ms`);
+      assert(durationMs >= 0 && durationMs <= SLEEP_MS_MAX, `invalid sleep duration: ${durationMs} ms`);
       if (signal?.aborted === true) return Promise.resolve();
       return new Promise((resolve) => {
         const done = (): void => {

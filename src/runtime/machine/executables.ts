@@ -2,7 +2,7 @@ import { access, constants, realpath, stat } from 'node:fs/promises';
 import path from 'node:path';
 
 /**
- * Finds a program by its path, or by its name in PATH. Returns the path without links; `null` if there is none.
+ * Finds a program by its path, or by its name in PATH. Returns the path with symlinks resolved, or `null` if not found.
  * @param mode the required permissions
  */
 export async function findExecutable(given: string, mode: number = constants.X_OK): Promise<string | null> {
@@ -13,13 +13,13 @@ export async function findExecutable(given: string, mode: number = constants.X_O
       await access(candidate, mode);
       if ((await stat(candidate)).isFile()) return await realpath(candidate);
     } catch {
-      // Try the next folder.
+      // Try the next directory.
     }
   }
   return null;
 }
 
-/** Explains that {@link findExecutable} has found nothing. */
+/** Returns the error message for a program that {@link findExecutable} did not find. */
 export function describeMissing(given: string): string {
   return given.includes('/')
     ? `${given} does not exist or is not executable`

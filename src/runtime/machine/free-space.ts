@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 
-/** Returns the space that this process can use; infinity on network file systems that do not report their size. */
+/** Returns the bytes available to this process, or infinity if a network file system does not report its size. */
 export async function freeBytesAt(directory: string): Promise<number> {
   const { blocks, bavail, bfree, bsize } = await statfs(directory);
   if (blocks === 0) return Number.POSITIVE_INFINITY;

@@ -1,26 +1,25 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import type { ReadableFile, WritableFile } from '../../backup/bolt/file-port.ts';
 
-/** An open file of this machine. */
 export interface LocalFile extends ReadableFile, WritableFile {
-  /** The content is on the disk when this resolves; the name only when its directory was synced too. */
+  /** Syncs the file's contents to disk. A new file is durable only after its directory is synced too. */
   sync(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** Opens a file for reading. Rejects with the error of Node.js if it does not exist. */
+/** Opens a file for reading. Rejects with ENOENT if the file does not exist. */
 export async function openLocalFile(path: string): Promise<LocalFile> {
   const handle = await open(path, 'r');
-  return overHandle(handle, (await handle.stat()).size);
+  return wrapHandle(handle, (await handle.stat()).size);
 }
 
-/** Creates a file that only its owner can read. Rejects with the error of Node.js if the name is taken. */
+/** Creates a file that only its owner can read. Rejects with EEXIST if the file already exists. */
 export async function createLocalFile(path: string): Promise<LocalFile> {
-  return overHandle(await open(path, 'wx+', 0o600), 0);
+  return wrapHandle(await open(path, 'wx+', 0o600), 0);
 }
 
-function overHandle(handle: FileHandle, sizeBytesAtFirst: number): LocalFile {
-  let sizeBytes = sizeBytesAtFirst;
+function wrapHandle(handle: FileHandle, initialSizeBytes: number): LocalFile {
+  let sizeBytes = initialSizeBytes;
   return {
     get sizeBytes() {
       return sizeBytes;

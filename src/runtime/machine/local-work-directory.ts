@@ -9,8 +9,8 @@ import { syncDirectory } from '../../member/durable-file.ts';
 import { createLocalFile } from './local-file.ts';
 
 /**
- * Uses an existing directory for the files of a restore. What cannot be written there rejects with a {@link
- * RestoreError}: `no-room` if the disk is full, else `bad-output`.
+ * Uses an existing directory for a restore's working files. Failed writes reject with a {@link RestoreError}, whose
+ * code is `no-room` if the disk is full and `bad-output` otherwise.
  */
 export function createWorkDirectory(directory: string): WorkDirectory {
   return {
@@ -43,8 +43,8 @@ export function createWorkDirectory(directory: string): WorkDirectory {
 }
 
 /**
- * Calls `work` with a new work directory, and removes it afterwards.
- * @param parent `null`: the directory of the system for temporary files.
+ * Calls `work` with a new work directory, and removes the directory afterwards.
+ * @param parent the parent directory, or `null` for the system's temporary directory
  */
 export async function withWorkDirectory<T>(
   parent: string | null,
@@ -67,7 +67,7 @@ async function withTemporaryDirectory<T>(parent: string, work: (path: string) =>
   }
 }
 
-/** Syncs the names in a directory to the disk, on file systems that can do that. */
+/** Syncs a directory's entries to disk, if the file system supports it. */
 export async function syncNames(directory: string): Promise<void> {
   try {
     await syncDirectory(directory);
@@ -77,8 +77,8 @@ export async function syncNames(directory: string): Promise<void> {
 }
 
 /**
- * Turns the errors of a file system into a {@link RestoreError} that names the directory: `no-room` if its disk is
- * full, `bad-output` if nothing can be written there.
+ * Converts file system errors to a {@link RestoreError} that mentions the directory. The code is `no-room` if the disk
+ * is full, or `bad-output` if the directory is not writable.
  */
 export async function withRestoreErrors<T>(directory: string, work: () => Promise<T>): Promise<T> {
   try {
@@ -94,7 +94,7 @@ export async function withRestoreErrors<T>(directory: string, work: () => Promis
 
 export function isThere(name: string): RestoreError {
   return new RestoreError('bad-output', `${name} already exists`, {
-    hint: 'Existing data is never overwritten: use another path, or move the data away.',
+    hint: 'Existing data is never overwritten. Use another path, or move the data elsewhere.',
   });
 }
 

@@ -3,9 +3,9 @@ import path from 'node:path';
 import { hasCode } from '../../base/errors.ts';
 
 /**
- * Creates a directory with its missing parents. The recursive `mkdir` of Node.js never ends where the system allows no
- * directories, as in /proc.
- * @returns the topmost directory that was created; `undefined` if all existed
+ * Creates a directory and any missing parents. Node's recursive `mkdir` is avoided because it hangs on file systems
+ * that do not allow new directories, such as /proc.
+ * @returns the topmost directory that was created, or `undefined` if the directory already existed
  */
 export async function makeDirectory(
   directory: string,
@@ -26,7 +26,7 @@ export async function makeDirectory(
   try {
     await mkdir(target, options);
   } catch (error) {
-    // Another process may have created it in the meantime.
+    // Another process may have created the directory in the meantime.
     if (!hasCode(error, 'EEXIST')) throw error;
   }
   return first ?? target;

@@ -1,12 +1,11 @@
 import { setFlagsFromString } from 'node:v8';
 
 /**
- * Keeps the part of V8's heap for new objects at its first size of 1 MiB, instead of up to 16 times that. V8 cleans
- * this part only when it is full, and until then it keeps large buffers in memory that are no longer used. So the
- * process needs about 80 MB less during a full backup or a flood of offers, for the same CPU time (`npm run bench --
- * archive`, `-- offers`).
+ * Keeps V8's young generation at its initial 1 MiB instead of letting it grow to 16 MiB. V8 collects the young
+ * generation only when it is full, so a larger size keeps unused buffers in memory for longer. The limit saves about 80
+ * MB during a full backup or a flood of offers, at no CPU cost (`npm run bench -- archive` or `-- offers`).
  *
- * Call it first: it affects only later allocations, but those of the whole process.
+ * Call this at startup. The setting is process-wide and affects only later allocations.
  */
 export function keepNewSpaceSmall(): void {
   setFlagsFromString('--semi-space-growth-factor=1');

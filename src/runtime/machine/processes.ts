@@ -9,12 +9,12 @@ import {
   type RunningProcess,
 } from '../../base/ports.ts';
 
-/** The rest of a longer line is dropped. Lines of etcd are much shorter, but a crash can print long ones. */
+/** Longer lines are truncated. etcd's normal log lines are much shorter, but crash output can be very long. */
 const LINE_CHARACTERS_MAX = 64 * 1024;
 
 /**
- * Starts processes as direct children in the process group of this process, so that a signal to the whole task reaches
- * them too. They do not inherit the environment.
+ * Starts child processes in this process's own process group, so that signals sent to the task also reach the children.
+ * The children do not inherit the environment.
  */
 export function createProcesses(): Processes {
   return {
@@ -36,7 +36,7 @@ export function createProcesses(): Processes {
 }
 
 function runningProcess(child: ChildProcess, spec: ProcessSpec): RunningProcess {
-  // A signal to a process that has just ended causes this event, which would end our process without a listener.
+  // Signalling a child that has just exited emits `error`, which would crash this process if unhandled.
   child.on('error', () => {});
   forwardLines(child.stdout, (line) => spec.onLine?.(line, 'stdout'));
   forwardLines(child.stderr, (line) => spec.onLine?.(line, 'stderr'));
@@ -44,7 +44,7 @@ function runningProcess(child: ChildProcess, spec: ProcessSpec): RunningProcess 
     let ended: ProcessExit | null = null;
     child.once('exit', (code, signal) => {
       ended = { code, signal };
-      // `close` comes only when all processes have closed the pipes, and descendants may keep them open.
+      // Do not rely on the `close` event, because it does not fire while a descendant keeps the pipes open.
       setTimeout(() => resolve({ code, signal }), LAST_LINES_MS).unref();
     });
     child.once('close', (code, signal) => resolve(ended ?? { code, signal }));
@@ -56,7 +56,7 @@ function runningProcess(child: ChildProcess, spec: ProcessSpec): RunningProcess 
   };
 }
 
-/** Time to wait for the last lines after a process has ended. */
+/** How long to wait for remaining output after a process has exited. */
 const LAST_LINES_MS = 500;
 
 function forwardLines(stream: Readable | null, onLine: (line: string) => void): void {
@@ -66,7 +66,7 @@ function forwardLines(stream: Readable | null, onLine: (line: string) => void): 
     const parts = (rest + decoder.write(chunk)).split('\n');
     rest = parts.pop() ?? '';
     for (const line of parts) onLine(line.slice(0, LINE_CHARACTERS_MAX));
-    // Limits the memory for a line without an end.
+    // Limit the memory used by an unterminated line.
     if (rest.length > LINE_CHARACTERS_MAX) rest = rest.slice(0, LINE_CHARACTERS_MAX);
   });
   stream?.on('end', () => {
@@ -78,7 +78,7 @@ function forwardLines(stream: Readable | null, onLine: (line: string) => void): 
 
 function startErrorOf(spec: ProcessSpec, cause: NodeJS.ErrnoException): ProcessError {
   if (cause.code === 'ENOENT') {
-    // A missing working directory causes the same error.
+    // ENOENT can also mean that the working directory is missing.
     return new ProcessError('not-found', `${spec.command} was not found (started in ${spec.cwd})`, { cause });
   }
   if (cause.code === 'EACCES') {

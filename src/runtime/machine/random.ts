@@ -1,6 +1,6 @@
 import type { Random } from '../../base/ports.ts';
 
-/** Not suitable for secrets. */
+/** This generator is not cryptographically secure. */
 export function createSystemRandom(): Random {
   return { next: () => Math.random() };
 }

@@ -4,8 +4,8 @@ import { StartError } from '../start-error.ts';
 import { readTextFile } from './text-file.ts';
 
 /**
- * Reads a secret from a file. Rejects with a {@link StartError} `secret-unreadable`, which does not contain the secret.
- * @param use `header`: the secret must be valid in an HTTP header
+ * Reads a secret from a file. Rejects with a {@link StartError} (`secret-unreadable`) that never contains the secret.
+ * @param use pass `header` if the secret must be valid in an HTTP header
  */
 export async function readSecret(
   option: string,
@@ -16,18 +16,18 @@ export async function readSecret(
   const problem = secretProblem(text, use);
   if (problem === null) return text;
   throw new StartError('secret-unreadable', `${file} (${option}) ${problem}`, {
-    hint: 'It must contain only the secret, without spaces.',
+    hint: 'The file must contain only the secret, without spaces.',
   });
 }
 
-/** Reads a text file with a secret. Rejects with a {@link StartError} `secret-unreadable`. */
+/** Reads a text file that contains a secret. Rejects with a {@link StartError} (`secret-unreadable`) on failure. */
 export async function readSecretText(option: string, file: string): Promise<string> {
   try {
     return await readTextFile(file);
   } catch (cause) {
     throw new StartError('secret-unreadable', `${file} (${option}) cannot be read: ${describeError(cause)}`, {
       cause,
-      hint: hintOf(cause, 'This user must be able to read it.'),
+      hint: hintOf(cause, 'This user must be able to read the file.'),
     });
   }
 }

@@ -1,7 +1,7 @@
 import { createConnection, type Socket as NodeSocket } from 'node:net';
 import type { Socket, Sockets } from '../../zookeeper/connection.ts';
 
-/** Opens TCP connections that send small messages without a delay. */
+/** Opens TCP connections with Nagle's algorithm disabled. */
 export function createSockets(): Sockets {
   return {
     connect: ({ host, port }, signal) =>
@@ -24,7 +24,7 @@ export function createSockets(): Sockets {
 }
 
 function wrap(socket: NodeSocket): Socket {
-  // Readers get the error from the iterator. Without a listener it would end the process.
+  // An unhandled `error` event would crash the process. Readers receive the error from the iterator.
   socket.on('error', () => undefined);
   return {
     incoming: socket as AsyncIterable<Uint8Array>,

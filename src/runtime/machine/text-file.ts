@@ -4,21 +4,21 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CodedError, hasCode } from '../../base/errors.ts';
 import { decodeText } from '../../text/decoded-text.ts';
 
-/** Why a file that the user has named cannot be read. Other reasons are errors of the system, and `TextError`. */
+/** A user-supplied file cannot be read. Reading can also fail with a system error or a `TextError`. */
 export class TextFileError extends CodedError<'not-a-file' | 'too-large' | 'nothing-comes'> {}
 
-/** Options, secrets, keys and certificates are much smaller. */
+/** Config files, secrets, keys and certificates are all much smaller than this limit. */
 const FILE_BYTES_MAX = 1024 ** 2;
-/** Time limit for all data of a pipe, as in `--config <(jq …)`. */
+/** The timeout for reading a pipe to the end, as with `--config <(jq …)`. */
 const PIPE_MS_MAX = 30_000;
-/** Time limit for another process to start writing. */
+/** How long to wait for a writer to open the pipe. */
 const WRITER_MS_MAX = 3_000;
 const POLL_MS = 10;
 
 /**
- * Reads a text file in any encoding that `decodeText` knows. Rejects with a {@link TextFileError}, a `TextError` or the
- * error of Node.js.
- * @param signal stops waiting for a pipe
+ * Reads a text file in any encoding that `decodeText` supports. Rejects with a {@link TextFileError}, a `TextError` or
+ * a system error.
+ * @param signal aborts the wait if the file is a pipe
  */
 export async function readTextFile(path: string, signal?: AbortSignal): Promise<string> {
   return decodeText(await readSmallFile(path, signal), path);
@@ -26,7 +26,7 @@ export async function readTextFile(path: string, signal?: AbortSignal): Promise<
 
 /** Reads a file that may be binary. Rejects like {@link readTextFile}, but never with a `TextError`. */
 export async function readSmallFile(path: string, signal?: AbortSignal): Promise<Uint8Array> {
-  // Without O_NONBLOCK, a pipe without a writer would block forever, and the process could not even exit.
+  // Without O_NONBLOCK, opening a pipe that has no writer would block forever and even prevent exiting.
   const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stat = await handle.stat();
@@ -42,7 +42,7 @@ export async function readSmallFile(path: string, signal?: AbortSignal): Promise
   }
 }
 
-/** @param read fills the start of a buffer, and returns the number of bytes; 0 at the end of the file */
+/** @param read reads into a buffer and returns the number of bytes read, or 0 at the end of the file */
 async function readAll(path: string, read: (buffer: Buffer) => Promise<number>): Promise<Uint8Array> {
   const bytes = Buffer.alloc(FILE_BYTES_MAX + 1);
   for (let size = 0; size < bytes.length; ) {
@@ -51,11 +51,11 @@ async function readAll(path: string, read: (buffer: Buffer) => Promise<number>):
     size += count;
   }
   throw new TextFileError('too-large', `${path} is larger than ${FILE_BYTES_MAX / 1024 ** 2} MiB`, {
-    hint: 'Check the path: options, secrets, keys and certificates are smaller.',
+    hint: 'Check the path. Config files, secrets, keys and certificates are never this large.',
   });
 }
 
-/** A pipe ends when its writer closes it. Before a writer has opened it, reading returns 0 bytes too. */
+/** Polls a pipe for data. A read of 0 bytes means end of file only after a writer has opened the pipe. */
 function pipeReader(
   path: string,
   handle: FileHandle,

@@ -8,25 +8,27 @@ import { hasCode } from '../../base/errors.ts';
 /** A directory for the temporary files of one restore. */
 export interface ClaimedDirectory {
   readonly path: string;
-  /** Removes the directory with its contents. Safe to repeat. */
+  /** Removes the directory and its contents. This is idempotent. */
   close(): Promise<void>;
 }
 
-/** The process that uses the directory changes this file again and again. */
+/** The process that owns the directory updates this file periodically. */
 const HEARTBEAT = 'in-use';
 const BEAT_MS = 500;
-/** A process whose heartbeat file stays the same for this long has died. */
+/** The owner is considered dead if its heartbeat file does not change for this long. */
 const SILENCE_MS_MAX = 5_000;
 
 /**
- * Makes a directory, and first removes what a killed process left there. The heartbeat file shows whether that process
- * still runs, also in another container or on another machine, and whatever the clocks say. Rejects with a
- * {@link RestoreError} `bad-output` if another process uses the directory, else with the error of Node.js.
- * @param name belongs to this result alone, and so does every name in `parent` that begins with it.
+ * Creates a directory after removing any leftovers from a killed process. A heartbeat file shows whether the previous
+ * owner is still running, which works across containers and machines regardless of clock skew. Rejects with a
+ * {@link RestoreError} (`bad-output`) if the directory is in use. System errors are passed through.
+ * @param name the directory name. Any entry in `parent` that starts with this name is treated as a leftover.
  */
 export async function claimDirectory(parent: string, name: string): Promise<ClaimedDirectory> {
-  const left = (await readdir(parent)).filter((entry) => entry.startsWith(name));
-  await Promise.all(left.map(async (entry) => await removeLeft(path.join(parent, entry), parent, name)));
+  const leftovers = (await readdir(parent)).filter((entry) => entry.startsWith(name));
+  await Promise.all(
+    leftovers.map(async (entry) => await removeLeftover(path.join(parent, entry), parent, name)),
+  );
   const directory = path.join(parent, name);
   await mkdir(directory, { mode: 0o700 });
   let heartbeat: FileHandle;
@@ -39,7 +41,7 @@ export async function claimDirectory(parent: string, name: string): Promise<Clai
   let beats = 0;
   const beat = (): void => {
     beats += 1;
-    // If the disk is full, the restore itself fails.
+    // Ignore write errors, because a full disk makes the restore itself fail.
     void heartbeat.write(String(beats % 10), 0).catch(() => undefined);
   };
   beat();
@@ -57,7 +59,7 @@ export async function claimDirectory(parent: string, name: string): Promise<Clai
   };
 }
 
-async function removeLeft(directory: string, parent: string, name: string): Promise<void> {
+async function removeLeftover(directory: string, parent: string, name: string): Promise<void> {
   const read = async (): Promise<string | null> =>
     await readFile(path.join(directory, HEARTBEAT), 'utf8').catch(() => null);
   const before = await read();
@@ -65,13 +67,13 @@ async function removeLeft(directory: string, parent: string, name: string): Prom
     await sleep(BEAT_MS);
     if ((await read()) === before) continue;
     throw new RestoreError('bad-output', `another restore is running in ${directory}`, {
-      hint: 'Wait until it ends, or stop it.',
+      hint: 'Wait for the other restore to finish, or stop it.',
     });
   }
   await remove(directory, parent, name);
 }
 
-/** The directory is renamed first: an etcdutl that outlived a killed restore may still write to the old path. */
+/** Renames the directory before deleting it, because an orphaned etcdutl may still be writing to the old path. */
 async function remove(directory: string, parent: string, name: string): Promise<void> {
   const waste = path.join(parent, `${name}-waste-${randomUUID()}`);
   try {

@@ -1,15 +1,16 @@
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 
-/**
- * Does work that Ctrl-C aborts. Rejects with a {@link RestoreError} `interrupted` when the work has removed its files.
- */
+/** Runs `work` and aborts it on SIGINT or SIGTERM. In that case, rejects with `interrupted` after cleanup. */
 export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const stop = new AbortController();
-  const ended = new RestoreError('interrupted', 'the command was interrupted, and has removed its files');
-  for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => stop.abort(ended));
+  const interrupted = new RestoreError(
+    'interrupted',
+    'the command was interrupted, and its temporary files were removed',
+  );
+  for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => stop.abort(interrupted));
   try {
     return await work(stop.signal);
   } catch (error) {
-    throw stop.signal.aborted ? ended : error;
+    throw stop.signal.aborted ? interrupted : error;
   }
 }

@@ -4,12 +4,12 @@ import type { WorkFile } from '../../backup/restore/work-directory.ts';
 import { hasCode } from '../../base/errors.ts';
 import { isThere, notWritable, syncNames } from '../machine/local-work-directory.ts';
 
-/** Errors of file systems without hard links: FAT, and some FUSE, NFS and CIFS mounts. */
+/** The errors returned by file systems without hard links, such as FAT and some FUSE, NFS and CIFS mounts. */
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK'];
 
 /**
- * Syncs a snapshot to the disk and moves it to its place on the same disk. An empty file there is replaced. Rejects
- * with a `RestoreError` `bad-output` if any other file is there, or no file can be made there.
+ * Syncs a snapshot and moves it to `target`, which must be on the same file system. Only an empty file is overwritten.
+ * Rejects with a `RestoreError` (`bad-output`) if anything else exists at `target`, or if `target` cannot be created.
  */
 export async function moveSnapshot(file: WorkFile, target: string): Promise<void> {
   await file.close();
@@ -17,7 +17,7 @@ export async function moveSnapshot(file: WorkFile, target: string): Promise<void
   await syncNames(path.dirname(target));
 }
 
-/** `rename` alone would replace a file with contents. */
+/** Like `rename`, but never overwrites a non-empty file. */
 async function renameWithoutLoss(source: string, target: string): Promise<void> {
   const directory = path.dirname(target);
   try {
@@ -33,7 +33,7 @@ async function renameWithoutLoss(source: string, target: string): Promise<void> 
     isOurs = true;
   } catch (cause) {
     if (!hasCode(cause, 'EEXIST')) throw notWritable(directory, cause);
-    // A restore that was killed right here leaves an empty file.
+    // Accept an empty file, which an earlier restore may have left if it was killed at this point.
     const found = await stat(target).catch(() => null);
     if (found === null || !found.isFile() || found.size > 0) throw isThere(target);
   }

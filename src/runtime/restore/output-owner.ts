@@ -8,8 +8,8 @@ import { withRestoreErrors } from '../machine/local-work-directory.ts';
 import type { FileOwner, OutputPlace } from './output-place.ts';
 
 /**
- * Reads `USER` or `USER:GROUP`, names or numbers, like chown(1). Without a group it is the user's own group. Rejects
- * with a {@link RestoreError} `bad-output` if this machine does not know the user or the group.
+ * Parses `USER` or `USER:GROUP`, given as names or numeric IDs, like chown(1). The group defaults to the user's primary
+ * group. Rejects with a {@link RestoreError} (`bad-output`) if the user or group is unknown on this machine.
  */
 export async function findOwner(text: string): Promise<FileOwner> {
   const [, user = '', group = ''] = /^([^:\s-][^:\s]*)(?::([^:\s-][^:\s]*)?)?$/.exec(text) ?? [];
@@ -27,7 +27,7 @@ export async function findOwner(text: string): Promise<FileOwner> {
   return { uid, gid };
 }
 
-/** The largest id; the next number means "no change" to chown(2). */
+/** The largest valid ID. chown(2) interprets 2^32 - 1 as "no change". */
 const ID_MAX = 2 ** 32 - 2;
 
 function parseId(text: string): number | null {
@@ -36,11 +36,11 @@ function parseId(text: string): number | null {
 
 function unknownOwner(text: string, why: string): RestoreError {
   return new RestoreError('bad-output', `${JSON.stringify(text)} cannot own the restored files: ${why}`, {
-    hint: 'Set --owner to a user, to USER:GROUP, or to their numbers, such as 1000:1000.',
+    hint: 'Set --owner to USER or USER:GROUP, using names or numeric IDs, such as 1000:1000.',
   });
 }
 
-/** Looks a name or a number up. `getent` also knows the users of directory services; without it the file has to do. */
+/** Looks up a name or ID with `getent`, which also covers directory services. Falls back to the file in /etc. */
 async function findEntry(database: 'passwd' | 'group', key: string): Promise<readonly string[] | null> {
   const text = await promisify(execFile)('getent', [database, key]).then(
     ({ stdout }) => stdout,
@@ -51,10 +51,10 @@ async function findEntry(database: 'passwd' | 'group', key: string): Promise<rea
 }
 
 /**
- * Chooses the owner of the result: the one given with `--owner`, else the owner of the file or directory that is
- * already there. A new data directory goes to the owner of its parent, since etcd usually runs as that user. Only root
- * can give files away, and not on every file system, so this is tried first, with a file in `scratch`.
- * @returns `owner: null` if the files stay with the user of this process.
+ * Chooses the owner of the restored files. `--owner` takes precedence, followed by the owner of an existing output
+ * path. A new data directory inherits the owner of its parent, since etcd usually runs as that user. Changing ownership
+ * requires root and file system support, so it is first tested on a file in `scratch`.
+ * @returns `owner: null` if the files remain owned by the current user
  */
 export async function chooseOwner(
   place: OutputPlace,
@@ -67,16 +67,16 @@ export async function chooseOwner(
   if (owner === null || (owner.uid === uid && (given === null || owner.gid === gid))) {
     return { owner: uid === 0 ? owner : null, notes: [] };
   }
-  const trial = path.join(scratch, 'owner');
-  await withRestoreErrors(scratch, async () => await writeFile(trial, ''));
+  const probeFile = path.join(scratch, 'owner');
+  await withRestoreErrors(scratch, async () => await writeFile(probeFile, ''));
   try {
-    await chown(trial, owner.uid, owner.gid);
+    await chown(probeFile, owner.uid, owner.gid);
   } catch (cause) {
     if (!hasCode(cause, 'EPERM', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS')) throw cause;
     if (given === null) return { owner: null, notes: [otherOwnerNote(place, owner, uid)] };
     throw new RestoreError(
       'bad-output',
-      `user ${uid} cannot give files in ${place.path} to user ${owner.uid}, group ${owner.gid}: ${describeError(cause)}`,
+      `user ${uid} cannot chown files in ${place.path} to user ${owner.uid}, group ${owner.gid}: ${describeError(cause)}`,
       { cause, hint: 'Run the restore as root, or as that user without --owner.' },
     );
   }
@@ -85,8 +85,11 @@ export async function chooseOwner(
 }
 
 function otherOwnerNote(place: OutputPlace, owner: FileOwner, uid: number | undefined): string {
-  const theirs = place.found === null ? path.dirname(place.path) : place.path;
-  return `the restored files belong to user ${uid}, but ${theirs} to user ${owner.uid}: if etcd runs as that user, run chown -R ${owner.uid}:${owner.gid} ${place.path}`;
+  const existingPath = place.found === null ? path.dirname(place.path) : place.path;
+  return (
+    `the restored files belong to user ${uid}, but ${existingPath} belongs to user ${owner.uid}; ` +
+    `if etcd runs as that user, run chown -R ${owner.uid}:${owner.gid} ${place.path}`
+  );
 }
 
 function inheritedOwnerNote({ path: name }: OutputPlace, { uid, gid }: FileOwner): string {

@@ -3,32 +3,31 @@ import path from 'node:path';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { isThere, withRestoreErrors } from '../machine/local-work-directory.ts';
 
-/** The numeric ids of the user and the group that own a file. */
 export interface FileOwner {
   readonly uid: number;
   readonly gid: number;
 }
 
-/** The place of a restore's result, as it was found before anything was written there. */
+/** The destination of a restore, and its state before the restore started. */
 export interface OutputPlace {
   readonly kind: 'snapshot' | 'data-directory';
-  /** Absolute, with links resolved. */
+  /** An absolute path with symlinks resolved. */
   readonly path: string;
-  /** The empty file or directory that is already there and will be used; `null` if there is none. */
+  /** The owner and mode of the existing empty file or directory, or `null` if the path does not exist. */
   readonly found: { readonly owner: FileOwner; readonly mode: number } | null;
   readonly parentOwner: FileOwner;
 }
 
 /**
- * Entries of a directory that still counts as empty. File systems create some in their root, as `lost+found`,
- * `.snapshot` or `aquota.user`. No data of etcd has a hidden name, but our temporary files do.
+ * Entries to ignore when checking that a directory is empty. File systems create entries such as `lost+found`,
+ * `.snapshot` or `aquota.user` in their root. Our temporary files start with a dot, and etcd's files never do.
  */
 const IGNORED_NAMES = /^(?:\..*|lost\+found|a?quota\.(?:user|group))$/;
 
 /**
- * Checks that a result can be written to a path. Rejects with a {@link RestoreError} `bad-output` if data is there
- * already, or if the parent directory is missing.
- * @param wanted an absolute path.
+ * Checks that a path is a valid restore destination. Rejects with a {@link RestoreError} (`bad-output`) if the path
+ * already contains data or its parent directory is missing.
+ * @param wanted an absolute path
  */
 export async function findOutputPlace(kind: OutputPlace['kind'], wanted: string): Promise<OutputPlace> {
   const parent = path.dirname(wanted);
@@ -55,7 +54,7 @@ export async function findOutputPlace(kind: OutputPlace['kind'], wanted: string)
   return { kind, path: resolved, found: { owner: ownerOf(found), mode }, parentOwner };
 }
 
-/** Rejects with a {@link RestoreError} `bad-output` if a directory contains data. */
+/** Rejects with a {@link RestoreError} (`bad-output`) if the directory contains data. */
 export async function assertEmpty(directory: string): Promise<void> {
   const names = await withRestoreErrors(directory, async () => await readdir(directory));
   const [first] = names.filter((name) => !IGNORED_NAMES.test(name));

@@ -8,29 +8,30 @@ import { moveSnapshot } from './move-snapshot.ts';
 import { chooseOwner, findOwner } from './output-owner.ts';
 import { assertEmpty, type FileOwner, type OutputPlace } from './output-place.ts';
 
-/** The place of a result while the restore writes to it. */
+/** The destination of a restore that is in progress. */
 export interface OpenOutput {
   readonly work: WorkDirectory;
-  /** A path for the data directory that etcd's program makes, on the disk of the result. */
+  /** The temporary path where etcdutl creates the data directory, on the same disk as the destination. */
   readonly newDataDirectory: string;
-  /** The directories in which the result and the temporary files need space. */
+  /** The directories that need free space for the restored data and for temporary files. */
   readonly written: { readonly result: string; readonly work: string };
-  /** Notes for the user about the owner of the result. */
+  /** Notes for the user about who owns the restored files. */
   readonly notes: readonly string[];
-  /** Moves a finished snapshot to its place. */
+  /** Moves a finished snapshot to the destination. */
   keepSnapshot(file: WorkFile): Promise<void>;
-  /** Moves `member` out of the finished `newDataDirectory` to its place. */
+  /** Moves the `member` subdirectory from `newDataDirectory` to the destination. */
   keepDataDirectory(): Promise<void>;
-  /** Removes everything but a result that was kept. Safe to repeat. */
+  /** Removes the temporary files and any unfinished output. This is idempotent. */
   close(): Promise<void>;
 }
 
 const TEMPORARY_NAME = '.etcd-mesos-restore';
 
 /**
- * Starts to write a result. etcd finds no data there until the result is kept. If this process is killed, only
- * temporary files stay behind, and the next restore to the same place removes them. Rejects with a `RestoreError`.
- * @param options.owner the value of `--owner`. `workDirectory`: for temporary files; by default beside the result.
+ * Prepares the destination of a restore. No data appears there until `keepSnapshot` or `keepDataDirectory` is called. A
+ * killed process leaves only temporary files, which the next restore to that path removes. Rejects with a
+ * `RestoreError`.
+ * @param options.workDirectory the directory for temporary files, by default next to the restored data
  */
 export async function openOutput(
   place: OutputPlace,
@@ -45,7 +46,7 @@ export async function openOutput(
   let isKept = false;
   const close = async (): Promise<void> => {
     for (const directory of claimed) await directory.close();
-    // This fails, rightly, if another process has put something there.
+    // `rmdir` leaves the directory in place if another process has put files in it.
     if (isNew && !isKept) await rmdir(place.path).catch(() => undefined);
   };
   const claim = async (parent: string, name: string): Promise<string> => {
@@ -58,18 +59,18 @@ export async function openOutput(
       await withRestoreErrors(path.dirname(home), async () => await mkdir(home, { mode: 0o700 }));
     }
     // Several snapshots may be written to one directory at the same time.
-    const nameOfPlace = `${TEMPORARY_NAME}-${shortHash(place.path)}`;
-    const besideResult = await claim(home, isDirectory ? TEMPORARY_NAME : nameOfPlace);
+    const uniqueName = `${TEMPORARY_NAME}-${shortHash(place.path)}`;
+    const besideResult = await claim(home, isDirectory ? TEMPORARY_NAME : uniqueName);
     const workHome = await withRestoreErrors(workDirectory, async () => await realpath(workDirectory));
-    const temporary = workHome === home ? besideResult : await claim(workHome, nameOfPlace);
+    const temporary = workHome === home ? besideResult : await claim(workHome, uniqueName);
     const { owner, notes } = await chooseOwner(place, given, besideResult);
-    // Before the restore, so that the directory has its owner even if the restore is killed.
+    // Set the owner now, so that it is correct even if the restore is killed.
     if (isNew && owner !== null) await chown(home, owner.uid, owner.gid);
     const work = createWorkDirectory(temporary);
     const results = isDirectory ? work : createWorkDirectory(besideResult);
     const newDataDirectory = path.join(besideResult, 'data');
     return {
-      // A snapshot is renamed at the end, so it is written on the disk where it will be.
+      // Write the snapshot on the destination's disk, so that it can be renamed into place.
       work: {
         ...work,
         newFile: async (purpose) => await (purpose === 'result' ? results : work).newFile(purpose),
@@ -101,7 +102,7 @@ export async function openOutput(
   }
 }
 
-/** Gives a file or a directory with all its contents to an owner, unless that is `null`, and syncs it to the disk. */
+/** Recursively syncs a file or directory to disk, and changes its owner unless `owner` is `null`. */
 async function finishTree(top: string, owner: FileOwner | null): Promise<void> {
   const found = await lstat(top);
   if (found.isDirectory()) {

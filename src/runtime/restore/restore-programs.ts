@@ -12,25 +12,23 @@ import { createProcesses } from '../machine/processes.ts';
 import { createSystemRandom } from '../machine/random.ts';
 
 const VERSION_TIMEOUT_MS = 20_000;
-/** From 3.6 on only etcdutl restores. */
+/** Since etcd 3.6, only etcdutl can restore snapshots. */
 const LAST_ETCDCTL_MINOR = 5;
-const HINT = 'Set --etcdutl to an etcdutl, or to an etcdctl of 3.4 or 3.5. Or use --snapshot-file instead.';
+const HINT = 'Set --etcdutl to the path of etcdutl (or etcdctl 3.4 or 3.5), or use --snapshot-file instead.';
 
 /** Paths of programs, or names in PATH. */
 export interface NamedPrograms {
-  /** An etcdutl, or an etcdctl of 3.4 or 3.5. Default: etcdutl, else etcdctl. */
+  /** Either etcdutl, or etcdctl 3.4 or 3.5. By default, etcdutl is preferred and etcdctl is the fallback. */
   readonly etcdutl?: string | undefined;
   readonly etcd?: string | undefined;
 }
 
-/** Finds the programs that a private etcd needs. Rejects with an `EtcdBinaryError` if one is missing or unusable. */
+/** Finds the programs for running a temporary etcd. Rejects with an `EtcdBinaryError` if any is unusable. */
 export async function findEtcdPrograms({ etcd = 'etcd', etcdutl }: NamedPrograms): Promise<EtcdPrograms> {
   return { restore: await findRestoreProgram(etcdutl), etcd: await findEtcdProgram(etcd, '--etcd') };
 }
 
-/**
- * Finds the etcdutl or etcdctl that restores snapshots and asks for its version. Rejects with an `EtcdBinaryError`.
- */
+/** Finds etcdutl or etcdctl and checks that it can restore snapshots. Rejects with an `EtcdBinaryError`. */
 export async function findRestoreProgram(given: NamedPrograms['etcdutl']): Promise<RestoreProgram> {
   let found: string | null = null;
   for (const name of given === undefined ? ['etcdutl', 'etcdctl'] : [given]) {
@@ -57,7 +55,7 @@ export async function findRestoreProgram(given: NamedPrograms['etcdutl']): Promi
   const minor = Number(minorText);
   if (match === null) {
     const shown = JSON.stringify(output.trim().slice(0, 200));
-    throw new EtcdBinaryError('unparsable', `${found} is not an etcdutl: its version is ${shown}`, {
+    throw new EtcdBinaryError('unparsable', `${found} is not etcdutl: its version command printed ${shown}`, {
       hint: HINT,
     });
   }
@@ -73,7 +71,7 @@ export async function findRestoreProgram(given: NamedPrograms['etcdutl']): Promi
   return { path: found, kind: name === 'etcdctl' ? 'etcdctl' : 'etcdutl', version, minor };
 }
 
-/** This machine, for the programs of etcd that a restore runs. */
+/** Provides the clock, processes and ports that a restore needs to run etcd on this machine. */
 export function createEtcdHost(): EtcdHost {
   return {
     clock: createSystemClock(),

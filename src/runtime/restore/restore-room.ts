@@ -4,16 +4,16 @@ import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
 import { freeBytesAt, sizeText } from '../machine/free-space.ts';
 import type { OpenOutput } from './restore-output.ts';
 
-/** The size of the first file of etcd's log. */
-const LOG_BYTES = 64 * 1024 * 1024;
+/** The size of etcd's first WAL file. */
+const WAL_BYTES = 64 * 1024 * 1024;
 
-/** Space that a restore may take in a directory. */
+/** The space that a restore may need in a directory. */
 interface RoomNeed {
   readonly directory: string;
   readonly bytes: number;
 }
 
-/** Rejects with a {@link RestoreError} `no-room` if a disk has less free space than the restore may need there. */
+/** Rejects with a {@link RestoreError} (`no-room`) if any disk has less free space than the restore may need. */
 export async function assertRoom(
   plan: RestorePlan,
   kind: 'snapshot' | 'data-directory',
@@ -29,24 +29,24 @@ export async function assertRoom(
     if (freeBytes >= bytes) continue;
     throw new RestoreError(
       'no-room',
-      `the disk of ${directory} has ${sizeText(freeBytes)} free, and the restore may need ${sizeText(bytes)}`,
+      `the disk of ${directory} has ${sizeText(freeBytes)} free, but the restore may need ${sizeText(bytes)}`,
       {
         hint:
-          'Free some space, or put the temporary files on another disk with --work-dir. A fragmented database may need ' +
-          'less: try it with --ignore-free-space.',
+          'Free some space, or put the temporary files on another disk with --work-dir. ' +
+          'A fragmented database may need less space than estimated. To try anyway, use --ignore-free-space.',
       },
     );
   }
 }
 
-/** First a copy of the full backup and the snapshot that is made from it, then the snapshot and the data directory. */
+/** A restore turns a full backup into a snapshot, then into a data directory. Each step needs room for two copies. */
 function needsOf(
   { fulls }: RestorePlan,
   kind: 'snapshot' | 'data-directory',
   { result, work }: OpenOutput['written'],
 ): readonly RoomNeed[] {
   const bytes = fulls[0]?.document.sizeBytes ?? 0;
-  const log = kind === 'snapshot' ? 0 : LOG_BYTES;
+  const log = kind === 'snapshot' ? 0 : WAL_BYTES;
   if (work === result) return [{ directory: result, bytes: 2 * bytes + log }];
   return [
     { directory: work, bytes: kind === 'snapshot' ? bytes : 2 * bytes },

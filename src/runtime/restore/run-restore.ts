@@ -17,22 +17,21 @@ import { assertRoom } from './restore-room.ts';
 export { disagreementText } from '../../backup/restore/restore-proofs.ts';
 export { parseTarget, timeText } from '../../backup/restore/restore-target.ts';
 
-/** A restore as a person asks for it. */
 export interface RestoreRequest
   extends Pick<SnapshotOptions, 'archive' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax'> {
   readonly target: RestoreTarget;
-  /** Default: the newest. */
+  /** Defaults to the newest epoch. */
   readonly epoch?: number | undefined;
   readonly programs: NamedPrograms;
   readonly output: SnapshotOutput | DataDirectoryOutput;
-  /** The owner of the result, `USER` or `USER:GROUP`. Default: the owner of the directory that it is put in. */
+  /** The owner of the restored files, as `USER` or `USER:GROUP`. Defaults to the destination directory's owner. */
   readonly owner?: string | undefined;
-  /** A directory for temporary files, about twice the size of the full backup. Default: beside the result. */
+  /** Holds temporary files of about twice the full backup's size. Defaults to the destination directory. */
   readonly workDirectory?: string | undefined;
-  /** Whether to refuse a disk that may be too small. */
+  /** Whether to check for sufficient free disk space before starting. */
   readonly checksRoom: boolean;
 }
-/** A snapshot as `etcdctl snapshot save` makes one. */
+/** A snapshot file in the format of `etcdctl snapshot save`. */
 export interface SnapshotOutput {
   readonly kind: 'snapshot';
   readonly file: string;
@@ -42,17 +41,17 @@ export interface DataDirectoryOutput extends NewDataDirectory {
   readonly kind: 'data-directory';
 }
 export interface RestoreOutcome extends RestoreReport {
-  /** Absolute. */
+  /** An absolute path. */
   readonly output: string;
-  /** What made the data directory. */
+  /** The program that created the data directory, or `null` if the output is a snapshot. */
   readonly program: RestoreProgram | null;
   /** Notes for the user about the result. */
   readonly notes: readonly string[];
 }
 
 /**
- * Restores an archive into a new or empty file or data directory. If it fails, nothing of it is left there. Rejects
- * with a `RestoreError`, an `ArchiveError`, an `ArchiveStoreError` or an `EtcdBinaryError`.
+ * Restores an archive into a file or data directory, which must be new or empty. A failed restore leaves nothing
+ * behind. Rejects with a `RestoreError`, an `ArchiveError`, an `ArchiveStoreError` or an `EtcdBinaryError`.
  */
 export async function restoreTo(
   request: RestoreRequest,

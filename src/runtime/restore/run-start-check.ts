@@ -7,7 +7,7 @@ import { createEtcdHost } from './restore-programs.ts';
 
 export type { StartCheck } from '../../backup/upkeep/start-check.ts';
 
-/** {@link startNewest} on this machine. @param options.within a directory for its files; `null`: the system's. */
+/** Runs {@link startNewest} in a temporary directory under `options.within` (the system default if `null`). */
 export async function startNewestWithin(
   archive: Archive,
   programs: EtcdPrograms,

@@ -10,10 +10,10 @@ import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluste
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import type { SchedulerState } from '../state/scheduler-state.ts';
 
-/** Runs a new scheduler for each term in which this process is the leader. */
+/** Runs a new scheduler instance for each term, the period during which this process is the active scheduler. */
 export interface ActiveScheduler
   extends Pick<TermsOptions, 'act' | 'standBy' | 'isOvertaken' | 'isRegistered'> {
-  /** The scheduler of the present term. It stays available after an uninstall. `null` if there is none. */
+  /** Returns the current term's scheduler, or `null` between terms. It remains available after an uninstall. */
   current(): Pick<Scheduler, 'snapshot' | 'submit' | 'measure' | 'fullNow'> | null;
 }
 
@@ -21,17 +21,17 @@ export interface ActiveSchedulerOptions {
   readonly config: SchedulerConfig;
   readonly ports: Omit<SchedulerPorts, 'store' | 'orderKey'>;
   readonly state: Pick<SchedulerState, 'store' | 'orderKey' | 'rememberOrderKey'>;
-  /** The ZooKeeper node that the cluster's endpoints are written to; `null`: only the API has them. */
+  /** The ZooKeeper node for publishing the cluster's endpoints. If `null`, only the API publishes them. */
   readonly endpointsNode: EndpointsNode | null;
   readonly wrapPorts: (ports: SchedulerPorts) => SchedulerPorts;
 }
 
 /**
- * The time in which all calls must end after a term. A call that takes longer is a bug: then the process ends, and is
- * restarted.
+ * How long pending calls may take to finish after a term ends. Exceeding this limit indicates a bug, so the process
+ * exits and is restarted.
  */
 const SETTLE_MS = 60_000;
-/** Time limit for reading the record, which shows whether another scheduler has taken over. */
+/** The timeout for reading the cluster record to check whether another scheduler has taken over. */
 const READ_MS = 10_000;
 
 const never = new AbortController().signal;
@@ -43,7 +43,7 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
   let current: Scheduler | null = null;
   let generation = 0;
   /**
-   * In the newest known record. If such a record disappears, the uninstall is complete, and no new cluster is created.
+   * If the cluster record disappears while this flag is set, the uninstall is complete. Do not create a new cluster.
    */
   let wasUninstalling = false;
   let isRegistered = false;

@@ -4,24 +4,24 @@ import { hostname } from 'node:os';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { isLoopback } from '../../framework/api/api-access.ts';
 
-/** Time limit for the DNS lookup of a master. */
+/** The timeout for resolving a master's host name. */
 const LOOKUP_TIMEOUT_MS = 5_000;
-/** A server can listen on these, but nobody can connect to them. */
+/** A server can listen on a wildcard address, but clients cannot connect to it. */
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
-/** Addresses for documentation, which no machine has. So the system uses its default route for them. */
+/** These addresses are reserved for documentation and never assigned, so they select the default route. */
 const OTHER_MACHINES = ['198.51.100.1', '2001:db8::1'] as const;
 
-/** Returns the address that this machine uses to reach a host; `null` if there is no route. */
+/** Returns the local address that this machine uses to reach a host, or `null` if there is no route. */
 export type RouteTo = (host: string) => Promise<string | null>;
 
 /**
- * Chooses the address under which agents can reach a server on this machine. The first that exists:
+ * Chooses the address at which agents can reach a server on this machine, in this order of preference:
  *
- * 1. the configured host name, unless it is a wildcard, as `LIBPROCESS_IP` is in a container with its own network;
- * 2. the address that the server listens on, unless it is a wildcard;
- * 3. the address that this machine uses to reach a master, since agents are usually in the same network. If that is
- *    loopback, the address that it uses to reach other machines, since agents can be there;
- * 4. the host name of this machine.
+ * 1. The configured host name, unless it is a wildcard (like `LIBPROCESS_IP` in a container with its own network).
+ * 2. The address that the server listens on, unless it is a wildcard.
+ * 3. The local address of the route to a master, since agents are usually on the same network. If the master is
+ *    on loopback, the default route is used instead, since agents may be on other machines.
+ * 4. The host name of this machine.
  */
 export async function advertisedHost(
   server: {
@@ -29,7 +29,7 @@ export async function advertisedHost(
     readonly listen: string;
     readonly masterUrls: readonly string[];
   },
-  routeTo: RouteTo = routeOfSystem,
+  routeTo: RouteTo = systemRouteTo,
 ): Promise<string> {
   const configured = [server.hostname, server.listen].find(
     (host) => host != null && !WILDCARDS.includes(host),
@@ -38,19 +38,19 @@ export async function advertisedHost(
   for (const host of server.masterUrls.flatMap(hostsOf)) {
     const address = await routeTo(host);
     if (address === null) continue;
-    return isLoopback(address) ? ((await routeToOthers(routeTo)) ?? address) : address;
+    return isLoopback(address) ? ((await defaultRouteAddress(routeTo)) ?? address) : address;
   }
   return hostname();
 }
 
-/** For a ZooKeeper address its servers, which are usually in the same network as the masters. */
+/** A zk:// URL yields the ZooKeeper hosts, which are usually on the same network as the masters. */
 function hostsOf(masterUrl: string): readonly string[] {
   const zooKeeper = parseZooKeeperUrl(masterUrl);
   if (zooKeeper !== null) return zooKeeper.servers.map(({ host }) => host);
   return [new URL(masterUrl).hostname.replace(/^\[|\]$/g, '')];
 }
 
-async function routeToOthers(routeTo: RouteTo): Promise<string | null> {
+async function defaultRouteAddress(routeTo: RouteTo): Promise<string | null> {
   for (const host of OTHER_MACHINES) {
     const address = await routeTo(host);
     if (address !== null && !isLoopback(address)) return address;
@@ -59,7 +59,7 @@ async function routeToOthers(routeTo: RouteTo): Promise<string | null> {
 }
 
 /** Connects a UDP socket, which chooses a route without sending anything. */
-async function routeOfSystem(host: string): Promise<string | null> {
+async function systemRouteTo(host: string): Promise<string | null> {
   const target = await resolve(host);
   if (target === null) return null;
   const socket = createSocket(target.family === 6 ? 'udp6' : 'udp4');

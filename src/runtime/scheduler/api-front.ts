@@ -14,19 +14,17 @@ import { createMetrics } from '../../framework/view/metrics.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
 import type { ActiveScheduler } from './active-scheduler.ts';
 
-/**
- * Chooses the API that this process serves: its own while it is the leader, otherwise one that forwards to the leader.
- */
+/** Serves the full API while this process is the active scheduler, and a forwarding API while it is a standby. */
 export interface ApiFront {
-  /** The API for the next request. */
+  /** Returns the API that should handle the next request. */
   readonly app: () => Hono<ApiEnvironment>;
-  /** @param baseUrl where others reach this process */
+  /** @param baseUrl the advertised URL of this process */
   setAddress(baseUrl: string, leadership: Leadership | null): void;
-  /** Before this call the API answers without data of the cluster. */
+  /** Until this is called, the API has no cluster data to serve. */
   setSource(source: ApiSource): void;
   /** @param term `null` when a term has ended */
   readonly setTerm: (term: LeadershipTerm | null) => void;
-  /** From now on this process answers all requests itself. */
+  /** Stops forwarding requests, so that this process handles all of them itself. */
   endElection(): void;
 }
 
@@ -38,7 +36,7 @@ export interface ApiSource {
 }
 
 export interface ApiFrontOptions {
-  /** Whether several schedulers elect a leader. Otherwise this process always leads. */
+  /** Whether the active scheduler is chosen by election. If false, this process is always active. */
   readonly isElected: boolean;
   readonly relay: Relay;
   readonly clock: Clock;
@@ -58,10 +56,10 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
   let terms = isElected ? 0 : 1;
 
   /** False as soon as the term is over, even if this process is still finishing its work. */
-  const isLeader = (): boolean => !hasElection || term?.over.aborted === false;
+  const isActive = (): boolean => !hasElection || term?.over.aborted === false;
   const liveness = (): Liveness => ({
-    role: isLeader() ? 'leader' : 'standby',
-    leader: isLeader() ? baseUrl : (leadership?.leaderUrl() ?? null),
+    role: isActive() ? 'leader' : 'standby',
+    leader: isActive() ? baseUrl : (leadership?.leaderUrl() ?? null),
     terms,
   });
   const apiOf = (source: ApiSource | null): Hono<ApiEnvironment> =>
@@ -103,7 +101,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
   let api = apiOf(null);
 
   return {
-    app: () => (isLeader() ? api : standby),
+    app: () => (isActive() ? api : standby),
     setAddress(url, newLeadership) {
       baseUrl = url;
       leadership = newLeadership;

@@ -7,21 +7,21 @@ import { limitConnections } from '../../member/connection-limit.ts';
 import { StartError } from '../start-error.ts';
 
 const HEADER_BYTES_MAX = 16 * 1024;
-/** Time in which a client must send the headers, and the complete request. */
+/** How long a client may take to send the headers and the entire request, respectively. */
 const HEADERS_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 30_000;
-/** Interval at which these timeouts are checked. */
+/** How often the header and request timeouts are checked. */
 const CHECK_MS = 1_000;
-/** Time that an idle connection stays open. */
+/** How long an idle connection stays open. */
 const KEEP_ALIVE_MS = 5_000;
 const CONNECTIONS_MAX = 1_000;
-/** Time for requests in progress to end when the server is closed. */
+/** The grace period for in-flight requests when the server is closed. */
 const CLOSE_TIMEOUT_MS = 3_000;
 
 export interface ApiServer {
-  /** If 0 was requested, the port that the system has chosen. */
+  /** The bound port, which the system chooses if port 0 was requested. */
   readonly port: number;
-  /** Accepts no new requests, and waits a moment for those in progress. */
+  /** Stops accepting requests, and waits briefly for in-flight requests to finish. */
   close(): Promise<void>;
 }
 
@@ -69,13 +69,13 @@ async function listen(
     if (code === 'EADDRINUSE') {
       throw new StartError('port-in-use', `port ${port} on ${host} is already in use`, {
         cause,
-        hint: 'Use another --port (0: any free port), or stop the other process.',
+        hint: 'Use another --port (0 picks a free port), or stop the other process.',
       });
     }
     throw new StartError('cannot-listen', `cannot listen on ${host} port ${port}: ${describeError(cause)}`, {
       cause,
       hint:
-        code === 'EACCES' ? 'Only root can use ports below 1024: use a higher --port.' : 'Check --listen.',
+        code === 'EACCES' ? 'Only root can use ports below 1024. Use a higher --port.' : 'Check --listen.',
     });
   }
 }

@@ -9,21 +9,21 @@ import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { readCaFile } from '../http/ca-file.ts';
 import { readSecret, readSecretText } from '../machine/secret-file.ts';
 
-/** How the scheduler authenticates with masters, and which certificates of theirs it trusts. */
+/** The credentials and CA certificates that the scheduler uses to connect to the Mesos masters. */
 export interface MasterAccess {
   readonly principal: string;
-  /** PEM certificates of CAs to trust besides the system's; `null`: none. */
+  /** CA certificates in PEM format, trusted in addition to the system's CAs. */
   readonly ca: string | null;
-  /** `undefined` without credentials. */
+  /** Returns `undefined` if no credentials are configured. */
   headers(ports: { readonly transport: HttpTransport; readonly clock: Clock }): MasterHeaders | undefined;
 }
 
 type AccessOptions = Pick<SchedulerOptions, 'principal' | 'secretFile' | 'serviceAccount' | 'masterCaFile'>;
 
 /**
- * Reads the files in the options. Rejects with a `StartError`, a `ServiceAccountError`, or an `OptionsError` if the
- * principal differs from the service account.
- * @param sandbox of the scheduler's own Mesos task. Relative paths from DC/OS can start here.
+ * Reads the credential and CA files specified in the options. Rejects with a `StartError` or a `ServiceAccountError`,
+ * or with an `OptionsError` if the principal differs from the service account.
+ * @param sandbox the sandbox of the scheduler's own Mesos task. DC/OS may pass paths that are relative to it.
  */
 export async function openMasterAccess(
   options: AccessOptions,
@@ -48,16 +48,16 @@ export async function openMasterAccess(
   };
 }
 
-/** @param given a path, or the JSON itself: DC/OS can put either into the environment */
+/** @param given a file path or inline JSON, since DC/OS may pass either form */
 async function readServiceAccount(given: string, sandbox: string | undefined): Promise<ServiceAccount> {
   if (given.trimStart().startsWith('{')) return parseServiceAccount(given);
-  // A task with a Docker image does not start in its sandbox.
+  // If the task runs in a Docker image, its working directory is not the sandbox.
   const isInSandbox = sandbox !== undefined && !path.isAbsolute(given) && !existsSync(given);
   const file = isInSandbox ? path.join(sandbox, given) : given;
   return parseServiceAccount(await readSecretText('--service-account-file', file), file);
 }
 
-/** Mesos rejects a framework with another principal than the authenticated one. */
+/** Mesos rejects a framework whose principal differs from the authenticated principal. */
 function principalOf({ uid }: ServiceAccount, principal: string | null): string {
   if (principal === null || principal === uid) return uid;
   throw new OptionsError([
@@ -65,7 +65,7 @@ function principalOf({ uid }: ServiceAccount, principal: string | null): string 
       code: 'contradiction',
       where: '--principal',
       message: `--principal is "${principal}", but the service account is "${uid}"; they must be the same`,
-      hint: 'Remove --principal: the name of the service account is used.',
+      hint: 'Remove --principal. It defaults to the name of the service account.',
     },
   ]);
 }

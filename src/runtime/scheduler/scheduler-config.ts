@@ -4,7 +4,7 @@ import { placementRulesOf } from '../../framework/placement/placement-rules.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { MemberArtifact } from '../artifact/member-artifact.ts';
 
-/** Combines the options with what the process has found out about itself. */
+/** Builds the scheduler configuration from the options and the values determined at startup. */
 export function schedulerConfigOf(
   options: SchedulerOptions,
   member: MemberArtifact,

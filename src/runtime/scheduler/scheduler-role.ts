@@ -35,13 +35,13 @@ export interface SchedulerInputs {
   /** The arguments after `etcd-mesos scheduler`. */
   readonly argv: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Lets tests observe the scheduler's calls, or kill it during one. */
+  /** Lets tests observe the scheduler's I/O calls, or kill the scheduler in the middle of a call. */
   readonly wrapPorts?: (ports: SchedulerPorts) => SchedulerPorts;
 }
 
 /**
- * Runs `etcd-mesos scheduler` until SIGTERM, SIGINT or SIGHUP. The members keep running. `exitCodeOf` knows all errors
- * that this rejects with.
+ * Runs `etcd-mesos scheduler` until it receives SIGTERM, SIGINT or SIGHUP. Stopping the scheduler leaves the members
+ * running. Use `exitCodeOf` to map a rejection to an exit code.
  */
 export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
   const stop = new AbortController();
@@ -66,14 +66,14 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     await runWith(options, { log, wrapPorts, sandbox: inputs.environment['MESOS_SANDBOX'] }, stop.signal);
   } catch (error) {
     if (!isCausedByStop(error, stop.signal)) {
-      log.error('scheduler ends', { error });
+      log.error('scheduler failed', { error });
       throw error;
     }
   }
   log.info('scheduler stopped', { members: 'left running' });
 }
 
-/** The signal also aborts whatever the scheduler was waiting for, which then fails. */
+/** Whether the error is only a side effect of the shutdown, which aborts all pending operations. */
 function isCausedByStop(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted) return false;
   if (error instanceof StateStoreError) return error.code === 'unavailable';
@@ -103,7 +103,7 @@ async function runWith(
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
   try {
     if (etcd !== null) await assertFitForNewCluster(options, etcd, state);
-    // Without an election this scheduler will lead, so it checks its key before it packs the tarball, which takes long.
+    // With no election, this scheduler is always active. Check its key now, before the slow tarball build.
     if (state.election === null) await state.orderKey();
     await serve({ options, log, wrapPorts, token, access, archive, state, clock }, etcd, signal);
   } finally {
@@ -112,7 +112,7 @@ async function runWith(
   }
 }
 
-/** Rejects an etcd with serious defects if there is no cluster record, because then a new cluster will be created. */
+/** Rejects an etcd version with serious defects if a new cluster is about to be created. */
 async function assertFitForNewCluster(
   { bootstrap, uninstall }: SchedulerOptions,
   { path, refusal }: EtcdProgram,
@@ -120,7 +120,7 @@ async function assertFitForNewCluster(
 ): Promise<void> {
   if (refusal === null || bootstrap === 'adopt' || uninstall === 'true') return;
   if ((await store.load()) !== null) return;
-  throw new EtcdBinaryError('refused', `${path} is not used for a new cluster: ${refusal}`, {
+  throw new EtcdBinaryError('refused', `${path} cannot be used for a new cluster: ${refusal}`, {
     hint: 'Use another etcd with --etcd-binary. If the cluster is running and its record was lost, add --bootstrap=adopt.',
   });
 }
@@ -136,7 +136,7 @@ interface Parts {
   readonly clock: Clock;
 }
 
-/** Opens the port first: if it is in use, this fails before the tarball is packed and the framework registered. */
+/** Binds the port first, so that a port conflict is found before packing the tarball or registering with Mesos. */
 async function serve(
   parts: Parts,
   etcd: Parameters<typeof prepareMemberArtifact>[1],
@@ -144,7 +144,7 @@ async function serve(
 ): Promise<void> {
   const { options, log, state, clock } = parts;
   const memberTransport = createHttpTransport();
-  // Only masters are trusted because of --master-ca-file, members are not.
+  // --master-ca-file applies only to connections to masters, so they get a separate transport.
   const masterTransport = createHttpTransport({ ca: parts.access.ca });
   const front = createApiFront({
     isElected: state.election !== null,
@@ -187,7 +187,7 @@ async function serve(
       front.endElection();
       const removals = await Promise.allSettled([state.removeRest(), removeArchivingFiles(options)]);
       for (const removal of removals) {
-        if (removal.status === 'rejected') log.warn('state not removed', { error: removal.reason });
+        if (removal.status === 'rejected') log.warn('failed to remove state', { error: removal.reason });
       }
       await keepServing(log, signal);
     }
@@ -198,11 +198,11 @@ async function serve(
 }
 
 /**
- * After an uninstall the API must still answer: DC/OS reads the plan until it is complete, and then stops the
- * scheduler. If the process ended by itself, it would be restarted, and would create a new cluster.
+ * Keeps the API up after an uninstall, because DC/OS polls the plan until it is complete and then stops the scheduler.
+ * If the process exited on its own, it would be restarted and would create a new cluster.
  */
 async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
-  log.info('uninstalled; the api keeps answering until the scheduler is stopped');
+  log.info('uninstalled; the api remains available until the scheduler is stopped');
   if (signal.aborted) return;
   await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
 }
@@ -243,7 +243,7 @@ async function readConfig(name: string, signal: AbortSignal): Promise<unknown> {
       cause,
       hint: hintOf(
         cause,
-        'It must be a JSON object with option names as keys, as in docs/reference/options.jsonc.',
+        'The file must contain a JSON object with option names as keys, as in docs/reference/options.jsonc.',
       ),
     });
   }
@@ -253,6 +253,6 @@ async function closeQuietly(server: ApiServer, log: Logger): Promise<void> {
   try {
     await server.close();
   } catch (error) {
-    log.warn('api not closed', { error });
+    log.warn('failed to close the api server', { error });
   }
 }

@@ -5,26 +5,26 @@ import { hasCode } from '../../base/errors.ts';
 /** A file that reserves disk space, so that a small file can still be written when the disk is full. */
 export interface DiskReserve {
   /**
-   * Calls `write`. If the disk is full, frees a part of the reserve and retries, until `write` succeeds or nothing is
-   * left. Then fills the reserve again, as far as there is space.
+   * Calls `write`. If the disk is full, frees part of the reserve and retries until `write` succeeds or the reserve is
+   * used up. After a successful write, the reserve is refilled if space allows.
    */
   spend<T>(write: () => Promise<T>): Promise<T>;
   remove(): Promise<void>;
 }
 
-/** Freed at a time. A small part, because other processes may use it first. */
+/** The reserve is freed in small steps of this size, because other processes may take the freed space. */
 const PART_BYTES = 64 * 1024;
 
-/** @param path the first successful write creates this file */
+/** @param path the reserve file, which is created after the first successful write */
 export function createDiskReserve(path: string, sizeBytes: number): DiskReserve {
   let isFilled = false;
 
-  /** Returns `false` if nothing is left. */
+  /** Returns `false` if the reserve is used up. */
   const free = async (): Promise<boolean> => {
     isFilled = false;
     const found = await sizeOf(path);
     if (found === null) return false;
-    // Removing the file with the last part also frees an inode.
+    // In the last step, delete the file so that its inode is freed too.
     if (found > PART_BYTES) await truncate(path, found - PART_BYTES);
     else await rm(path, { force: true });
     return true;
@@ -35,7 +35,7 @@ export function createDiskReserve(path: string, sizeBytes: number): DiskReserve 
     const file = await open(path, 'a', 0o600);
     try {
       for (let size = (await file.stat()).size; size < sizeBytes; size += PART_BYTES) {
-        // Random data, because file systems may compress other data, and store no holes.
+        // Write random data, because compressible or sparse data may not actually occupy disk space.
         await file.appendFile(randomBytes(Math.min(PART_BYTES, sizeBytes - size)));
       }
       await file.sync();
@@ -50,7 +50,7 @@ export function createDiskReserve(path: string, sizeBytes: number): DiskReserve 
       for (;;) {
         try {
           const result = await write();
-          // If there is no space now, the next write tries again.
+          // If the reserve cannot be refilled now, the next write retries.
           await fill().catch(() => undefined);
           return result;
         } catch (error) {
@@ -65,7 +65,7 @@ export function createDiskReserve(path: string, sizeBytes: number): DiskReserve 
   };
 }
 
-/** Also if the user's quota is exhausted, or no inode is left. */
+/** An exhausted disk quota or a lack of inodes also counts as a full disk. */
 export function isDiskFull(error: unknown): boolean {
   return hasCode(error, 'ENOSPC', 'EDQUOT');
 }

@@ -22,25 +22,25 @@ import { takeStateLock } from './state-lock.ts';
  * Stores the cluster record in a directory:
  *
  *     record          the record, with a version and a checksum
- *     <kind>.jsonl    a log with one entry in each line
- *     lock            locked by the scheduler that uses the directory, and names it
- *     reserve         space for the record when the disk is full
+ *     <kind>.jsonl    a log with one entry per line
+ *     lock            the lock file, which identifies the scheduler that holds it
+ *     reserve         space set aside for writing the record when the disk is full
  */
 export interface FileStateStore extends StateStore {
-  /** Why the directory may lose the record, or allow two schedulers; `null` if it is safe. */
+  /** A warning if the file system may lose the cluster record or ignore the lock, otherwise `null`. */
   readonly warning: string | null;
   /** Releases the lock. */
   close(): Promise<void>;
 }
 
-/** When a log has this many entries more than {@link LOG_ENTRIES_MAX}, the oldest ones are removed. */
+/** A log may exceed {@link LOG_ENTRIES_MAX} by this many entries before its oldest entries are removed. */
 const LOG_SLACK_ENTRIES = 50;
-/** Several times the largest record, because other processes may use a part of the freed space. */
+/** Reserve several times the maximum record size, because other processes may take some of the freed space. */
 const RESERVE_BYTES = 4 * RECORD_BYTES_MAX;
 
 /**
- * Opens or creates a directory for this process alone. Rejects with a {@link StateStoreError} `unavailable` if another
- * scheduler uses it, or it cannot be written.
+ * Opens or creates a state directory and locks it. Rejects with a {@link StateStoreError} (`unavailable`) if the
+ * directory is in use by another scheduler or is not writable.
  */
 export async function openFileStateStore(directory: string): Promise<FileStateStore> {
   const reserve = createDiskReserve(join(directory, 'reserve'), RESERVE_BYTES);
@@ -49,7 +49,7 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
     return await reserve.spend(() => takeStateLock(join(directory, 'lock')));
   });
   const recordPath = join(directory, 'record');
-  /** Runs one operation at a time, so that no write comes between the check of a version and the save. */
+  /** Serializes operations, so that checking the version and saving the record is atomic. */
   const queue = createWorkQueue();
   let isClosed = false;
   const inOrder = <T>(work: () => Promise<T>): Promise<T> =>
@@ -107,7 +107,7 @@ async function readIfExists(path: string): Promise<Buffer | null> {
     if (hasCode(error, 'ENOENT')) return null;
     throw new StateStoreError('unreadable', `${path} cannot be read: ${describeError(error)}`, {
       cause: error,
-      hint: 'Check its owner, and whether the disk has errors.',
+      hint: 'Check the file’s owner, and check the disk for errors.',
     });
   }
 }
@@ -122,7 +122,7 @@ async function appendEntry(directory: string, kind: LogKind, entry: string): Pro
     await replaceFile(path, `${kept.join('\n')}\n`);
     return;
   }
-  // A crash may have left an incomplete line. The newline ends it, and readers skip it.
+  // Terminate any partial line left by a crash. Readers skip such lines.
   const start = (await endsWithNewline(path)) ? '' : '\n';
   await writeSynced(path, 'a', `${start}${line}\n`);
   if (lines.length === 0) await syncDirectory(directory);
@@ -149,7 +149,7 @@ async function readLines(directory: string, kind: LogKind): Promise<readonly str
     });
 }
 
-/** Converts errors of the system to a {@link StateStoreError} that names the directory. */
+/** Converts system errors to a {@link StateStoreError} that mentions the directory. */
 async function withStateErrors<T>(directory: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
@@ -167,14 +167,14 @@ function unusable(directory: string, cause: unknown): StateStoreError {
       `no space left in the state directory ${directory}: ${describeError(cause)}`,
       {
         cause,
-        hint: 'Free some space on its disk, or raise the user’s quota. Then the scheduler continues by itself.',
+        hint: 'Free some space on that disk, or raise the user’s quota. The scheduler then resumes automatically.',
       },
     );
   }
   return new StateStoreError(
     'unavailable',
     `the state directory ${directory} cannot be used: ${describeError(cause)}`,
-    { cause, hint: 'This user must be able to write to it.' },
+    { cause, hint: 'This user must be able to write to the directory.' },
   );
 }
 

@@ -3,27 +3,27 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseProcStat } from '../../base/proc-stat.ts';
 
-/** A process in a lock file. */
+/** The process that a lock file identifies as its holder. */
 export interface FormerHolder {
-  /** In the PID namespace of its container. */
+  /** The PID within the process's own PID namespace. */
   readonly pid: number;
-  /** Its start, in clock ticks since the boot. */
+  /** The process start time, in clock ticks since boot. */
   readonly started: string;
-  /** A new ID after every boot. */
+  /** The kernel's boot ID, which changes on every boot. */
   readonly boot: string;
 }
 
-/** A scheduler whose members serve clients writes its record every second, so this is long enough to see it. */
+/** How long to watch the cluster record for changes. The scheduler of a busy cluster writes it every second. */
 const WATCH_MS = 15_000;
 const POLL_MS = 250;
 
 /**
- * Whether a scheduler of the first release still runs. That release created the lock file without locking it, so the
- * file alone proves nothing. If its process would be visible here, this searches for it. If it may run in another
- * container or on another machine, this watches whether the record next to the lock changes.
+ * Whether a scheduler from the first etcd-mesos release is still running. That release creates the lock file without
+ * locking it, so the file may be stale. If the holder would be visible in /proc, we look for it there. If the holder
+ * may be in another container or on another machine, we watch the cluster record for changes instead.
  *
- * An idle scheduler may be missed, which does no harm: this scheduler raises the generation of the record, so the
- * members reject orders of the old one, and its next write fails and ends it.
+ * An idle scheduler may go undetected, but this is safe because the new scheduler increments the record's generation.
+ * Members then reject the old scheduler's orders, and the old scheduler exits when its next write fails.
  */
 export async function isFormerHolderAlive(
   holder: FormerHolder,
@@ -43,7 +43,7 @@ export async function isFormerHolderAlive(
   return false;
 }
 
-/** The inode number of Linux for the first PID namespace: `PROC_PID_INIT_INO` in its sources. */
+/** The inode number of the initial PID namespace (`PROC_PID_INIT_INO` in the Linux source). */
 const FIRST_PID_NAMESPACE = 'pid:[4026531836]';
 
 function seesEveryProcess(): boolean {
@@ -54,7 +54,7 @@ function seesEveryProcess(): boolean {
   }
 }
 
-/** Searches for a process with the same start time, and the same PID in its own namespace. */
+/** Searches all PID namespaces for a process that matches the holder's start time and namespace-local PID. */
 function isInAnyContainer({ pid, started }: FormerHolder): boolean {
   return readdirSync('/proc').some((name) => {
     if (!/^\d+$/.test(name) || startOf(Number(name)) !== started) return false;
@@ -72,18 +72,18 @@ function versionOf(file: string): string {
   return found === undefined ? '' : `${found.ino} ${found.mtimeMs} ${found.size}`;
 }
 
-/** Returns when a process started, in clock ticks since the boot; `null` if it does not exist. */
+/** Returns a process's start time in clock ticks since boot, or `null` if the process does not exist. */
 export function startOf(pid: number): string | null {
   try {
     const { state, startTicks } = parseProcStat(readFileSync(`/proc/${pid}/stat`, 'latin1'));
-    // A zombie has ended.
+    // A zombie process has already exited.
     return state === 'Z' ? null : String(startTicks);
   } catch {
     return null;
   }
 }
 
-/** All containers of a machine have the same ID; `''` if it cannot be read. */
+/** Returns the kernel's boot ID, which all containers on a machine share, or `''` if it cannot be read. */
 export function bootId(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();

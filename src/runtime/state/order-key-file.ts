@@ -9,8 +9,8 @@ import { readTextFile } from '../machine/text-file.ts';
 import { StartError } from '../start-error.ts';
 
 /**
- * Reads the key that signs orders, or creates it. Rejects with a {@link StartError} or an `OrderKeyError`.
- * @param options.mayCreate `false` if there are members, because they know an earlier key and would reject a new one
+ * Reads or creates the key that signs orders. Rejects with a {@link StartError} or an `OrderKeyError`.
+ * @param options.mayCreate must be `false` if members exist, because they would reject orders signed with a new key
  */
 export async function openOrderKey(
   file: string,
@@ -32,20 +32,17 @@ export async function openOrderKey(
   const { key, pem } = createOrderKey();
   try {
     await makeDirectory(path.dirname(file));
-    await createComplete(file, pem);
+    await createAtomically(file, pem);
   } catch (error) {
-    // Another scheduler has just created it.
+    // Another scheduler has just created the key file.
     if (hasCode(error, 'EEXIST')) return await openOrderKey(file, { mayCreate: false });
     throw unusable(file, error);
   }
   return key;
 }
 
-/**
- * Creates a file together with its content, so that nobody can read an incomplete key. Rejects with EEXIST if it
- * exists.
- */
-async function createComplete(file: string, text: string): Promise<void> {
+/** Creates a file atomically, so that readers never see a partial key. Rejects with EEXIST if the file exists. */
+async function createAtomically(file: string, text: string): Promise<void> {
   const draft = `${file}.${randomUUID()}`;
   try {
     await writeSynced(draft, 'wx', text);
@@ -61,7 +58,7 @@ function unusable(file: string, cause: unknown): StartError {
     cause,
     hint: hintOf(
       cause,
-      'The scheduler must be able to write to its directory. Use another file with --order-key-file.',
+      'The scheduler must be able to write to the key’s directory. To use another file, set --order-key-file.',
     ),
   });
 }

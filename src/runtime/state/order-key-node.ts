@@ -12,22 +12,22 @@ import { readTextFile } from '../machine/text-file.ts';
 import { StartError } from '../start-error.ts';
 
 /**
- * The key that signs orders, in a ZooKeeper node that all schedulers share. Each scheduler also has a copy in memory
- * and in a file, from which it restores the node if ZooKeeper has lost its data.
+ * Stores the key that signs orders in a ZooKeeper node that all schedulers share. Each scheduler also keeps a copy in
+ * memory and in a file, so that it can restore the node if ZooKeeper loses its data.
  *
- * All methods reject with a {@link StartError} `order-key-missing` or `state-unusable`, an `OrderKeyError`, or a
- * `StateStoreError` `unavailable` if a retry may help.
+ * Transient failures reject with a `StateStoreError` (`unavailable`). Other failures reject with an `OrderKeyError` or
+ * a {@link StartError} (`order-key-missing` or `state-unusable`).
  */
 export interface OrderKeyNode {
   /**
-   * Returns the key for the leader. With a cluster record it is the key in the node, or else a copy of it. Without a
-   * record, members may still run that know an earlier key. So this prefers a copy, then the node, and then creates a
-   * new key, which is only written by {@link store}.
+   * Returns the key for the active scheduler. If a cluster record exists, the node is preferred over the local copy.
+   * Without a record, the local copy is preferred, because members that trust it may still be running. If there is no
+   * record and no key, a new key is generated but not written until {@link store} is called.
    */
   open(hasRecord: boolean): Promise<OrderKey>;
-  /** Writes the opened key to the node. To be called before the first record is stored. */
+  /** Writes the key returned by `open` to the node. Call this before saving the first cluster record. */
   store(): Promise<void>;
-  /** Copies the key from the node. Only for clusters that have a record. */
+  /** Saves a local copy of the key from ZooKeeper. Call this only if a cluster record exists. */
   remember(): Promise<void>;
 }
 
@@ -72,7 +72,7 @@ export function createOrderKeyNode(options: OrderKeyNodeOptions): OrderKeyNode {
     copy = pem;
     await writeCopy(copyFile, pem, log);
   };
-  /** Restores a missing node from a copy. */
+  /** Reads the key from the node. If the node is missing, it is restored from the local copy. */
   const readOrRestore = async (): Promise<string> => {
     const stored = await read();
     if (stored !== null) return stored;
@@ -87,7 +87,7 @@ export function createOrderKeyNode(options: OrderKeyNodeOptions): OrderKeyNode {
     hasWarned = true;
     log.warn('everybody can read the order key in zookeeper', {
       node: nodes.orderKey,
-      hint: 'with this key anybody can control the members; set --zk-auth-file to protect it',
+      hint: 'anyone with this key can control the members; set --zk-auth-file to protect it',
     });
   };
 
@@ -132,8 +132,8 @@ async function withStateErrors<T>(work: () => Promise<T>): Promise<T> {
       {
         cause: error,
         hint: isCode(error, 'no-auth')
-          ? 'The node needs other credentials: set --zk-auth-file to the file that has them.'
-          : 'Check the addresses of the ensemble, and whether a majority of its servers is running.',
+          ? 'Access to the node was denied. Set --zk-auth-file to a file with the correct credentials.'
+          : 'Check the ZooKeeper addresses, and that a majority of the servers are running.',
       },
     );
   }
@@ -149,7 +149,7 @@ function missing(nodes: FrameworkNodes): StartError {
   );
 }
 
-/** Returns `null` if the copy is missing or damaged, since it is rarely needed. */
+/** Returns `null` if the copy is missing or damaged. This is not an error, as the copy is only a fallback. */
 async function readCopy(file: string): Promise<string | null> {
   try {
     const pem = await readTextFile(file);
@@ -167,6 +167,6 @@ async function writeCopy(file: string, pem: string, log: Logger): Promise<void> 
     await makeDirectory(path.dirname(file), { mode: 0o700 });
     await replaceFile(file, Buffer.from(pem, 'utf8'));
   } catch (error) {
-    log.warn('order key not copied', { file, error });
+    log.warn('failed to save a copy of the order key', { file, error });
   }
 }

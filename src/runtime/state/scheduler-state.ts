@@ -27,33 +27,30 @@ import { createOrderKeyNode } from './order-key-node.ts';
 import { readZooKeeperCredentials } from './zookeeper-credentials.ts';
 import { openZooKeeperStateStore } from './zookeeper-state-store.ts';
 
-/** The scheduler's stored state, and how it finds the masters. The options choose files or ZooKeeper. */
+/** Provides master discovery and the scheduler's persistent state, which is stored in files or in ZooKeeper. */
 export interface SchedulerState {
   readonly store: StateStore;
   /**
-   * Takes part in the election of the schedulers that share the state. `url` is the base URL of this scheduler's API.
-   * `null` with files: their lock only allows one scheduler.
+   * Joins the election among the schedulers that share the state. `url` is the base URL of this scheduler's API. This
+   * is `null` if the state is stored in files, because the file lock allows only one scheduler.
    */
   readonly election: ((url: string) => Leadership) | null;
-  /** The ZooKeeper node with the cluster's endpoints; `null` with files. */
+  /** The ZooKeeper node that holds the cluster's endpoints, or `null` if the state is stored in files. */
   readonly endpointsNode: EndpointsNode | null;
   /**
-   * Waits for ZooKeeper until `signal` aborts. Rejects with a `SchedulerError` after `--master-timeout`. Does nothing
-   * with files.
+   * Waits until ZooKeeper is connected or `signal` aborts. Rejects with a `SchedulerError` after `--master-timeout`.
+   * Resolves immediately if the state is stored in files.
    */
   connected(signal: AbortSignal): Promise<void>;
   readonly masters: MasterSource;
   /**
-   * Returns the key that signs orders. Only the leader may call this, because it creates a missing key if there is no
-   * record. Rejects with a `StartError` or an `OrderKeyError`.
+   * Returns the key that signs orders. Only the active scheduler may call this, because it may create the key if no
+   * cluster record exists. Rejects with a `StartError` or an `OrderKeyError`.
    */
   orderKey(): Promise<OrderKey>;
-  /** For standbys: copies the key, in case ZooKeeper loses its data. Rejects like {@link orderKey}. */
+  /** Lets a standby save a copy of the key in case ZooKeeper loses its data. Rejects like {@link orderKey}. */
   rememberOrderKey(): Promise<void>;
-  /**
-   * Removes what remains in ZooKeeper after `store.clear()`: the order key, the election and the framework's node. Safe
-   * to repeat.
-   */
+  /** Removes the ZooKeeper nodes left after `store.clear()` (order key, election, base node). This is idempotent. */
   removeRest(): Promise<void>;
   close(): Promise<void>;
 }
@@ -130,7 +127,7 @@ async function openStateInZooKeeper(
     store: {
       ...store,
       save: async (bytes, expectedVersion) => {
-        // The key is stored before the first record: without it, nobody could send orders to the members.
+        // Store the key before the first cluster record, because the members cannot be managed without the key.
         if (expectedVersion === null && !fromFile) await keyNode.store();
         return await store.save(bytes, expectedVersion);
       },
@@ -175,14 +172,14 @@ function mastersOf(
   return createZooKeeperMasters({
     zooKeeper: ensembles.at(url),
     path: url.path,
-    // Masters do not store their scheme in ZooKeeper. An option for their CA implies HTTPS.
+    // Masters do not publish their URL scheme in ZooKeeper, so assume HTTPS if --master-ca-file is set.
     scheme: masterCaFile === null ? 'http' : 'https',
     clock: createSystemClock(),
     log: log.child({ part: 'masters' }),
   });
 }
 
-/** Opens one session for each ensemble, even if several options name it. */
+/** Opens one session per ZooKeeper ensemble, even if several options refer to the same ensemble. */
 interface Ensembles {
   at(url: ZooKeeperUrl): ZooKeeper;
   close(): Promise<void>;
@@ -222,6 +219,6 @@ function createEnsembles(
 
 function parseUrl(url: string): ZooKeeperUrl {
   const parts = parseZooKeeperUrl(url);
-  assert(parts !== null, 'the options only contain valid zk:// addresses');
+  assert(parts !== null, 'zk:// addresses must have been validated during option parsing');
   return parts;
 }

@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 
-/** By the type that statfs(2) returns: `linux/magic.h`. */
+/** The keys are the file system types that statfs(2) returns (see `linux/magic.h`). */
 const NETWORK_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
   [0x6969, 'NFS'],
   [0x517b, 'SMB'],
@@ -14,9 +14,7 @@ const NETWORK_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
 ]);
 const OVERLAY = 0x794c7630;
 
-/**
- * Returns a warning if the lock of a state directory may not work, or the directory may be deleted; otherwise `null`.
- */
+/** Returns a warning if the state directory's file system is ephemeral or has unreliable locks, otherwise `null`. */
 export async function checkFileSystem(directory: string): Promise<string | null> {
   const { type } = await statfs(directory);
   return fileSystemWarning(type >>> 0, directory);
@@ -24,9 +22,15 @@ export async function checkFileSystem(directory: string): Promise<string | null>
 
 export function fileSystemWarning(type: number, directory: string): string | null {
   if (type === OVERLAY) {
-    return `the state directory ${directory} is in the writable layer of a container: it is deleted with the container, and other containers do not see its lock. Use a volume of the host.`;
+    return (
+      `the state directory ${directory} is in the writable layer of a container, so it is deleted ` +
+      'with the container, and other containers do not see its lock. Use a host volume.'
+    );
   }
   const name = NETWORK_FILE_SYSTEMS.get(type);
   if (name === undefined) return null;
-  return `the state directory ${directory} is on ${name}: its lock only works between machines if the file system is mounted with shared locks. Run only one scheduler at a time, or keep the state in ZooKeeper (--zk-framework-persist).`;
+  return (
+    `the state directory ${directory} is on ${name}, so its lock works across machines only if the file system is mounted ` +
+    'with shared locks. Run only one scheduler at a time, or keep the state in ZooKeeper (--zk-framework-persist).'
+  );
 }

@@ -2,13 +2,13 @@ import { createHash } from 'node:crypto';
 import { StateStoreError } from '../../base/ports.ts';
 
 /**
- * A stored record has one header line, then its bytes.
+ * A stored record consists of a header line followed by the record's bytes. An example header:
  *
  *     etcd-mesos-state 1 version=12 bytes=2048 sha256=9f86d0…
  */
 const MAGIC = 'etcd-mesos-state 1';
 const HEADER = /^etcd-mesos-state 1 version=([1-9]\d{0,15}) bytes=(\d{1,9}) sha256=([0-9a-f]{64})$/;
-/** The header is much shorter. */
+/** A valid header is much shorter than this limit. */
 const HEADER_BYTES_MAX = 256;
 
 export interface StateFile {
@@ -21,7 +21,7 @@ export function encodeStateFile({ version, bytes }: StateFile): Uint8Array {
   return Buffer.concat([Buffer.from(header, 'ascii'), bytes]);
 }
 
-/** Throws a {@link StateStoreError} `corrupt`. */
+/** Throws a {@link StateStoreError} (`corrupt`) if the header, size or checksum is invalid. */
 export function decodeStateFile(content: Uint8Array, path: string): StateFile {
   const end = content.subarray(0, HEADER_BYTES_MAX).indexOf(0x0a);
   const header = end < 0 ? null : HEADER.exec(Buffer.from(content.subarray(0, end)).toString('latin1'));
@@ -37,7 +37,7 @@ export function decodeStateFile(content: Uint8Array, path: string): StateFile {
 
 function corrupt(path: string, problem: string): StateStoreError {
   return new StateStoreError('corrupt', `the state file ${path} is damaged: ${problem}`, {
-    hint: 'Restore it from a copy. Or, while the members are running, move it away and start with --bootstrap=adopt.',
+    hint: 'Restore the file from a copy or, if the members are running, move it aside and use --bootstrap=adopt.',
   });
 }
 

@@ -15,12 +15,11 @@ import { StateStoreError } from '../../base/ports.ts';
 import { bootId, type FormerHolder, isFormerHolderAlive, startOf } from './former-state-lock.ts';
 
 /**
- * Allows only one scheduler in a state directory, with flock(2) on a file. The kernel releases the lock when the
- * process ends, even after a crash, and it works between all containers that share the directory. Child processes do
- * not inherit it.
+ * Uses flock(2) to ensure that only one scheduler uses a state directory. The kernel releases the lock when the process
+ * exits or crashes. The lock works across containers that share the directory, and child processes do not inherit it.
  *
- * The content of the file names the process, for error messages, and for the first release, which only checks the
- * content.
+ * The lock file's content identifies the holder. The content is used in error messages, and by schedulers from the
+ * first etcd-mesos release, which do not use flock.
  */
 export interface StateLock {
   release(): Promise<void>;
@@ -29,17 +28,17 @@ export interface StateLock {
 /** The content of the lock file. */
 interface LockHolder extends FormerHolder {
   readonly host: string;
-  /** Missing in files of the first release, which did not lock them. */
+  /** Absent if the file was written by the first etcd-mesos release, which did not use flock. */
   readonly lock?: 'flock';
 }
 
-/** Another scheduler can replace the file between opening and locking it. */
+/** Locking is retried because another scheduler can replace the file after we open it but before we lock it. */
 const TRIES_MAX = 5;
 
-/** Rejects with a {@link StateStoreError} `unavailable` that names the holder. */
+/** If the lock is already held, rejects with a {@link StateStoreError} (`unavailable`) that identifies the holder. */
 export async function takeStateLock(path: string): Promise<StateLock> {
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
-    // Not a `FileHandle`: the garbage collector would close it, and so release the lock.
+    // Use a raw descriptor, because the garbage collector could close a `FileHandle` and so release the lock.
     const file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
     try {
       const isLocked = await lockFile(file, path);
@@ -58,7 +57,7 @@ export async function takeStateLock(path: string): Promise<StateLock> {
     }
     closeSync(file);
   }
-  throw new StateStoreError('unavailable', `the lock ${path} is replaced repeatedly`, {
+  throw new StateStoreError('unavailable', `the lock ${path} keeps being replaced`, {
     hint: 'Several schedulers are starting with the same state directory. Start only one.',
   });
 }
@@ -84,7 +83,7 @@ async function lockFile(file: number, path: string): Promise<boolean> {
   if (code === HELD_CODE && problem === '') return false;
   throw new StateStoreError(
     'unavailable',
-    `${path} cannot be locked: ${problem.trim() || `flock ended with ${code}`}`,
+    `${path} cannot be locked: ${problem.trim() || `flock exited with code ${code}`}`,
     {
       hint: 'Use a --state-dir on a file system that supports locks, or keep the state in ZooKeeper (--zk-framework-persist).',
     },
@@ -98,7 +97,7 @@ function withoutFlock(path: string, cause: Error): StateStoreError {
   });
 }
 
-/** If the previous scheduler has removed the file after it was opened here, the lock is worthless. */
+/** Whether `path` still refers to the open file. A lock on a file that has since been removed protects nothing. */
 function isStillAt(path: string, file: number): boolean {
   const opened = fstatSync(file);
   const named = statSync(path, { throwIfNoEntry: false });
@@ -117,7 +116,7 @@ function writeHolder(file: number): void {
     ftruncateSync(file);
     writeSync(file, `${JSON.stringify(holder)}\n`, 0);
   } catch {
-    // The disk is full. The lock works without the content.
+    // The disk may be full. The lock works even if the file is empty.
   }
 }
 
@@ -133,7 +132,7 @@ function parseHolder(text: string): LockHolder | null {
 }
 
 async function release(path: string, file: number): Promise<void> {
-  // For the first release the existence of the file is the lock.
+  // Remove the file, because the first etcd-mesos release treats an existing lock file as a held lock.
   if (isStillAt(path, file)) await unlink(path).catch(() => undefined);
   closeSync(file);
 }
@@ -141,6 +140,6 @@ async function release(path: string, file: number): Promise<void> {
 function inUse(path: string, holder: LockHolder | null): StateStoreError {
   const who = holder === null ? 'another process' : `process ${holder.pid} on ${holder.host}`;
   return new StateStoreError('unavailable', `the state directory is in use by ${who} (lock ${path})`, {
-    hint: 'Stop that scheduler. This releases the lock; do not remove any file.',
+    hint: 'Stop that scheduler to release the lock. Do not delete any files.',
   });
 }

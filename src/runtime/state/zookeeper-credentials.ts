@@ -16,6 +16,6 @@ export async function readZooKeeperCredentials(file: string): Promise<DigestCred
   const problem =
     invisible === null ? 'does not contain user:password' : `contains an invisible character, ${invisible}`;
   throw new StartError('secret-unreadable', `${file} (--zk-auth-file) ${problem}`, {
-    hint: 'It must contain one line with the user, a colon and the password.',
+    hint: 'The file must contain a single line of the form user:password.',
   });
 }

@@ -27,30 +27,29 @@ export interface ZooKeeperStateStoreOptions {
   readonly log: Logger;
 }
 
-/** When a log has this many entries more than {@link LOG_ENTRIES_MAX}, the oldest ones are removed. */
+/** A log may exceed {@link LOG_ENTRIES_MAX} by this many entries before its oldest entries are removed. */
 const LOG_SLACK_ENTRIES = 20;
-/** Entries that are read in parallel. */
 const PARALLEL_READS = 32;
 /** Time limit for an operation, including retries. */
 const DEADLINE_MS = 15_000;
 const RETRIES_MAX = 5;
-/** Before the first retry. It doubles each time. */
+/** The delay before the first retry. The delay doubles with each retry. */
 const RETRY_FIRST_MS = 50;
 const RETRY_MAX_MS = 10_000;
-/** The record's node has one child with this prefix and a UUID. A node that is created again gets another child. */
+/** The record node has one child, named with this prefix and a UUID. The UUID changes if the node is recreated. */
 const LIFE_PREFIX = 'life-';
 
 /**
  * Stores the cluster record in ZooKeeper:
  *
  *     <base>/record                   the record, with a checksum
- *     <base>/record/life-<uuid>       created and removed in the same transaction
+ *     <base>/record/life-<uuid>       a marker that is created and removed together with the record
  *     <base>/logs/<kind>/<number>     a log entry
  *
- * A version consists of the child's name and the version of the node. Each save checks both in one transaction, so it
- * fails if the record was deleted and created again in the meantime.
+ * A record version combines the marker's name with the record node's ZooKeeper version. Each save checks both in one
+ * transaction, so the save fails if the record was deleted and recreated in the meantime.
  *
- * With credentials, this restricts the access to existing nodes that are open to others. Rejects with a
+ * If credentials are configured, any open ACLs on existing nodes are restricted. Rejects with a
  * {@link StateStoreError}.
  */
 export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOptions): Promise<StateStore> {
@@ -59,7 +58,7 @@ export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOption
     await inSession(options, isTransient, async (session) => {
       const open = await tightenTree(session, nodes.base);
       if (open.length > 0) {
-        log.warn('access to open zookeeper nodes restricted', {
+        log.warn('restricted access to unprotected zookeeper nodes', {
           count: open.length,
           nodes: open.slice(0, 10),
         });
@@ -70,7 +69,7 @@ export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOption
     load: () => inSession(options, isTransient, (session) => loadRecord(session, nodes.record)),
     save: async (bytes, expectedVersion) => {
       if (bytes.byteLength > RECORD_BYTES_MAX) throw tooLarge(bytes.byteLength);
-      return await inSession(options, isWithoutEffect, async (session) =>
+      return await inSession(options, isSafeToRetry, async (session) =>
         expectedVersion === null
           ? await createRecord(session, options, bytes)
           : await replaceRecord(session, nodes.record, bytes, expectedVersion),
@@ -79,7 +78,7 @@ export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOption
     append: async (kind, entry) => {
       const text = JSON.stringify(entry);
       if (Buffer.byteLength(text) > LOG_ENTRY_BYTES_MAX) throw tooLarge(Buffer.byteLength(text));
-      await inSession(options, isWithoutEffect, (session) => appendEntry(session, options, kind, text));
+      await inSession(options, isSafeToRetry, (session) => appendEntry(session, options, kind, text));
     },
     read: (kind) =>
       inSession(options, isTransient, (session) => readEntries(session, logFolder(nodes, kind))),
@@ -102,11 +101,14 @@ async function loadRecord(
   path: string,
 ): Promise<{ bytes: Uint8Array; version: string } | null> {
   try {
-    // The child is read first. If the node is created again in between, the combined version is invalid.
+    // Read the marker child first, so that the next save fails if the node is recreated between the two reads.
     const [life, ...others] = await livesOf(session, path);
     const { data, stat } = await session.get(path);
     if (life === undefined || others.length > 0)
-      throw corrupt(path, `it has ${others.length + (life === undefined ? 0 : 1)} life nodes`);
+      throw corrupt(
+        path,
+        `it has ${others.length + (life === undefined ? 0 : 1)} life-* children instead of one`,
+      );
     return { bytes: decodeStateFile(data, path).bytes, version: `${life}.${stat.version}` };
   } catch (error) {
     if (isCode(error, 'no-node')) return null;
@@ -186,7 +188,7 @@ async function appendEntry(
   const names = await entryNames(session, folder).catch(() => []);
   if (names.length <= LOG_ENTRIES_MAX + LOG_SLACK_ENTRIES) return;
   for (const name of names.slice(0, -LOG_ENTRIES_MAX)) {
-    // The new entry is stored. If an old one cannot be removed now, the next call tries again.
+    // Ignore failures, because the new entry is already stored and the next append retries the cleanup.
     await session.remove(childPath(folder, name), null).catch(() => undefined);
   }
 }
@@ -195,15 +197,15 @@ async function readEntries(session: ZooKeeperSession, folder: string): Promise<r
   const names = (await entryNames(session, folder)).slice(-LOG_ENTRIES_MAX);
   const entries: string[] = [];
   for (let at = 0; at < names.length; at += PARALLEL_READS) {
-    const some = names.slice(at, at + PARALLEL_READS);
+    const batch = names.slice(at, at + PARALLEL_READS);
     entries.push(
-      ...(await Promise.all(some.map((name) => readEntry(session, childPath(folder, name))))).flat(),
+      ...(await Promise.all(batch.map((name) => readEntry(session, childPath(folder, name))))).flat(),
     );
   }
   return entries;
 }
 
-/** Returns nothing if the entry is damaged, or was removed in the meantime. */
+/** Returns an empty array if the entry is damaged or has been removed. */
 async function readEntry(session: ZooKeeperSession, path: string): Promise<readonly string[]> {
   try {
     const { data } = await session.get(path);
@@ -215,7 +217,7 @@ async function readEntry(session: ZooKeeperSession, path: string): Promise<reado
   }
 }
 
-/** Oldest first. */
+/** Returns the entry names, oldest first. */
 async function entryNames(session: ZooKeeperSession, folder: string): Promise<readonly string[]> {
   try {
     const names = await session.children(folder);
@@ -228,8 +230,8 @@ async function entryNames(session: ZooKeeperSession, folder: string): Promise<re
 
 // --- sessions and errors -----------------------------------------------------------------------------------------
 
-/** Whether a failed write certainly had no effect, so that it can be repeated. */
-function isWithoutEffect(error: unknown): boolean {
+/** Whether a failed write definitely had no effect and is therefore safe to retry. */
+function isSafeToRetry(error: unknown): boolean {
   return isTransient(error) && error.code !== 'connection-lost';
 }
 
@@ -261,20 +263,19 @@ const NEVER = new AbortController().signal;
 function stateStoreError(path: string, error: unknown): unknown {
   if (!(error instanceof ZooKeeperError)) {
     return error instanceof DeadlineError
-      ? new StateStoreError('unavailable', `${path} in ZooKeeper: no answer within ${DEADLINE_MS / 1000} s`)
+      ? new StateStoreError('unavailable', `${path} in ZooKeeper: no response within ${DEADLINE_MS / 1000} s`)
       : error;
   }
   const message = `${path} in ZooKeeper cannot be used: ${describeError(error)}`;
   if (isCode(error, 'no-auth', 'auth-failed')) {
     return new StateStoreError('unreadable', message, {
       cause: error,
-      hint: 'The nodes need other credentials: set --zk-auth-file to the file that has them.',
+      hint: 'Access to the nodes was denied. Set --zk-auth-file to a file with the correct credentials.',
     });
   }
   return new StateStoreError('unavailable', message, {
     cause: error,
-    hint:
-      error.hint ?? 'Check the addresses of the ensemble, and whether a majority of its servers is running.',
+    hint: error.hint ?? 'Check the ZooKeeper addresses, and that a majority of the servers are running.',
   });
 }
 
@@ -285,7 +286,7 @@ function conflict(path: string, expected: string | null, cause?: unknown): State
 
 function corrupt(path: string, problem: string): StateStoreError {
   return new StateStoreError('corrupt', `the node ${path} is damaged: ${problem}`, {
-    hint: 'Remove it with its children, and start with --bootstrap=adopt while the members are running.',
+    hint: 'Remove the node and its children, then start with --bootstrap=adopt while the members are running.',
   });
 }
 

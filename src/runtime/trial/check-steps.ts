@@ -6,28 +6,28 @@ import { urlOf } from '../../protocol/launch.ts';
 import type { Members } from '../../protocol/members-port.ts';
 import { type ClusterSource, memberAt, type Snapshot, until } from './cluster-snapshot.ts';
 
-const ASK_MS_MAX = 2_000;
+const REQUEST_TIMEOUT_MS = 2_000;
 
 export interface CheckedCluster extends ClusterSource {
   readonly cluster: LocalCluster;
   readonly members: Members;
 }
 
-/** A fault and what has to follow from it. */
+/** A fault to inject, and the expected recovery. */
 export interface Step {
   readonly name: string;
   readonly slot: string;
-  /** Returns a description of what it has done. */
+  /** Injects the fault and returns a description of it. */
   readonly injectFault: (checked: CheckedCluster, target: Target) => Promise<string>;
   /** Called when the cluster is healthy again. */
   readonly endFault?: (checked: CheckedCluster, target: Target, signal: AbortSignal) => Promise<void>;
   readonly expect: 'same-task' | 'same-member' | 'new-member';
 }
 
-/** The member of the step's slot before the fault. */
+/** The member that a step targets, as it was before the fault. */
 export interface Target {
   readonly member: PublishedMember;
-  /** The index of its agent. */
+  /** The index of the member's agent. */
   readonly agent: number;
   readonly supervisor: ProcessIdentity;
   readonly etcd: ProcessIdentity;
@@ -40,7 +40,7 @@ export const STEPS: readonly Step[] = [
     expect: 'same-task',
     injectFault: async (_checked, { etcd, member }) => {
       process.kill(etcd.pid, 'SIGKILL');
-      return `SIGKILL to the etcd of ${member.slot} (pid ${etcd.pid})`;
+      return `sent SIGKILL to the etcd process of ${member.slot} (pid ${etcd.pid})`;
     },
   },
   {
@@ -49,7 +49,7 @@ export const STEPS: readonly Step[] = [
     expect: 'same-member',
     injectFault: async (_checked, { supervisor, member }) => {
       process.kill(supervisor.pid, 'SIGKILL');
-      return `SIGKILL to the supervisor of ${member.slot} (pid ${supervisor.pid})`;
+      return `sent SIGKILL to the supervisor of ${member.slot} (pid ${supervisor.pid})`;
     },
   },
   {
@@ -60,21 +60,22 @@ export const STEPS: readonly Step[] = [
       await cluster.killHost(agent);
       cluster.wipe(agent);
       await cluster.markGone(agent);
-      return `everything on ${member.hostname} killed, its directory removed, the agent marked gone`;
+      return `killed ${member.hostname} and its tasks, wiped its data and marked it gone`;
     },
   },
   {
-    name: 'agent out of sight, then back',
+    name: 'agent temporarily unreachable',
     slot: 'etcd-0',
     expect: 'new-member',
     injectFault: async ({ cluster }, { agent, member }) => {
       cluster.stopAgent(agent);
-      return `the agent ${member.hostname} stopped past the unreachable timeout, resumed after the replacement`;
+      return `paused ${member.hostname} until it timed out and its member was replaced`;
     },
     endFault: async ({ cluster, clock }, { agent, supervisor, etcd, member }, signal) => {
-      if (!isAlive(supervisor)) throw new Error(`the task of ${member.slot} ended while it was out of sight`);
+      if (!isAlive(supervisor))
+        throw new Error(`the task of ${member.slot} exited while its agent was unreachable`);
       cluster.resumeAgent(agent);
-      await until(clock, signal, `the returned task of ${member.slot} to be stopped`, async () => {
+      await until(clock, signal, `the old task of ${member.slot} to be stopped`, async () => {
         return !isAlive(supervisor) && !isAlive(etcd);
       });
     },
@@ -91,14 +92,16 @@ export async function findTarget(
   const agent = cluster.agents.findIndex((one) => one.hostname === member.hostname);
   const task = cluster.tasks(agent).find((one) => one.taskId === member.task);
   const url = urlOf({ host: member.host ?? '', port: member.ports?.supervisor ?? 0 });
-  const status = await withDeadline(clock, ASK_MS_MAX, signal, (limit) => members.status(url, null, limit));
+  const status = await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, (limit) =>
+    members.status(url, null, limit),
+  );
   const supervisor = task?.taskPid == null ? null : identify(task.taskPid);
   const etcd = status.etcd === null ? null : identify(status.etcd.pid);
-  if (supervisor === null || etcd === null) throw new Error(`the processes of ${slot} are not known`);
+  if (supervisor === null || etcd === null) throw new Error(`cannot find the processes of ${slot}`);
   return { member, agent, supervisor, etcd };
 }
 
-/** Whether the fault can be seen. */
+/** Whether the injected fault has taken effect. */
 export function hasEffect(
   { view, listed }: Snapshot,
   { expect, slot }: Step,
@@ -109,7 +112,7 @@ export function hasEffect(
   return listed.every((one) => one.id !== member.memberId);
 }
 
-/** What should not have changed and has, or should have changed and has not. */
+/** Compares the cluster before and after a step, and returns a message for each unmet expectation. */
 export function findProblems(
   before: Snapshot,
   after: Snapshot,
@@ -121,7 +124,7 @@ export function findProblems(
   const isSameTask = now.task === old.task;
   const isSameName = now.nameTask?.task === old.nameTask?.task;
   const voters = after.listed.filter((one) => !one.isLearner);
-  const ofSlot: readonly Expectation[] =
+  const slotExpectations: readonly Expectation[] =
     expect === 'new-member'
       ? [
           [now.memberId !== old.memberId, `${slot} still has member id ${old.memberId}`],
@@ -129,18 +132,20 @@ export function findProblems(
           [learners.has(now.memberId ?? ''), `the new member ${now.memberId} was never seen as a learner`],
         ]
       : [
-          [now.memberId === old.memberId, `member id ${old.memberId} became ${now.memberId}`],
-          [now.seat === old.seat, `the seat ${old.seat} became ${now.seat}`],
+          [now.memberId === old.memberId, `the member ID changed from ${old.memberId} to ${now.memberId}`],
+          [now.seat === old.seat, `the seat changed from ${old.seat} to ${now.seat}`],
           [
             isSameTask === (expect === 'same-task'),
             isSameTask ? 'no new task was launched' : 'a new task was launched',
           ],
         ];
   const all: readonly Expectation[] = [
-    ...ofSlot,
+    ...slotExpectations,
     [
       isSameName === (expect === 'same-task'),
-      isSameName ? 'clients are told of it by the old name task' : 'its name task became another',
+      isSameName
+        ? 'the member’s DNS name task was not replaced'
+        : 'the member’s DNS name task was replaced unexpectedly',
     ],
     ...before.view.members.filter((one) => one.slot !== slot).flatMap((one) => sameMember(one, after.view)),
     [voters.length === after.view.size, `${voters.length} voters are listed instead of ${after.view.size}`],
@@ -154,20 +159,20 @@ function sameMember(before: PublishedMember, view: PublishedView): readonly Expe
   const { slot, memberId, task, nameTask } = before;
   const now = memberAt(view, slot);
   return [
-    [now.memberId === memberId, `${slot} was untouched, its member id became ${now.memberId}`],
-    [now.task === task, `${slot} was untouched, its task became ${now.task}`],
+    [now.memberId === memberId, `${slot} was not targeted, but its member ID changed to ${now.memberId}`],
+    [now.task === task, `${slot} was not targeted, but its task changed to ${now.task}`],
     [
       now.nameTask?.task === nameTask?.task,
-      `${slot} was untouched, its name task became ${now.nameTask?.task}`,
+      `${slot} was not targeted, but its DNS name task changed to ${now.nameTask?.task}`,
     ],
   ];
 }
 
 export function describeChange(before: PublishedMember, after: PublishedMember): string {
   if (after.memberId !== before.memberId) {
-    return `${before.slot}: member ${before.memberId} out, ${after.memberId} in as a learner, votes on ${after.hostname}`;
+    return `${before.slot}: learner ${after.memberId} replaced ${before.memberId} and now votes on ${after.hostname}`;
   }
   if (after.task !== before.task)
     return `${before.slot}: same member ${after.memberId}, new task on ${after.hostname}`;
-  return `${before.slot}: same member ${after.memberId}, same task, etcd started again`;
+  return `${before.slot}: same member ${after.memberId}, same task, etcd restarted`;
 }

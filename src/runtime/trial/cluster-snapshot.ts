@@ -6,10 +6,9 @@ import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts'
 import type { EtcdMember } from '../../protocol/member-status.ts';
 
 const WAIT_MS_MAX = 45_000;
-const LOOK_MS = 50;
-const ASK_MS_MAX = 2_000;
+const POLL_MS = 50;
+const REQUEST_TIMEOUT_MS = 2_000;
 
-/** Where the state of a cluster can be read. */
 export interface ClusterSource {
   readonly clock: Clock;
   readonly view: (signal: AbortSignal) => Promise<PublishedView>;
@@ -27,28 +26,28 @@ export async function takeSnapshot(source: ClusterSource, signal: AbortSignal): 
 }
 
 /**
- * Waits until every slot has a healthy member with a name.
- * @param isQuiet also until nothing else is in progress and no old seat is left
+ * Waits until every slot has a healthy voter whose client DNS name is published.
+ * @param waitForCleanup if true, also waits until replaced members are removed and their reservations are released
  */
 export async function awaitHealthy(
   source: ClusterSource,
   signal: AbortSignal,
-  isQuiet = true,
+  waitForCleanup = true,
 ): Promise<Snapshot> {
   let last: Snapshot | null = null;
-  await until(source.clock, signal, 'the cluster to be whole', async () => {
+  await until(source.clock, signal, 'all members to be healthy', async () => {
     last = await takeSnapshot(source, signal);
     const { view, listed } = last;
     const healthy = view.members.filter((member) => member.role === 'voter' && member.healthy);
     const named = healthy.filter((member) => member.nameTask?.mesosState === 'TASK_RUNNING');
-    const isWhole = view.health.state === 'healthy' && view.intent === null && named.length === view.size;
+    const isHealthy = view.health.state === 'healthy' && view.intent === null && named.length === view.size;
     const isTidy = view.members.length === view.size && listed.length === view.size;
-    return isWhole && (isTidy || !isQuiet);
+    return isHealthy && (isTidy || !waitForCleanup);
   });
   return last ?? (await takeSnapshot(source, signal));
 }
 
-/** The member list of a member that completes a linearizable read. */
+/** Returns the member list from the first member that completes a linearizable read. */
 async function listMembers(
   { clock }: ClusterSource,
   view: PublishedView,
@@ -58,7 +57,7 @@ async function listMembers(
   for (const url of view.endpoints.client) {
     const client = createEtcdClient({ url }, clock);
     try {
-      return await withDeadline(clock, ASK_MS_MAX, signal, async (limit) => {
+      return await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, async (limit) => {
         await client.confirmQuorum(limit);
         return await client.members(limit);
       });
@@ -71,7 +70,7 @@ async function listMembers(
   throw failure;
 }
 
-/** Reads the member list all the time, and collects the learners and the greatest number of voters. */
+/** Polls the member list, recording every learner and the highest voter count seen. */
 export function watchMembership(source: ClusterSource, signal: AbortSignal) {
   const ended = new AbortController();
   const learners = new Set<string>();
@@ -81,12 +80,12 @@ export function watchMembership(source: ClusterSource, signal: AbortSignal) {
       const { listed } = await takeSnapshot(source, signal).catch(() => ({ listed: [] }));
       votersMax = Math.max(votersMax, listed.filter((one) => !one.isLearner).length);
       for (const one of listed) if (one.isLearner) learners.add(one.id);
-      await source.clock.sleep(LOOK_MS, ended.signal);
+      await source.clock.sleep(POLL_MS, ended.signal);
     }
   })();
   return {
     learners,
-    /** Returns the greatest number of voters. */
+    /** Stops polling and returns the highest voter count seen. */
     stop: async (): Promise<number> => {
       ended.abort();
       await watching;
@@ -95,7 +94,7 @@ export function watchMembership(source: ClusterSource, signal: AbortSignal) {
   };
 }
 
-/** The member of a slot. While the slot moves, it is the one that votes. */
+/** Returns the member in a slot. If the slot has two members during a move, the voter is returned. */
 export function memberAt(view: PublishedView, slot: string): PublishedMember {
   const seats = view.members.filter((member) => member.slot === slot);
   const member = seats.find(({ role }) => role === 'voter') ?? seats[0];
@@ -107,20 +106,20 @@ export async function until(
   clock: Clock,
   signal: AbortSignal,
   what: string,
-  look: () => Promise<boolean>,
+  condition: () => Promise<boolean>,
 ): Promise<void> {
   const endMs = clock.monotonicMs() + WAIT_MS_MAX;
   let failure: unknown = null;
   while (clock.monotonicMs() < endMs && !signal.aborted) {
     try {
-      if (await look()) return;
+      if (await condition()) return;
       failure = null;
     } catch (error) {
       failure = error;
     }
-    await clock.sleep(LOOK_MS, signal);
+    await clock.sleep(POLL_MS, signal);
   }
   signal.throwIfAborted();
   const why = failure === null ? '' : `: ${describeError(failure)}`;
-  throw new Error(`waited ${WAIT_MS_MAX / 1000} s in vain for ${what}${why}`);
+  throw new Error(`timed out after ${WAIT_MS_MAX / 1000} s waiting for ${what}${why}`);
 }

@@ -22,11 +22,11 @@ export interface LocalCheckStep {
   readonly name: string;
   readonly done: string;
   readonly seen: string;
-  /** From the fault until every member was healthy and nothing was in progress. */
+  /** The time from the fault until all members were healthy and no membership change was in progress. */
   readonly wholeAfterMs: number | null;
   /** The longest time without an acknowledged write. */
   readonly withoutWritesMs: number;
-  /** Empty if all is as expected. */
+  /** Empty if the step passed. */
   readonly problems: readonly string[];
 }
 
@@ -34,20 +34,20 @@ export interface LocalCheckReport {
   readonly ok: boolean;
   readonly steps: readonly LocalCheckStep[];
   readonly acknowledgedWrites: number;
-  /** The keys of acknowledged writes that a member does not have, with that member. */
+  /** Acknowledged writes that are missing from a member, each as `<key> at <member URL>`. */
   readonly missingWrites: readonly string[];
 }
 
 const READ_BACK_MS_MAX = 30_000;
 
-/** `etcd-mesos local up --check`: injects four faults into a cluster under a steady writer, and checks the results. */
+/** Runs `etcd-mesos local up --check`, which injects four faults under constant writes and checks the recovery. */
 export async function runLocalCheck(
   trial: LocalTrial,
   { note, signal }: { readonly note: (line: string) => void; readonly signal: AbortSignal },
 ): Promise<LocalCheckReport> {
   const transport = createHttpTransport();
   try {
-    note('waits for a whole cluster');
+    note('waiting for a healthy cluster');
     await trial.follow(
       ({ health, size }) => health.state === 'healthy' && health.healthyVoters === size,
       signal,
@@ -118,10 +118,10 @@ async function runStep(
   const problems: string[] = [];
   let done = step.name;
   let wholeAfterMs: number | null = null;
-  let seen = 'nothing in time';
+  let seen = 'did not recover in time';
   try {
     done = await step.injectFault(checked, target);
-    await until(clock, signal, 'the fault to show', async () =>
+    await until(clock, signal, 'the fault to take effect', async () =>
       hasEffect(await takeSnapshot(checked, signal), step, target),
     );
     await awaitHealthy(checked, signal, step.endFault === undefined);
@@ -129,13 +129,13 @@ async function runStep(
     await step.endFault?.(checked, target, signal);
     const after = await awaitHealthy(checked, signal);
     problems.push(...findProblems(before, after, step, watch.learners));
-    if (isAlive(target.etcd)) problems.push(`the old etcd (pid ${target.etcd.pid}) still runs`);
+    if (isAlive(target.etcd)) problems.push(`the old etcd (pid ${target.etcd.pid}) is still running`);
     seen = describeChange(target.member, memberAt(after.view, step.slot));
   } catch (error) {
     problems.push(describeError(error));
   } finally {
     const [votersMax, size] = [await watch.stop(), before.view.size];
-    if (votersMax > size) problems.push(`${votersMax} voters were listed at a time, ${size} are allowed`);
+    if (votersMax > size) problems.push(`${votersMax} voters were listed at once, but the limit is ${size}`);
   }
   const withoutWritesMs = Math.round(ledger.longestGapMs(startMs));
   return { name: step.name, done, seen, wholeAfterMs, withoutWritesMs, problems };

@@ -6,26 +6,26 @@ import { childPath, sequenceOf } from '../../zookeeper/nodes.ts';
 import { OPEN_ACL, type ZooKeeper, type ZooKeeperSession } from '../../zookeeper/port.ts';
 import { ensureNode } from '../../zookeeper/tree.ts';
 
-/** The names of masters' nodes begin with it, and end with a number. */
+/** Each master's node is named with this prefix followed by a sequence number. */
 const NODE_PREFIX = 'json.info_';
-/** Real masters have this node beside their own. Clients have to ignore it. */
+/** Real Mesos masters create this node next to their election nodes. Clients must ignore it. */
 const OTHER_NODE = 'log_replicas';
-/** Between two tries to get a session, and for one of them. */
+/** The delay between attempts to get a session, and the timeout of each attempt. */
 const RETRY_MS = 200;
 const SESSION_MS = 250;
 
 export interface LocalElectionOptions {
-  /** Closed with the election. */
+  /** Closing the election also closes this client. */
   readonly zooKeeper: ZooKeeper;
-  /** The masters' nodes are below it. */
+  /** The parent path of the masters' election nodes. */
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * Elects a master as in Mesos: each has a sequential ephemeral node with its MasterInfo, and the lowest number leads, as
- * long as its session has certainly not ended.
+ * Elects a master the way Mesos does. Each master creates a sequential ephemeral node that holds its MasterInfo. The
+ * master with the lowest sequence number leads for as long as its session is known to be alive.
  */
 export function createLocalElection(options: LocalElectionOptions): MasterElection {
   const closed = new AbortController();
@@ -38,7 +38,7 @@ export function createLocalElection(options: LocalElectionOptions): MasterElecti
   };
 }
 
-/** Finds the leader for agents. */
+/** Watches ZooKeeper so that an agent can find the leading master. */
 export function createLocalLeaderWatch(options: LocalElectionOptions): LeaderWatch {
   const closed = new AbortController();
   const urlOf = ({ address, hostname, port }: LocalMasterInfo) => `http://${address?.ip ?? hostname}:${port}`;
@@ -57,13 +57,13 @@ export function createLocalLeaderWatch(options: LocalElectionOptions): LeaderWat
 }
 
 interface Follower {
-  /** `null`: it is no candidate. */
+  /** The candidate's MasterInfo, or `null` to observe the election without taking part. */
   readonly self: LocalMasterInfo | null;
   readonly onLeader: (leader: LocalMasterInfo | null) => void;
   readonly closed: AbortSignal;
 }
 
-/** Reports every leader until `closed` aborts; `null` while the leader cannot be known. */
+/** Reports each leader change until `closed` aborts. Reports `null` while the leader is unknown. */
 async function followLeader(options: LocalElectionOptions, follower: Follower): Promise<void> {
   const { zooKeeper, clock, logger } = options;
   const { closed } = follower;
@@ -76,29 +76,32 @@ async function followLeader(options: LocalElectionOptions, follower: Follower): 
   };
   let last: ZooKeeperSession | null = null;
   while (!closed.aborted) {
-    const looked = new AbortController();
+    const iteration = new AbortController();
     try {
       const session = await zooKeeper.session({ signal: closed, waitMs: SESSION_MS });
       if (last !== null && session.id !== last.id) report(null);
       last = session;
-      const { leader, changed } = await look(session, options.path, follower.self);
+      const { leader, changed } = await readLeader(session, options.path, follower.self);
       report(leader);
-      await Promise.race([changed, whenUncertain(session, clock, AbortSignal.any([closed, looked.signal]))]);
+      await Promise.race([
+        changed,
+        whenUncertain(session, clock, AbortSignal.any([closed, iteration.signal])),
+      ]);
     } catch (error) {
       if (closed.aborted) return;
       logger.debug('leader unknown', { error: describeError(error) });
       await clock.sleep(RETRY_MS, closed);
     } finally {
-      looked.abort();
+      iteration.abort();
     }
-    // Another master may have been elected since.
+    // If the session may have expired, another master may have been elected.
     if (last !== null && isUncertain(last, clock)) report(null);
   }
 }
 
-/** The leader, and when it may change. A candidate gets a node first, if this session has none. */
-async function look(session: ZooKeeperSession, path: string, self: LocalMasterInfo | null) {
-  if (self !== null) await stand(session, path, self);
+/** Returns the leading master and a watch for changes. If `self` is set, it first joins the election. */
+async function readLeader(session: ZooKeeperSession, path: string, self: LocalMasterInfo | null) {
+  if (self !== null) await joinElection(session, path, self);
   const { names, changed } = await session.watchChildren(path);
   const [lowest] = masterNodes(names);
   if (lowest === undefined) return { leader: null, changed };
@@ -106,9 +109,9 @@ async function look(session: ZooKeeperSession, path: string, self: LocalMasterIn
   return { leader: JSON.parse(Buffer.from(data).toString('utf8')) as LocalMasterInfo, changed };
 }
 
-async function stand(session: ZooKeeperSession, path: string, self: LocalMasterInfo): Promise<void> {
+async function joinElection(session: ZooKeeperSession, path: string, self: LocalMasterInfo): Promise<void> {
   await ensureNode(session, childPath(path, OTHER_NODE), { base: path, acl: OPEN_ACL });
-  // An earlier try may have made the node, although its answer was lost.
+  // An earlier attempt may have created the node even though its response was lost.
   for (const name of masterNodes(await session.children(path))) {
     const stat = await session.stat(childPath(path, name));
     if (stat?.owner === session.id) return;
@@ -117,7 +120,7 @@ async function stand(session: ZooKeeperSession, path: string, self: LocalMasterI
   await session.create(childPath(path, NODE_PREFIX), data, { ephemeral: true, sequential: true });
 }
 
-/** The lowest number first. */
+/** Returns the masters' node names, sorted by sequence number. */
 function masterNodes(names: readonly string[]): readonly string[] {
   return names
     .filter((name) => name.startsWith(NODE_PREFIX))
@@ -132,7 +135,7 @@ function isUncertain(session: ZooKeeperSession, clock: Clock): boolean {
   return session.ended.aborted || clock.monotonicMs() >= session.certainUntilMs();
 }
 
-/** Resolves when the session has ended, or may have, because its servers were silent for too long. */
+/** Resolves when the session has ended, or when ZooKeeper has been silent for so long that it may have expired. */
 async function whenUncertain(session: ZooKeeperSession, clock: Clock, done: AbortSignal): Promise<void> {
   const over = AbortSignal.any([session.ended, done]);
   while (!over.aborted && !isUncertain(session, clock)) {

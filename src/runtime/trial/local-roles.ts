@@ -29,7 +29,7 @@ export interface LocalMasterOptions {
   readonly allocationIntervalMs: number;
   readonly agentPingTimeoutMs: number;
   readonly agentPingTimeoutsMax: number;
-  /** Of one of several masters; `null`: it is alone. */
+  /** The settings for running with multiple masters, or `null` for a standalone master. */
   readonly several: {
     readonly zookeeper: ZooKeeperUrl;
     readonly sessionTimeoutMs: number;
@@ -40,16 +40,16 @@ export interface LocalMasterOptions {
   readonly logLevel: LogLevel;
 }
 
-/** Who may do what; `null` for a file that there is not. */
+/** The authentication and authorization settings. A file path is `null` if it is not configured. */
 export interface LocalMasterAccess {
   readonly credentialsFile: string | null;
   readonly tokensFile: string | null;
-  /** The realms that need credentials. */
+  /** The HTTP realms that require authentication. */
   readonly realms: readonly Realm[];
   readonly aclsFile: string | null;
 }
 
-/** The role `etcd-mesos local master`. Ends by SIGTERM or SIGINT, or after it has lost the leadership. */
+/** Runs `etcd-mesos local master`. It exits on SIGTERM or SIGINT, or when it loses leadership. */
 export async function runLocalMaster(options: LocalMasterOptions): Promise<void> {
   const logger = createLogger({ level: options.logLevel });
   const { several } = options;
@@ -62,7 +62,7 @@ export async function runLocalMaster(options: LocalMasterOptions): Promise<void>
     logger,
   });
   const signalled = firstSignal('SIGTERM', 'SIGINT').then(() => 0);
-  // Like Mesos's master: a service manager starts it again.
+  // Like a real Mesos master, exit with an error after losing leadership, so that a service manager restarts us.
   const exitCode = await Promise.race([signalled, master.ended.then(() => 1)]);
   await master.close();
   process.exit(exitCode);
@@ -71,7 +71,7 @@ export async function runLocalMaster(options: LocalMasterOptions): Promise<void>
 function accessOf({ credentialsFile, tokensFile, realms, aclsFile }: LocalMasterAccess) {
   const authenticate = authenticatorFrom({ credentials: credentialsFile, tokens: tokensFile });
   return {
-    // Realms without credentials are closed to everybody.
+    // If no credentials are configured, the protected realms reject all requests.
     ...(realms.length === 0
       ? {}
       : { authentication: { authenticate: authenticate ?? (() => null), realms: new Set(realms) } }),
@@ -92,12 +92,12 @@ export interface LocalAgentOptions {
   readonly port: number;
   readonly size: AgentSize;
   readonly attributes: readonly (readonly [name: string, value: string])[];
-  /** The zone of its fault domain, in the region `local`; `null`: it has none. */
+  /** The agent's fault domain zone in the region `local`, or `null` if it has no fault domain. */
   readonly zone: string | null;
-  /** The isolator `volume/sandbox_path`. */
+  /** Whether the `volume/sandbox_path` isolator is enabled. */
   readonly sandboxPathVolumes: boolean;
   readonly workDirectory: string;
-  /** The URL of the master, or where several elect one. */
+  /** The master's URL, or the ZooKeeper URL for discovering the leading master. */
   readonly master: string | ZooKeeperUrl;
   readonly logLevel: LogLevel;
 }
@@ -109,12 +109,12 @@ interface AgentSize {
   readonly ports: readonly [begin: number, end: number];
 }
 
-/** As with Mesos's agents, how long a session with ZooKeeper outlives its connection. */
+/** The ZooKeeper session timeout, which is the same as for real Mesos agents. */
 const AGENT_SESSION_MS = 10_000;
 
 /**
- * The role `etcd-mesos local agent`. Like Mesos's agent it ends alone by SIGTERM and SIGINT, and together with its tasks
- * by SIGUSR1.
+ * Runs `etcd-mesos local agent`. Like a real Mesos agent, it leaves its tasks running on SIGTERM or SIGINT, and shuts
+ * them down on SIGUSR1.
  */
 export async function runLocalAgent(options: LocalAgentOptions): Promise<void> {
   const { master } = options;
@@ -148,7 +148,7 @@ async function makeWorkDirectory(directory: string): Promise<void> {
     await makeDirectory(directory);
   } catch (cause) {
     const message = `--work-dir ${directory} cannot be used: ${describeError(cause)}`;
-    const hint = 'Name a directory that this user may write to, or one that can be made.';
+    const hint = 'Specify a directory that this user can write to or create.';
     throw new LocalMesosError('work-directory-unusable', message, { cause, hint });
   }
 }
@@ -160,7 +160,7 @@ function describeAgent({ hostname, ip, port, size, attributes, zone }: LocalAgen
     hostname,
     ip,
     port,
-    // In the order of a Mesos agent.
+    // A real Mesos agent lists its resources in this order.
     resources: [
       { name: 'ports', type: 'RANGES', ranges: { range: [{ begin, end }] } },
       scalar('cpus', size.cpus),

@@ -3,16 +3,16 @@ import { runReaper } from '../../local/containers/reaper.ts';
 import { createSystemClock } from '../machine/clock.ts';
 
 /*
- * Two small roles, apart from the others: a task waits for the start of its executor, and every local Mesos has a reaper.
+ * This module is kept small because every task waits for an executor to start, and every local cluster runs a reaper.
  */
 
-/** The role `etcd-mesos local executor`. */
+/** Runs `etcd-mesos local executor`. */
 export async function runLocalExecutor(options: { readonly directory: string }): Promise<void> {
   await runExecutor({ directory: options.directory, clock: createSystemClock() });
   process.exit(0);
 }
 
-/** The role `etcd-mesos local reaper`. */
+/** Runs `etcd-mesos local reaper`. */
 export async function runLocalReaper(options: { readonly cluster: string }): Promise<void> {
   await runReaper({ cluster: options.cluster, clock: createSystemClock() });
   process.exit(0);

@@ -1,17 +1,17 @@
 import { CodedError } from '../../base/errors.ts';
 
-/** Why a trial on this machine has failed. */
+/** A failure of the trial cluster that `etcd-mesos local up` runs. */
 export class LocalTrialError extends CodedError<
-  /** The scheduler ended by itself. The message has its error. */
+  /** The scheduler exited on its own. The message includes the scheduler's error. */
   | 'scheduler-ended'
-  /** --dir, or the system's temporary directory. */
+  /** The --dir directory or the system's temporary directory cannot be used. */
   | 'directory-unusable'
-  /** Another trial runs there. */
+  /** Another trial cluster is using the directory. */
   | 'directory-in-use'
-  /** The disk is too full. */
+  /** There is not enough free disk space. */
   | 'no-room'
 > {
-  /** That of the scheduler, if it has ended. */
+  /** The scheduler's exit code, if it has exited. */
   readonly exitCode: number | null;
   constructor(
     code: LocalTrialError['code'],

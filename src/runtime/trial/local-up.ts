@@ -10,19 +10,19 @@ import { openTrialDirectory, type TrialDirectory } from './trial-directory.ts';
 import { startTrialScheduler, type TrialScheduler } from './trial-scheduler.ts';
 
 export interface LocalUpOptions {
-  /** `null`: a new one in the system's temporary directory. */
+  /** If `null`, a temporary directory is created. */
   readonly directory: string | null;
-  /** A temporary directory is not removed at the end. */
+  /** Whether to keep the temporary directory on exit. */
   readonly keep: boolean;
   readonly size: number;
   readonly agents: number;
-  /** The port of the scheduler's API. 0: any free one; `null`: the usual one if it is free. */
+  /** The scheduler's API port. 0 picks any free port. `null` uses the default port if it is free. */
   readonly port: number | null;
-  /** Options for the scheduler. They override those of the trial. */
+  /** Extra scheduler options, which override the trial cluster's defaults. */
   readonly schedulerArgs: readonly string[];
 }
 
-/** A local Mesos with a scheduler on it. */
+/** A trial cluster, which consists of a local Mesos and a scheduler. */
 export interface LocalTrial {
   readonly cluster: LocalCluster;
   readonly directory: string;
@@ -30,24 +30,24 @@ export interface LocalTrial {
   /** `http://127.0.0.1:<port>` */
   readonly apiUrl: string;
   /**
-   * Calls `look` with every new view until it returns true or `signal` aborts. Restarts a scheduler that was killed.
-   * Rejects with a `LocalTrialError` when the scheduler ends by itself.
+   * Polls the cluster status and passes it to `onView`, until `onView` returns true or `signal` aborts. Restarts the
+   * scheduler if it is killed. Rejects with a `LocalTrialError` if the scheduler exits on its own.
    */
-  follow(look: (view: PublishedView) => boolean, signal: AbortSignal): Promise<void>;
-  /** Ends all processes and waits for it. */
+  follow(onView: (view: PublishedView) => boolean, signal: AbortSignal): Promise<void>;
+  /** Stops all processes and waits for them to exit. */
   close(): Promise<void>;
 }
 
-/** The first port at which commands look for a scheduler. */
-const USUAL_PORT = 23_400;
-const LOOK_MS = 250;
+/** The port that CLI commands try first when they look for a scheduler. */
+const DEFAULT_PORT = 23_400;
+const POLL_MS = 250;
 /** An agent has room for a member and for its replacement. */
 const MEMBER = { cpus: 0.1, mem: 256, disk: 1024 } as const;
 const AGENT = { cpus: 1, memMb: 1024, diskMb: 4096 } as const;
 
 /**
- * Starts master, agents and scheduler. Rejects with a coded error; then nothing is left running.
- * @param startMesos starts master and agents; default: those of the local Mesos
+ * Starts the master, the agents and the scheduler. On failure, it stops them all and rejects with a `CodedError`.
+ * @param startMesos starts the master and agents. The default uses the built-in local Mesos.
  */
 export async function startLocalTrial(
   options: LocalUpOptions,
@@ -78,19 +78,19 @@ export async function startLocalTrial(
     await directory.release();
   };
   try {
-    const port = await startScheduler(options.port ?? ((await isPortFree(USUAL_PORT)) ? USUAL_PORT : 0));
+    const port = await startScheduler(options.port ?? ((await isPortFree(DEFAULT_PORT)) ? DEFAULT_PORT : 0));
     const apiUrl = `http://127.0.0.1:${port}`;
     const api = createSchedulerClient(apiUrl);
-    const follow: LocalTrial['follow'] = async (look, until) => {
+    const follow: LocalTrial['follow'] = async (onView, until) => {
       const clock = createSystemClock();
       while (!until.aborted) {
         const end = scheduler?.end() ?? null;
         if (end?.isByItself === true) throw end.error;
         if (end !== null) await startScheduler(port);
-        // There is none just after the start, and a busy scheduler may be late.
+        // Ignore errors, because the request can fail while the scheduler is starting or busy.
         const view = await api.view().catch(() => null);
-        if (view !== null && look(view)) return;
-        await clock.sleep(LOOK_MS, until);
+        if (view !== null && onView(view)) return;
+        await clock.sleep(POLL_MS, until);
       }
     };
     return { cluster, directory: directory.path, api, apiUrl, follow, close };
@@ -100,7 +100,7 @@ export async function startLocalTrial(
   }
 }
 
-/** A file, because options on the command line override those in it. */
+/** Writes the defaults to a config file, so that the user's command-line options can override them. */
 async function writeConfig(
   directory: TrialDirectory,
   given: Readonly<Record<'master' | 'port' | 'cluster-size', string | number>>,

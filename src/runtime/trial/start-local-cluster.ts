@@ -12,9 +12,9 @@ import { createSystemIds } from '../machine/ids.ts';
 import { createSystemRandom } from '../machine/random.ts';
 
 /**
- * Starts a local cluster whose processes end with this one.
- * @param options.program default: {@link thisProgram}
- * @param options.environment of masters, agents and tasks; default: that of this process
+ * Starts a local cluster whose processes are terminated when this process exits.
+ * @param options.program defaults to {@link thisProgram}
+ * @param options.environment the environment for masters, agents and tasks. Defaults to `process.env`.
  */
 export async function startLocalCluster(
   options: LocalClusterOptions & Partial<Pick<LocalClusterWorld, 'program' | 'programs' | 'environment'>>,
@@ -41,7 +41,7 @@ export async function startLocalCluster(
   };
 }
 
-/** How this `etcd-mesos` is started: a program and its first arguments. */
+/** Returns the command line that starts another instance of the running `etcd-mesos`. */
 export function thisProgram(): [string, ...string[]] {
   const source = join(import.meta.dirname, '../../cli/main.ts');
   const isSource = import.meta.filename.endsWith('.ts') && existsSync(source);

@@ -8,24 +8,24 @@ import { freeBytesAt, sizeText } from '../machine/free-space.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { LocalTrialError } from './local-trial-error.ts';
 
-/** What a member needs before anything is written: etcd's log starts with two files of 64 MB. */
+/** The disk space that an empty member needs. etcd preallocates two WAL files of 64 MB each. */
 const MEMBER_BYTES = 150 * 1024 ** 2;
-/** Names the process of the trial that uses the directory. */
+/** This file identifies the process that is using the directory. */
 const OWNER_FILE = 'trial.json';
 
-/** The directory of a trial, reserved for this process. */
+/** The working directory of a trial cluster, for exclusive use by this process. */
 export interface TrialDirectory {
   readonly path: string;
-  /** The scheduler's options. */
+  /** The path of the scheduler's config file. */
   readonly configFile: string;
-  /** Removes it if it is temporary. */
+  /** Releases the directory, and removes it if it is temporary. */
   release(): Promise<void>;
 }
 
 /**
  * Rejects with a {@link LocalTrialError}.
- * @param options.directory `null`: a new one in the system's temporary directory
- * @param options.keep also a temporary one stays
+ * @param options.directory the directory to use, or `null` to create a temporary directory
+ * @param options.keep whether to keep a temporary directory after it is released
  */
 export async function openTrialDirectory(options: {
   readonly directory: string | null;
@@ -36,7 +36,7 @@ export async function openTrialDirectory(options: {
   const configFile = path.join(directory, 'scheduler.json');
   const owner = path.join(directory, OWNER_FILE);
   try {
-    // The members of an earlier trial have their files already.
+    // Skip the free space check when reusing a directory, because the members' files already exist.
     if (!existsSync(configFile)) await assertRoomFor(options.members, directory);
     assertUnused(owner, directory);
   } catch (error) {
@@ -55,7 +55,7 @@ export async function openTrialDirectory(options: {
   };
 }
 
-/** @returns `firstMade` is the first folder that was missing; `null`: none was */
+/** In the result, `firstMade` is the topmost directory that was created, or `null` if none was created. */
 async function findDirectory(
   directory: string | null,
 ): Promise<{ readonly directory: string; readonly firstMade: string | null }> {
@@ -71,7 +71,7 @@ async function findDirectory(
     const place = directory === null ? 'the temporary directory' : `--dir ${directory}`;
     throw new LocalTrialError('directory-unusable', `${place} cannot be used: ${describeError(cause)}`, {
       cause,
-      hint: 'Name a directory that this user may write to, or one that can be made, with --dir.',
+      hint: 'Set --dir to a directory that this user can write to or create.',
     });
   }
 }
@@ -79,8 +79,10 @@ async function findDirectory(
 function assertUnused(ownerFile: string, directory: string): void {
   const owner = ownerOf(ownerFile);
   if (owner === null) return;
-  const message = `a trial runs in ${directory} already (pid ${owner.pid})`;
-  throw new LocalTrialError('directory-in-use', message, { hint: 'End it, or name another with --dir.' });
+  const message = `a local cluster is already running in ${directory} (pid ${owner.pid})`;
+  throw new LocalTrialError('directory-in-use', message, {
+    hint: 'Stop that cluster, or set --dir to another directory.',
+  });
 }
 
 async function assertRoomFor(members: number, directory: string): Promise<void> {
@@ -88,12 +90,12 @@ async function assertRoomFor(members: number, directory: string): Promise<void> 
   if (free >= needed) return;
   throw new LocalTrialError(
     'no-room',
-    `the disk of ${directory} has ${sizeText(free)} free, and ${members} members of etcd take ${sizeText(needed)}`,
-    { hint: 'Make room, or name a directory on another disk with --dir.' },
+    `the disk of ${directory} has ${sizeText(free)} free, but ${members} etcd members need ${sizeText(needed)}`,
+    { hint: 'Free some space, or set --dir to a directory on another disk.' },
   );
 }
 
-/** With retries, because ended processes can still write a last line there. */
+/** Retries the removal, because exiting processes may still be writing log lines to the directory. */
 async function removeTree(directory: string): Promise<void> {
   await rm(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
 }

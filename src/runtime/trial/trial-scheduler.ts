@@ -7,28 +7,28 @@ import { programEntry } from '../artifact/member-artifact.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { LocalTrialError } from './local-trial-error.ts';
 
-/** From SIGTERM to SIGKILL. */
+/** The grace period between SIGTERM and SIGKILL. */
 const STOP_MS_MAX = 10_000;
 const LISTEN_MS_MAX = 60_000;
-/** The last lines of stderr, which become the error message. */
+/** The number of trailing stderr lines to include in the error message. */
 const ERROR_LINES_MAX = 20;
 
 /** The scheduler's process. */
 export interface TrialScheduler {
-  /** Resolves when it listens. Rejects with a {@link LocalTrialError} when it ends before. */
+  /** Resolves with the API port once the scheduler listens. Rejects with a `LocalTrialError` if it exits first. */
   port(signal: AbortSignal): Promise<number>;
-  /** `null` while it runs. */
+  /** Returns how the scheduler exited, or `null` while it is running. */
   end(): SchedulerEnd | null;
   stop(): Promise<void>;
 }
 
 export interface SchedulerEnd {
-  /** It was not ended by a signal. */
+  /** True if the scheduler exited on its own, and false if a signal killed it. */
   readonly isByItself: boolean;
   readonly error: LocalTrialError;
 }
 
-/** @param options.logFile for stdout */
+/** @param options.logFile the file that receives the scheduler's stdout */
 export function startTrialScheduler(options: {
   readonly configFile: string;
   readonly logFile: string;
@@ -64,7 +64,7 @@ export function startTrialScheduler(options: {
         .sleep(LISTEN_MS_MAX, signal)
         .then(() => {
           signal.throwIfAborted();
-          const message = `the scheduler does not listen after ${LISTEN_MS_MAX} ms`;
+          const message = `the scheduler did not start listening within ${LISTEN_MS_MAX} ms`;
           throw new LocalTrialError('scheduler-ended', message);
         });
       const hasEnded = closed.then(({ error }) => Promise.reject(error));
@@ -80,14 +80,14 @@ export function startTrialScheduler(options: {
   };
 }
 
-/** Starts a child that ends with this process, where the system can guarantee it. */
+/** Starts a child process. If `setpriv` is available, the child receives SIGTERM when this process dies. */
 function spawnBound(command: readonly string[]): ChildProcess {
   const setpriv = ['/usr/bin/setpriv', '/bin/setpriv'].find((path) => existsSync(path));
   const [program = '', ...args] =
     setpriv === undefined ? command : [setpriv, '--pdeathsig', 'SIGTERM', '--', ...command];
   const environment = Object.entries(process.env).filter(([name]) => !isOptionVariable(name));
   return spawn(program, args, {
-    // Ctrl-C on the terminal reaches only this process, which ends the child.
+    // Detach the child so that Ctrl-C reaches only this process, which then stops the child.
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
     env: Object.fromEntries(environment),
@@ -98,7 +98,7 @@ function onLines(stream: Readable | null, onLine: (line: string) => void): void 
   if (stream !== null) createInterface({ input: stream }).on('line', onLine);
 }
 
-/** The port in the line of the log about the API. */
+/** Extracts the port from the "api listens" log line. Returns `null` for other lines. */
 function portIn(line: string): number | null {
   if (!line.includes('"api listens"')) return null;
   try {
@@ -112,7 +112,7 @@ function portIn(line: string): number | null {
 function endOf(child: ChildProcess, errorLines: readonly string[]): SchedulerEnd {
   const how = child.signalCode ?? `exit code ${child.exitCode}`;
   const [first = '', ...more] = errorLines;
-  const message = `the scheduler ended (${how})${first === '' ? '' : `: ${first.replace(/^etcd-mesos: /, '')}`}`;
+  const message = `the scheduler exited (${how})${first === '' ? '' : `: ${first.replace(/^etcd-mesos: /, '')}`}`;
   const hint = more.map((line) => line.trim()).join('\n');
   const error = new LocalTrialError('scheduler-ended', message, {
     exitCode: child.exitCode,

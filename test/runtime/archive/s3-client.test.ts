@@ -21,7 +21,7 @@ async function regionWith(named: string | null): Promise<string> {
   return await client.config.region();
 }
 
-test('the region is the one that AWS’ own tools use, unless an option names it', async () => {
+test('uses the same region as the AWS CLI unless an option overrides it', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-profile-'));
   const file = join(directory, 'config');
   await writeFile(file, '[default]\nregion = eu-west-1\n[profile backups]\nregion = eu-west-2\n');

@@ -11,28 +11,28 @@ test.for([
   [403, 'AccessDenied', 'no right to it', 'denied', /docs\/backup\.md/],
   [404, 'NoSuchBucket', 'there is none', 'unsuitable', /bucket/],
   [403, 'QuotaExceeded', 'there is no room', 'full', /Free some space/],
-] as const)('the error for %i %s has the message of the server, and a hint', (expected) => {
+] as const)('the error for %i %s includes the server’s message and a hint', (expected) => {
   const [status, name, message, code, hint] = expected;
   const error = storeError('a was not stored', answered(status, name, message));
   expect(error).toMatchObject({
     code,
-    message: `a was not stored: the server answered ${status} ${name}: ${message}`,
+    message: `a was not stored: the server returned ${status} ${name}: ${message}`,
   });
   expect(error.hint).toMatch(hint);
 });
 
-test('if the server has answered, the hint does not question its address', () => {
+test('the hint does not suggest a wrong address if the server responded', () => {
   const error = storeError('a', answered(503, 'SlowDown', 'later'));
   expect([error.code, error.hint]).toEqual(['unavailable', undefined]);
   const lost = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
   expect(storeError('a', lost).hint).toContain('--s3-endpoint');
 });
 
-test('an answer without a message is reported with its status', () => {
+test('a response without a message is reported with its status', () => {
   expect(storeError('a', answered(403, 'QuotaExceeded', 'UnknownError')).message).toBe(
-    'a: the server answered 403 QuotaExceeded',
+    'a: the server returned 403 QuotaExceeded',
   );
   expect(storeError('a', answered(400, 'Unknown', 'UnknownError')).message).toBe(
-    'a: the server answered 400 and gave no reason',
+    'a: the server returned 400 and gave no reason',
   );
 });

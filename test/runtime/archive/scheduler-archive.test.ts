@@ -43,7 +43,7 @@ test('a directory is reported with its absolute path, and created when it is ope
   expect(await access?.open(never)).toBe(store);
 });
 
-test('with a key everything is encrypted, in the archive and in the spool', async () => {
+test('both the archive and the spool are encrypted if a key is set', async () => {
   const key = path.join(directory, 'key');
   writeFileSync(key, `${'0123456789abcdef'.repeat(4)}\n`);
   const access = await accessOf(`--archive=${directory}/archive`, `--archive-key-file=${key}`);
@@ -56,7 +56,7 @@ test('with a key everything is encrypted, in the archive and in the spool', asyn
   }
 });
 
-test('an uninstall removes the files of archiving from the state directory, and no others', async () => {
+test('an uninstall removes only the spool and verification files from the state directory', async () => {
   const access = await accessOf(`--archive=${directory}/archive`);
   const spool = await access?.openSpool();
   if (spool != null) await put(spool.store);

@@ -80,7 +80,7 @@ describe('buildArtifact', () => {
     }
   });
 
-  it('produces equal bytes for equal contents', async () => {
+  it('produces identical tarballs for identical contents', async () => {
     const first = await buildArtifact({ cacheDirectory: cache('a'), ...parts });
     await chmod(path.join(parts.code, 'chunks/main.js'), 0o600);
     await rm(path.join(parts.code, 'etcd-mesos.js'));
@@ -145,12 +145,12 @@ describe('buildArtifact rejects', () => {
       code: 'program-unsuitable',
     },
     {
-      what: 'a node that needs a shared library',
+      what: 'a Node.js binary that needs a shared library',
       change: () => program('node', `echo '["v24.21.0",true]'`),
       code: 'program-unsuitable',
     },
     {
-      what: 'a node that is too old',
+      what: 'a Node.js version that is too old',
       change: () => program('node', `echo '["v20.20.2",false]'`),
       code: 'program-unsuitable',
     },

@@ -69,7 +69,7 @@ test('an earlier tarball is still served after its file was removed', async () =
   expect([...damaged.kept.keys()]).toEqual([sha256('other bytes')]);
 });
 
-test('the version of etcd is read from the manifest of a tarball', async () => {
+test('the etcd version is read from the tarball’s manifest', async () => {
   await mkdir(path.join(directory, 'etcd-mesos'));
   await writeFile(path.join(directory, 'etcd-mesos/MANIFEST.json'), '{"etcd":"3.6.12"}');
   const packed = path.join(directory, 'packed.tar.gz');
@@ -80,7 +80,7 @@ test('the version of etcd is read from the manifest of a tarball', async () => {
   expect(readPin((await prepareMemberArtifact(options, null, BASE)).name).etcd).toBe('3.5.30');
 });
 
-test('a tarball with another hash is rejected', async () => {
+test('a tarball with the wrong hash is rejected', async () => {
   const options = optionsOf('--artifact-file', tarball, '--artifact-sha256', sha256('other'));
   await expect(prepareMemberArtifact(options, null, BASE)).rejects.toMatchObject({
     code: 'artifact-unusable',

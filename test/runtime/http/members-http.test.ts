@@ -55,7 +55,7 @@ function createFakeSupervisor() {
   };
 }
 
-describe('a scheduler and a supervisor over HTTP', () => {
+describe('the supervisor’s HTTP API', () => {
   let fake: ReturnType<typeof createFakeSupervisor>;
   let server: MemberServer;
   let http: ClosableHttpTransport;
@@ -85,7 +85,7 @@ describe('a scheduler and a supervisor over HTTP', () => {
     return { status: response.status, body: JSON.parse(text) as Record<string, unknown> };
   };
 
-  test('transfer the status', async () => {
+  test('returns the status', async () => {
     fake.set({ problem: 'none' });
     expect(await createMembersHttp(http).status(url, null, within())).toEqual({
       ...base,
@@ -94,7 +94,7 @@ describe('a scheduler and a supervisor over HTTP', () => {
     });
   });
 
-  test('answer a waiting request when the status changes', async () => {
+  test('completes a long poll when the status changes', async () => {
     const asked = createMembersHttp(http).status(url, { after: 1, waitMs: 20_000 }, within());
     await until('it waits', 5000, async () => fake.waiting() === 1);
     fake.set({ phase: 'prepared' });
@@ -104,7 +104,7 @@ describe('a scheduler and a supervisor over HTTP', () => {
     });
   });
 
-  test('answer immediately if too many requests are waiting', async () => {
+  test('responds immediately if too many long polls are pending', async () => {
     const many = Array.from({ length: WAITING_MAX }, async () => {
       const own = createHttpTransport();
       try {
@@ -120,7 +120,7 @@ describe('a scheduler and a supervisor over HTTP', () => {
     expect((await Promise.all(many)).every(({ sequence }) => sequence === 2)).toBe(true);
   });
 
-  test('transfer a signed order unchanged', async () => {
+  test('delivers a signed order unchanged', async () => {
     const signed = { order: '{"a":1}', signature: 'abc=' };
     expect(await createMembersHttp(http).order(url, signed, within())).toMatchObject({ outcome: 'done' });
     expect(fake.taken).toEqual([signed]);
@@ -146,7 +146,7 @@ describe('a scheduler and a supervisor over HTTP', () => {
     expect(fake.taken).toEqual([]);
   });
 
-  test('reject a request that is too long', async () => {
+  test('rejects a request that is too large', async () => {
     const answered = await new Promise<number>((resolve, reject) => {
       const sending = request(`${url}/v1/orders`, { method: 'POST' }, (response) => {
         response.resume();
@@ -158,7 +158,7 @@ describe('a scheduler and a supervisor over HTTP', () => {
     expect(answered).toBe(413);
   });
 
-  test('report a member as healthy even without a quorum', async () => {
+  test('reports a member as healthy even without a quorum', async () => {
     expect(await send('GET', '/v1/health')).toMatchObject({
       status: 503,
       body: { serves: false, phase: 'idle' },
@@ -188,7 +188,7 @@ describe('a scheduler and a supervisor over HTTP', () => {
     expect(await send('GET', '/v1/health')).toMatchObject({ status: 200, body: { serves: true } });
   });
 
-  test('answer waiting requests when the server is closed', async () => {
+  test('completes pending long polls when the server is closed', async () => {
     const asked = createMembersHttp(http).status(url, { after: 1, waitMs: 30_000 }, within());
     const outcome = asked.then(
       () => 'answered',
@@ -199,7 +199,7 @@ describe('a scheduler and a supervisor over HTTP', () => {
     expect(await outcome).toMatch(/answered|unreachable/);
   });
 
-  test('report a port that is in use', async () => {
+  test('reports a port that is in use', async () => {
     const again = listenForSchedulers({
       supervisor: fake.supervisor,
       hosts: ['127.0.0.1'],
@@ -227,9 +227,9 @@ describe('a server that is not a supervisor', () => {
   test.for([
     ['closes the connection', null, 'unreachable'],
     ['does not use HTTP', 'hello\n', 'malformed'],
-    ['answers with status 500', response('500 No', 'broken'), 'malformed'],
-    ['does not answer with JSON', response('200 OK', '<html>'), 'malformed'],
-    ['answers with other JSON', response('200 OK', '{"phase":"idle"}'), 'malformed'],
+    ['responds with status 500', response('500 No', 'broken'), 'malformed'],
+    ['does not return JSON', response('200 OK', '<html>'), 'malformed'],
+    ['returns unexpected JSON', response('200 OK', '{"phase":"idle"}'), 'malformed'],
     ['uses a newer protocol', response('200 OK', JSON.stringify({ ...base, protocol: 99 })), 'malformed'],
   ] as const)('%s', async ([, text, code]) => {
     const { url, close } = await answering(text);

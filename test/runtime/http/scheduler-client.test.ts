@@ -29,7 +29,7 @@ async function freeUrl(): Promise<{ readonly port: number; readonly url: string 
   return { port, url: `http://127.0.0.1:${port}` };
 }
 
-describe('the client of the command line', () => {
+describe('the CLI’s scheduler client', () => {
   test('waits for a restarting scheduler', async () => {
     const { port, url } = await freeUrl();
     const asked = createSchedulerClient(url, { outlastRestart: true }).text('/v1/endpoints');
@@ -38,7 +38,7 @@ describe('the client of the command line', () => {
     expect(await asked).toBe('["client"]');
   });
 
-  test('gives up after two seconds, or immediately by default', async () => {
+  test('fails after two seconds with retries enabled, and immediately without', async () => {
     const { url } = await freeUrl();
     const startedMs = performance.now();
     const now = createSchedulerClient(url).text('/');
@@ -62,8 +62,8 @@ describe('the client of the command line', () => {
       'refused',
     ],
     ['another server', 404, '<html>', 'not-a-scheduler'],
-    ['a server with other JSON', 200, '{}', 'not-a-scheduler'],
-  ] as const)('does not retry if %s answers', async ([, status, body, code]) => {
+    ['a server that returns unexpected JSON', 200, '{}', 'not-a-scheduler'],
+  ] as const)('does not retry after a response from %s', async ([, status, body, code]) => {
     const { port, url } = await freeUrl();
     const asked = await answering(port, status, body);
     const view = createSchedulerClient(url, { outlastRestart: true }).view();
@@ -72,7 +72,7 @@ describe('the client of the command line', () => {
   });
 });
 
-test('the client also uses ports that browsers block', async () => {
+test('the client can connect to ports that browsers block', async () => {
   const body = '["client"]';
   for (const port of [10080, 6000, 6665]) {
     const isTaken = await answering(port, 200, body).then(

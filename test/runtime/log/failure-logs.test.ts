@@ -42,7 +42,7 @@ it('the last lines of a failed process are written to a separate file', async ()
   expect(kept).toContain('1000');
 });
 
-it('a process that was stopped has no such file, and only the newest files are kept', async () => {
+it('writes no failure log for a stopped process, and keeps only the newest failure logs', async () => {
   await run('echo done');
   await run('echo stopped; kill -TERM $$');
   for (let failure = 0; failure < 7; failure += 1) await run(`echo ${failure}; exit 1`);

@@ -55,7 +55,7 @@ const eventsOf = (text: string): readonly Record<string, unknown>[] =>
 
 test('a process continues if its log is on a full disk, and later reports the number of lost lines', async (context) => {
   const disk = await openSmallDisk(directory, { sizeBytes: 64 * 1024 });
-  if (disk === null) return context.skip('a small disk is a mount, which needs root');
+  if (disk === null) return context.skip('mounting a small disk requires root');
   try {
     const file = path.join(disk.path, 'stdout');
     await writeFile(path.join(disk.path, 'other'), Buffer.alloc(48 * 1024));
@@ -102,6 +102,6 @@ test('a process does not wait for a slow reader of its log, and limits its buffe
   expect(await end()).toBe(0);
   await expect.poll(() => eventsOf(text).at(-1)).toMatchObject({ event: 'after' });
   const lost = eventsOf(text).find(({ event }) => event === 'log lines were lost');
-  expect(lost).toMatchObject({ problem: 'nobody reads the pipe' });
+  expect(lost).toMatchObject({ problem: 'the pipe is full' });
   expect(eventsOf(text)).toHaveLength(40 - Number(lost?.['lines']) + 2);
 });

@@ -18,7 +18,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-/** A log as Mesos opens it for a task (`a`), or as a shell's `>` does (`w`). */
+/** Opens a log in append mode as Mesos does (`a`), or in write mode as a shell's `>` does (`w`). */
 function openLog(name: string, flags: 'a' | 'w'): OpenLog {
   const descriptor = openSync(join(directory, name), flags);
   ends.push(() => closeSync(descriptor));
@@ -32,7 +32,7 @@ function rotate(...logs: readonly OpenLog[]): void {
 }
 const read = (name: string): string => readFileSync(join(directory, name), 'utf8');
 
-it('a log that is too large is moved, and no line is lost', async () => {
+it('a log that is too large is rotated, and no line is lost', async () => {
   const log = openLog('stdout', 'a');
   const lines = Array.from({ length: 200 }, (_, at) => `line ${at}\n`).join('');
   writeSync(log.descriptor, lines);
@@ -53,7 +53,7 @@ it('small logs, pipes and files without O_APPEND are not rotated', async () => {
   const rotated = openLog('last', 'a');
   writeSync(rotated.descriptor, 'x'.repeat(2_000));
   rotate(small, redirected, { name: 'pipe', descriptor: 0 }, rotated);
-  await until('the last one to be rotated', 5_000, () => read('last.1') !== '');
+  await until('the last log to be rotated', 5_000, () => read('last.1') !== '');
   expect(await readdir(directory)).toEqual(['last', 'last.1', 'stderr', 'stdout']);
   expect(read('stdout')).toBe('a line\n');
   expect(read('stderr')).toHaveLength(2_000);

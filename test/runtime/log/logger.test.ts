@@ -25,7 +25,7 @@ test('each line is a JSON object with time, level, event and fields', () => {
   ]);
 });
 
-test('errors are logged with their causes and codes, secrets are not logged', () => {
+test('errors are logged with their causes and codes, and secrets are redacted', () => {
   const { lines, log } = capture('info');
   log.error('it failed', { error: new SampleError('broken', 'outer', { cause: new Error('inner') }) });
   log.warn('look', { token: 'abc', request: { authorization: 'Bearer x' } });

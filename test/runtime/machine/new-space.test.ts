@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 
 const MODULE = join(import.meta.dirname, '../../../src/runtime/machine/new-space.ts');
-/** Keeps 100,000 of a million objects alive, which makes V8 grow the space, and prints its size. */
+/** Retains 100,000 of a million objects to make V8 grow the young generation, then prints its size. */
 const ALLOCATE = `
   const kept = [];
   for (let count = 0; count < 1e6; count += 1) kept[count % 1e5] = { count };

@@ -13,7 +13,7 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string): string => path.join(directory, name);
 
-describe('a file in an option', () => {
+describe('a file passed as an option', () => {
   it('can be a pipe with a slow writer', async () => {
     execFileSync('mkfifo', [at('pipe')]);
     const reading = readTextFile(at('pipe'));
@@ -22,7 +22,7 @@ describe('a file in an option', () => {
     expect(await written).toEqual([0, null]);
   });
 
-  it('does not block an aborted start if it is a silent pipe', async () => {
+  it('stops being read on abort if it is a pipe with no data', async () => {
     execFileSync('mkfifo', [at('silent')]);
     const stop = new AbortController();
     const reading = readTextFile(at('silent'), stop.signal);

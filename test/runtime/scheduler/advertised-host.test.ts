@@ -2,14 +2,14 @@ import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { advertisedHost, type RouteTo } from '../../../src/runtime/scheduler/advertised-host.ts';
 
-/** The address that is used for each host. Other hosts are unreachable. */
+/** Maps each host to the local address that reaches it. Unlisted hosts are unreachable. */
 const routes =
   (table: Readonly<Record<string, string>>): RouteTo =>
   (host) =>
     Promise.resolve(table[host] ?? null);
 const OUTWARD = { '127.0.0.1': '127.0.0.1', '198.51.100.1': '10.0.0.7', '10.0.0.1': '10.0.0.7' };
 
-describe('the address for agents', () => {
+describe('the address advertised to agents', () => {
   const masterUrls = ['http://127.0.0.1:5050'];
 
   it('is the listen address, unless that is a wildcard', async () => {
@@ -29,7 +29,7 @@ describe('the address for agents', () => {
     }
   });
 
-  it('is the one that this machine uses to reach a master', async () => {
+  it('is the local address that this machine uses to reach a master', async () => {
     const server = { listen: '0.0.0.0', masterUrls: ['http://nowhere:5050', 'http://10.0.0.1:5050'] };
     expect(await advertisedHost(server, routes(OUTWARD))).toBe('10.0.0.7');
   });

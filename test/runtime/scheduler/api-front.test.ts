@@ -54,7 +54,7 @@ async function start(): Promise<Process> {
   return { front, leadership, url };
 }
 
-/** In pieces, like a file. */
+/** Streams the tarball in chunks, as if it were read from a file. */
 function tarball(): ReadableStream<Uint8Array> {
   let read = 0;
   return new ReadableStream<Uint8Array>({
@@ -75,7 +75,7 @@ async function lead({ front, leadership }: Process): Promise<LeadershipTerm> {
 const roleOf = async ({ url }: Process): Promise<unknown> => await (await fetch(`${url}/v1/liveness`)).json();
 
 describe('schedulers that share an election', () => {
-  test('all answer like the leader', async () => {
+  test('all return the active scheduler’s response', async () => {
     const [a, b] = [await start(), await start()];
     expect((await fetch(`${a.url}/v1/artifacts/a.tar.gz`)).status, 'nobody leads').toBe(503);
     const term = await lead(a);
@@ -105,7 +105,7 @@ describe('schedulers that share an election', () => {
       expect(answer.status).toBe(200);
       gone.abort();
     };
-    // More requests than connections to the leader.
+    // Send more requests than the connection pool to the active scheduler can hold.
     for (let round = 0; round < 8; round += 1) await Promise.all(Array.from({ length: 10 }, leave));
     expect((await fetch(`${b.url}/v1/artifacts/a.tar.gz`, { method: 'HEAD' })).status).toBe(200);
     await term.resign();

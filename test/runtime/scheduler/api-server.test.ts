@@ -23,7 +23,7 @@ function appOf(): Hono<ApiEnvironment> {
   return app;
 }
 
-describe('the API’s server', () => {
+describe('the API server', () => {
   test('passes the client’s address to the routes', async () => {
     const { port } = await serverOf(appOf());
     expect(await (await fetch(`http://127.0.0.1:${port}/who`)).text()).toBe('127.0.0.1');
@@ -52,7 +52,7 @@ describe('the API’s server', () => {
     await expect(elsewhere).rejects.toMatchObject({ code: 'cannot-listen' });
   });
 
-  test('accepts new clients even if idle ones use all connections', async () => {
+  test('accepts new clients even if idle clients hold all connections', async () => {
     const server = await startApiServer(appOf, { listen: '127.0.0.1', port: 0 }, 20);
     servers.push(server);
     const idle = Array.from({ length: 30 }, () => connect(server.port, '127.0.0.1').on('error', () => {}));

@@ -52,7 +52,7 @@ describe('access to the masters', () => {
     expect(await headersOf(access)?.()).toEqual({ authorization: `Basic ${btoa('me:hunter2')}` });
   });
 
-  it('uses the name of the service account as the principal, and rejects another', async () => {
+  it('uses the service account name as the principal, and rejects a different principal', async () => {
     const serviceAccount = await file('account.json', credentials());
     for (const given of [serviceAccount, credentials()]) {
       const options = { ...NOTHING, serviceAccount: given };
@@ -113,7 +113,7 @@ describe.skipIf(lacks('openssl'))('an https master', () => {
     cleanups.push(master.close);
   }
 
-  it('can have a CA file in DER', async () => {
+  it('can be verified with a CA file in DER format', async () => {
     const pem = await readFile(certificates.caFile, 'utf8');
     const masterCaFile = path.join(directory, 'ca.der');
     await writeFile(masterCaFile, new X509Certificate(pem).raw);
@@ -121,7 +121,7 @@ describe.skipIf(lacks('openssl'))('an https master', () => {
     expect(new X509Certificate(ca ?? '').fingerprint256).toBe(new X509Certificate(pem).fingerprint256);
   });
 
-  /** Connects to the master like the scheduler. */
+  /** Connects to the master the same way the scheduler does. */
   async function connect(
     more: Partial<typeof NOTHING> | { serviceAccount: string; masterCaFile: string | null },
   ) {
@@ -164,7 +164,7 @@ describe.skipIf(lacks('openssl'))('an https master', () => {
     expect(new Set(master.seen).size).toBe(1);
   });
 
-  it('gets no request without --master-ca-file, which the error names', async () => {
+  it('receives no request without --master-ca-file, and the error mentions that option', async () => {
     await start();
     const { events } = await connect({});
     await until('a refusal', 10_000, () => events.length > 0);
@@ -172,7 +172,7 @@ describe.skipIf(lacks('openssl'))('an https master', () => {
       kind: 'disconnected',
       error: {
         code: 'untrusted-master',
-        message: expect.stringMatching(/not trusted .*set --master-ca-file to the CA/) as string,
+        message: expect.stringMatching(/not trusted .*set --master-ca-file to the issuing CA/) as string,
       },
     });
     expect(master.seen).toEqual([]);
@@ -185,7 +185,7 @@ describe.skipIf(lacks('openssl'))('an https master', () => {
     await expect(ask(transport)).rejects.toMatchObject({ code: 'untrusted' });
   });
 
-  it('is not trusted by the client for members', async () => {
+  it('is not trusted by the HTTP client that connects to members', async () => {
     await start();
     const withCa = createHttpTransport({ ca: certificates.ca });
     const without = createHttpTransport();

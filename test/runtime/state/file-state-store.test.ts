@@ -60,7 +60,7 @@ it.each<[string, (path: string) => Promise<void>]>([
   await store.close();
 });
 
-it('leaves no temporary file, and only its owner can read the files', async () => {
+it('leaves no temporary file, and makes its files readable only by their owner', async () => {
   const store = await openFileStateStore(directory);
   await store.save(bytes, null);
   await store.append('audit', 'x');
@@ -70,7 +70,7 @@ it('leaves no temporary file, and only its owner can read the files', async () =
   expect(await readdir(directory)).not.toContain('lock');
 });
 
-it('overwrites a temporary file of a crashed process', async () => {
+it('overwrites a temporary file left by a crashed process', async () => {
   await writeFile(join(directory, 'record.new'), 'half of a rec');
   const store = await openFileStateStore(directory);
   expect(await store.load()).toBeNull();
@@ -79,7 +79,7 @@ it('overwrites a temporary file of a crashed process', async () => {
   await store.close();
 });
 
-it('skips an incomplete log line of a crashed process', async () => {
+it('skips an incomplete log line left by a crashed process', async () => {
   const store = await openFileStateStore(directory);
   await store.append('plans', 'first');
   await appendFile(join(directory, 'plans.jsonl'), '"cut sho');
@@ -88,7 +88,7 @@ it('skips an incomplete log line of a crashed process', async () => {
   await store.close();
 });
 
-it('rejects a second scheduler, and names the first', async () => {
+it('rejects a second scheduler, and identifies the lock holder', async () => {
   const store = await openFileStateStore(directory);
   const second = openFileStateStore(directory);
   await expect(second).rejects.toMatchObject({ code: 'unavailable' });
@@ -146,7 +146,7 @@ describe('on a full disk', () => {
     }
     return true;
   }
-  const NEEDS_ROOT = 'a small disk is a mount, which needs root';
+  const NEEDS_ROOT = 'mounting a small disk requires root';
 
   it('still stores the record, even if it grows', async (context) => {
     const isTested = await onSmallDisk({ sizeBytes: 4 * 1024 * 1024 }, async ({ store, fill }) => {

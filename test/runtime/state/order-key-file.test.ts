@@ -30,7 +30,7 @@ test('a missing key is not replaced if there are members', async () => {
   await expect(stat(file)).rejects.toThrow();
 });
 
-test('a file with other content is rejected and not changed', async () => {
+test('a file that contains no key is rejected and left unchanged', async () => {
   const file = path.join(directory, 'key.pem');
   await writeFile(file, 'garbage');
   await expect(openOrderKey(file, { mayCreate: true })).rejects.toMatchObject({ code: 'malformed' });

@@ -22,7 +22,7 @@ afterEach(async () => {
 });
 
 const SOURCE = path.resolve(import.meta.dirname, '../../../src/runtime/state/state-lock.ts');
-/** Takes the lock, starts a child process that outlives it, and prints the result. */
+/** This script takes the lock, starts a child process that outlives the script, and prints the result. */
 const SCHEDULER = `
   import { spawn } from 'node:child_process';
   import { takeStateLock } from ${JSON.stringify(SOURCE)};
@@ -36,7 +36,7 @@ const SCHEDULER = `
     console.log('refused: ' + error.message);
   }`;
 
-/** Starts another scheduler, in a container if there are arguments for `unshare`. */
+/** Starts another scheduler. If `unshare` arguments are given, it runs in new namespaces, like a container. */
 async function scheduler(unshare: readonly string[] = []): Promise<{ child: ChildProcess; answer: string }> {
   const node = [process.execPath, '--input-type=module', '-e', SCHEDULER, lock];
   const [program = '', ...args] = unshare.length === 0 ? node : ['unshare', ...unshare, ...node];
@@ -57,7 +57,7 @@ function canUnshare(): boolean {
 
 describe('the lock of a state directory', () => {
   it('works between containers', async (context) => {
-    if (!canUnshare()) context.skip('another PID namespace needs root');
+    if (!canUnshare()) context.skip('creating a PID namespace requires root');
     const held = await takeStateLock(lock);
     const other = await scheduler(['--pid', '--fork', '--mount-proc', '--uts', '--net', '--ipc', '--mount']);
     expect(other.answer).toBe(
@@ -67,7 +67,7 @@ describe('the lock of a state directory', () => {
   });
 
   it('is released when its scheduler is killed in a container with another host name', async (context) => {
-    if (!canUnshare()) context.skip('another host name needs root');
+    if (!canUnshare()) context.skip('changing the host name requires root');
     const node = [process.execPath, '--input-type=module', '-e', SCHEDULER, lock];
     const script = 'hostname container-1; exec "$@"';
     const child = spawn('unshare', ['--uts', 'sh', '-c', script, 'sh', ...node], {
@@ -98,13 +98,13 @@ describe('the lock of a state directory', () => {
     await taken[0]?.value.release();
   });
 
-  it('can be taken if its file has other content', async () => {
+  it('can be taken if its file has invalid content', async () => {
     await writeFile(lock, 'garbage');
     await (await takeStateLock(lock)).release();
   });
 });
 
-describe('the lock file of the first release', () => {
+describe('a lock file written by the first release', () => {
   const write = async (holder: object) => {
     await writeFile(
       lock,
@@ -118,7 +118,7 @@ describe('the lock file of the first release', () => {
   });
 
   it('is respected while its scheduler runs in another container', async (context) => {
-    if (!canUnshare()) context.skip('another PID namespace needs root');
+    if (!canUnshare()) context.skip('creating a PID namespace requires root');
     const child = spawn('unshare', ['--pid', '--fork', 'sh', '-c', 'cat /proc/self/status; exec sleep 30'], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });

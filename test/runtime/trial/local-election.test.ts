@@ -26,7 +26,7 @@ function infoOf(port: number) {
   return createMasterMachine({ ids: createSystemIds(), ...place, startedAt }).info;
 }
 
-/** A master on `port`, and whom it holds for the leader: by port, `undefined` before it knows anything. */
+/** Starts a candidate on `port` and tracks the port of the leader that it sees (initially `undefined`). */
 function candidate(port: number) {
   const client = server.client({ timeoutMs: TIMEOUT_MS });
   const options = { zooKeeper: client.zooKeeper, path: PATH, clock, logger: silentLogger };
@@ -48,7 +48,7 @@ function agent() {
 const tells = (told: readonly unknown[], last: unknown) =>
   until(`${JSON.stringify(last)} after ${JSON.stringify(told)}`, LIMIT_MS, () => told.at(-1) === last);
 
-test('the first leads, the others and agents know; when it resigns the next does', async () => {
+test('masters and agents see the first candidate as leader, and the next takes over when it resigns', async () => {
   const watching = agent();
   const first = candidate(5050);
   await tells(first.told, 5050);
@@ -60,7 +60,7 @@ test('the first leads, the others and agents know; when it resigns the next does
   await tells(watching, 'http://127.0.0.1:5060');
 });
 
-test('a node is as Mesos makes it, and others beside it count for nothing', async () => {
+test('election nodes use the Mesos format, and unrelated nodes are ignored', async () => {
   const session = await server.client({ timeoutMs: TIMEOUT_MS }).zooKeeper.session();
   const master = candidate(5050);
   await tells(master.told, 5050);
@@ -83,7 +83,7 @@ test('a node is as Mesos makes it, and others beside it count for nothing', asyn
   expect(JSON.parse(text)).toMatchObject({ ip: 16_777_343, pid: 'master@127.0.0.1:5050', version: '1.11.0' });
 });
 
-test('a leader that is cut off knows that it leads no more before another does', async () => {
+test('a partitioned leader steps down before another master is elected', async () => {
   const first = candidate(5050);
   await tells(first.told, 5050);
   const second = candidate(5060);
@@ -98,7 +98,7 @@ test('a leader that is cut off knows that it leads no more before another does',
   await tells(first.told, 5060);
 });
 
-test('when ZooKeeper has lost everything, they elect anew', async () => {
+test('the masters hold a new election after ZooKeeper loses its data', async () => {
   const first = candidate(5050);
   await tells(first.told, 5050);
   server.wipe();
