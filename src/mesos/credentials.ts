@@ -1,9 +1,9 @@
-/** Returns the headers with credentials for a request to a master. Called before every request. */
+/** Returns the authentication headers for a request to a master. Called before every request. */
 export interface MasterHeaders {
   (): Promise<Readonly<Record<string, string>>>;
   /**
-   * Called when a master answered 401 to these headers. Returns `true` if the next call returns new ones. Credentials
-   * that never change do not need this method.
+   * Called when a master rejects these headers with status 401. Returns `true` if the next request will get fresh
+   * headers. Static credentials do not need this method.
    */
   readonly renew?: (refused: Readonly<Record<string, string>>) => boolean;
 }

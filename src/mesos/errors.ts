@@ -1,8 +1,8 @@
 import { CodedError } from '../base/errors.ts';
 
 /**
- * Why an exchange with a Mesos master failed. After `refused-*`, `framework-removed` and `failed-over`, a retry is
- * useless until a person or another scheduler has changed something.
+ * A failed request to a Mesos master. After `refused-*`, `framework-removed` or `failed-over`, a retry cannot succeed
+ * until an operator or another scheduler has fixed the cause.
  */
 export class MesosError extends CodedError<
   | 'bad-master-address'
@@ -37,12 +37,12 @@ const FINAL_CODES: ReadonlySet<string> = new Set<MesosError['code']>([
   'failed-over',
 ]);
 
-/** Whether a retry is useless: see {@link MesosError}. */
+/** Whether the error is permanent, so that retrying cannot help. See {@link MesosError}. */
 export function isFinal(error: MesosError): boolean {
   return FINAL_CODES.has(error.code);
 }
 
-/** Whether the master refused to show something to these credentials. */
+/** Whether the master denied access (status 401 or 403). */
 export function isHidden(error: unknown): boolean {
   return (
     error instanceof MesosError &&

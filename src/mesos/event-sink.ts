@@ -4,10 +4,11 @@ import { createBytesSink, type RecordSink } from './record-io.ts';
 import type { Offer, SchedulerEvent, UnreadableOffer } from './wire.ts';
 
 /**
- * Converts a record to events while it arrives. Masters of large clusters send all offers in one record of tens of
- * megabytes. It becomes several events, each with the offers that have arrived, so that they can be answered earlier
- * and the complete record is never in memory. Other records are parsed when they are complete, and so are OFFERS
- * records with their fields in an unusual order.
+ * Parses a RecordIO record into events. In a large cluster, the master sends all offers in a single record of tens of
+ * megabytes. Such a record is emitted as several OFFERS events while it is still arriving. This lets the scheduler
+ * respond sooner and avoids holding the entire record in memory.
+ *
+ * All other records, including OFFERS records with an unusual field order, are buffered and parsed in one go.
  */
 export function createEventSink(lengthBytes: number): RecordSink<SchedulerEvent> {
   return lengthBytes < PIECEMEAL_BYTES_MIN
@@ -15,18 +16,17 @@ export function createEventSink(lengthBytes: number): RecordSink<SchedulerEvent>
     : createPiecemealSink(lengthBytes);
 }
 
-/** Smaller records are always parsed when they are complete. */
+/** Records below this size are buffered and parsed in one go. */
 export const PIECEMEAL_BYTES_MIN = 256 * 1024;
 /** The first bytes of an OFFERS event, without white space. */
 const HEAD = '{"type":"OFFERS","offers":{"offers":[';
-/** Longest {@link HEAD} with white space. */
+/** Maximum length of {@link HEAD}, including white space. */
 const HEAD_BYTES_MAX = 256;
-/** Largest offer. */
 const OFFER_BYTES_MAX = 8 * 1024 * 1024;
 /** An event is emitted when this many bytes of offers have arrived. */
 const BATCH_BYTES = 1024 * 1024;
 
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 const QUOTE = 0x22;
 const COMMA = 0x2c;
 const BACKSLASH = 0x5c;
@@ -70,26 +70,26 @@ function isHead(bytes: Uint8Array): boolean {
 }
 
 /**
- * Parses the offers one by one. The rest of the record, with an empty list, is parsed as an event at the end.
- * @param shell the record up to the bracket that opens the list of offers
+ * Parses the offers one by one. At the end, the rest of the record is parsed as an event with an empty offer list.
+ * @param shell the start of the record, up to the opening bracket of the offer list
  */
 function createOffersSink(lengthBytes: number, shell: Uint8Array): RecordSink<SchedulerEvent> {
   let offers: (Offer | UnreadableOffer)[] = [];
   let batchBytes = 0;
   const scan = createScan();
   let filledBytes = 0;
-  /** The received part of an incomplete offer, or what follows the list. */
-  let rest: Uint8Array = NOTHING;
+  /** Buffers a partially received offer, or the bytes that follow the offer list. */
+  let rest: Uint8Array = EMPTY;
   let isAfterList = false;
 
-  /** Copies only offers that are split over several parts, because there are many large parts. */
+  /** For speed, an offer is copied only if it spans several chunks. */
   const takeOffers = (part: Uint8Array): void => {
     const open = scan.over(part, {
       offer: (from, to) => {
         const bytes = from < 0 ? joined(rest, part.subarray(0, to)) : part.subarray(from, to);
         offers.push(readOffer(parseJson(bytes)));
         batchBytes += bytes.length;
-        rest = NOTHING;
+        rest = EMPTY;
       },
       end: (at) => {
         isAfterList = true;
@@ -101,12 +101,12 @@ function createOffersSink(lengthBytes: number, shell: Uint8Array): RecordSink<Sc
     if (rest.length > OFFER_BYTES_MAX) {
       throw new MesosError(
         'malformed-record',
-        `an event of type OFFERS with an offer of more than ${OFFER_BYTES_MAX} bytes`,
+        `received an OFFERS event with an offer of more than ${OFFER_BYTES_MAX} bytes`,
       );
     }
   };
 
-  /** The last event of the record also has the fields beside the list. */
+  /** Emits the buffered offers. Only the last batch includes the record's other fields. */
   const emitBatch = (emit: (event: SchedulerEvent) => void, event: OffersEvent): void => {
     emit(withOffers(event, offers));
     offers = [];
@@ -122,7 +122,7 @@ function createOffersSink(lengthBytes: number, shell: Uint8Array): RecordSink<Sc
       if (filledBytes === lengthBytes) {
         const event = parseEvent(joined(shell, rest));
         if (event.type !== 'OFFERS')
-          throw new Error('an OFFERS event without its offers must stay an OFFERS event');
+          throw new Error('expected the rest of the record to parse as an OFFERS event');
         emitBatch(emit, event);
       } else if (batchBytes >= BATCH_BYTES) {
         emitBatch(emit, { type: 'OFFERS', offers: { offers: [] } });
@@ -138,24 +138,24 @@ interface Found {
   end(at: number): void;
 }
 
-/** Finds the objects of a JSON list that arrives in parts. */
+/** Finds the object boundaries in a JSON array that arrives in chunks. */
 function createScan(): {
-  /** Returns the start of an offer that is not complete at the end of this part, as in {@link Found}, or `null`. */
+  /** Returns the start offset (see {@link Found}) of a trailing incomplete offer, or `null` if there is none. */
   over(part: Uint8Array, found: Found): number | null;
 } {
   let depth = 0;
   let start = 0;
-  let inText = false;
+  let inString = false;
   let escaped = false;
   return {
     over(part, found) {
       for (let at = 0; at < part.length; at += 1) {
         const byte = part[at];
-        if (inText) {
+        if (inString) {
           if (escaped) escaped = false;
           else if (byte === BACKSLASH) escaped = true;
-          else if (byte === QUOTE) inText = false;
-        } else if (byte === QUOTE) inText = true;
+          else if (byte === QUOTE) inString = false;
+        } else if (byte === QUOTE) inString = true;
         else if (byte === OPEN_OBJECT) {
           if (depth === 0) start = at;
           depth += 1;
@@ -163,7 +163,7 @@ function createScan(): {
           depth -= 1;
           if (depth === 0) found.offer(start, at + 1);
         }
-        if (depth > 0 || inText) continue;
+        if (depth > 0 || inString) continue;
         if (byte === CLOSE_LIST) {
           found.end(at);
           return null;
@@ -177,7 +177,7 @@ function createScan(): {
   };
 }
 
-/** Commas and white space, and the brace that closes the previous offer. */
+/** Whether the byte is a comma, white space, or the closing brace of the previous offer. */
 function isBetweenOffers(byte: number | undefined): boolean {
   return (
     byte === COMMA ||
@@ -189,7 +189,7 @@ function isBetweenOffers(byte: number | undefined): boolean {
 
 function notOffers(bytes: Uint8Array): MesosError {
   const text = JSON.stringify(new TextDecoder().decode(bytes));
-  return new MesosError('malformed-record', `an event of type OFFERS with ${text} instead of an offer`);
+  return new MesosError('malformed-record', `an OFFERS event contains ${text} instead of an offer`);
 }
 
 function joined(first: Uint8Array, second: Uint8Array): Uint8Array<ArrayBuffer> {

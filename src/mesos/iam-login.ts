@@ -7,30 +7,30 @@ import type { MasterHeaders } from './credentials.ts';
 import { MesosError } from './errors.ts';
 import { loginToken, type ServiceAccount, tokenEndMs } from './service-account.ts';
 
-/** The login service of DC/OS, used if the secret does not contain another one. */
+/** The default DC/OS login URL, used if the secret has no `login_endpoint`. */
 export const DCOS_LOGIN_URL = 'http://master.mesos/acs/api/v1/auth/login';
 
-/** Milliseconds for a login. Shorter than the deadline of a request to a master, which waits for the login. */
+/** The login timeout. It is shorter than the timeout of a master request, which includes the login. */
 export const LOGIN_DEADLINE_MS = 8_000;
 /** A token is renewed this many milliseconds before it expires. */
 export const RENEW_AHEAD_MS = 30_000;
-/** Bounds for the lifetime of a token, and the lifetime of one that does not contain its end. */
+/** Bounds for a token's lifetime. The default applies to tokens without an expiry time. */
 const LIFE_MS_MIN = 60_000;
 const LIFE_MS_MAX = 7 * 86_400_000;
 const LIFE_MS_DEFAULT = 300_000;
-/** Milliseconds between a failed login and the next one. */
+/** Minimum delay before a failed login is retried. */
 export const LOGIN_APART_MS = 1_000;
-/** A refused token is renewed, unless it is younger than this: then a new one would be refused too. */
+/** A rejected token is not renewed if it is younger than this, because a new token would be rejected too. */
 export const RENEW_APART_MS = 10_000;
-const ANSWER_BYTES_MAX = 64 * 1024;
-/** If our clock and the server's differ by more, a login request may already be expired, or not yet valid. */
+const RESPONSE_BYTES_MAX = 64 * 1024;
+/** With more clock skew than this, the server may consider a login request expired or not yet valid. */
 const SKEW_MS_MAX = 30_000;
 
-const answerSchema = z.object({ token: z.string().regex(/^[\x21-\x7e]{1,16384}$/) });
+const responseSchema = z.object({ token: z.string().regex(/^[\x21-\x7e]{1,16384}$/) });
 
 interface Token {
   readonly text: string;
-  /** This and the following are monotonic milliseconds. */
+  /** All three timestamps use the monotonic clock. */
   readonly gotAtMs: number;
   readonly renewAtMs: number;
   readonly endsAtMs: number;
@@ -43,9 +43,9 @@ export interface IamOptions {
 }
 
 /**
- * Headers with a token that the identity service of DC/OS issues for a service account. Concurrent requests share one
- * login. If the renewal of a token fails, the token is used until it expires.
- * The headers reject with a `MesosError`: `login-failed` if a retry may help, otherwise `refused-login`.
+ * Logs in to DC/OS with a service account and provides headers that carry the resulting token. Concurrent requests
+ * share one login. If a token cannot be renewed, it stays in use until it expires. The returned function rejects with a
+ * `MesosError`: `login-failed` if a retry may help, otherwise `refused-login`.
  */
 export function createIamHeaders({ transport, clock, account }: IamOptions): MasterHeaders {
   let token: Token | null = null;
@@ -88,7 +88,7 @@ export function createIamHeaders({ transport, clock, account }: IamOptions): Mas
   const headers = async () => ({ authorization: headerOf(await current()) });
   return Object.assign(headers, {
     renew(refused: Readonly<Record<string, string>>): boolean {
-      // Another request has already renewed it.
+      // Another request has already renewed the token.
       if (token === null || refused['authorization'] !== headerOf(token)) return true;
       if (clock.monotonicMs() - token.gotAtMs < RENEW_APART_MS) return false;
       token = null;
@@ -99,7 +99,7 @@ export function createIamHeaders({ transport, clock, account }: IamOptions): Mas
 
 const headerOf = ({ text }: Token): string => `token=${text}`;
 
-/** The lifetime follows from the token and our clock. It is bounded because either may be wrong. */
+/** Computes the token's lifetime, which is clamped in case the expiry time or the local clock is wrong. */
 function tokenOf(text: string, clock: Clock): Token {
   const endMs = tokenEndMs(text);
   const statedMs = endMs === null ? LIFE_MS_DEFAULT : endMs - clock.wallMs();
@@ -115,8 +115,7 @@ async function requestToken(
 ): Promise<string> {
   const url = account.loginUrl ?? DCOS_LOGIN_URL;
   let answer = await postLogin({ transport, clock, account, url }, clock.wallMs());
-  // A login request is valid for two minutes. If our clock is wrong, the request is repeated with the time of the
-  // server.
+  // A login request is valid for only two minutes, so retry with the server's time if the local clock is off.
   const isOurClockWrong = Math.abs(answer.serverMs - clock.wallMs()) > SKEW_MS_MAX;
   if (isRefusal(answer.status) && isOurClockWrong) {
     answer = await postLogin({ transport, clock, account, url }, answer.serverMs);
@@ -125,32 +124,32 @@ async function requestToken(
   if (isRefusal(answer.status)) {
     throw new MesosError(
       'refused-login',
-      `${url} refuses the login of ${account.uid} with status ${answer.status}`,
+      `${url} rejected the login of ${account.uid} with status ${answer.status}`,
       {
         hint:
-          'Check that the service account exists, that the private key belongs to it, and that the clock of this machine ' +
-          'is right.',
+          'Check that the service account exists, that the private key belongs to it, ' +
+          'and that this machine’s clock is correct.',
       },
     );
   }
-  throw loginFailed(`${url} answers ${answer.status}`);
+  throw loginFailed(`${url} returned status ${answer.status}`);
 }
 
 const isRefusal = (status: number): boolean => status === 400 || status === 401 || status === 403;
 
-interface LoginAnswer {
+interface LoginResponse {
   readonly status: number;
   readonly text: string;
-  /** The wall clock of the identity service, or ours if the answer has no date. */
+  /** The server's time from the `Date` header, or the local time if that header is missing. */
   readonly serverMs: number;
 }
 
-/** @param wallMs the start of the request's validity */
+/** @param wallMs the time from which the login request is valid */
 async function postLogin(
   { transport, clock, account, url }: IamOptions & { readonly url: string },
   wallMs: number,
-): Promise<LoginAnswer> {
-  // Only the deadline ends it, because several requests may wait for this login.
+): Promise<LoginResponse> {
+  // Callers cannot cancel the login, because several requests may be waiting for it.
   const { signal } = new AbortController();
   try {
     return await withDeadline(clock, LOGIN_DEADLINE_MS, signal, async (inner) => {
@@ -161,24 +160,24 @@ async function postLogin(
         body: JSON.stringify({ uid: account.uid, token: loginToken(account, wallMs) }),
         signal: inner,
       });
-      const { text } = await readBody(response.body, ANSWER_BYTES_MAX);
+      const { text } = await readBody(response.body, RESPONSE_BYTES_MAX);
       const dateMs = Date.parse(response.headers['date'] ?? '');
       return { status: response.status, text, serverMs: Number.isNaN(dateMs) ? clock.wallMs() : dateMs };
     });
   } catch (cause) {
-    throw loginFailed(`no answer from ${url}: ${describeError(cause)}`, cause);
+    throw loginFailed(`no response from ${url}: ${describeError(cause)}`, cause);
   }
 }
 
 function tokenIn(text: string, url: string): string {
-  const parsed = answerSchema.safeParse(jsonOf(text));
+  const parsed = responseSchema.safeParse(jsonOf(text));
   if (parsed.success) return parsed.data.token;
-  throw loginFailed(`${url} answers 200 without a token`);
+  throw loginFailed(`${url} returned status 200 without a token`);
 }
 
 function loginFailed(message: string, cause?: unknown): MesosError {
   return new MesosError('login-failed', `the login of the service account failed: ${message}`, {
     ...(cause === undefined ? {} : { cause }),
-    hint: 'The address is login_endpoint in the credentials. If it uses https with your own CA, set --master-ca-file.',
+    hint: 'Check login_endpoint in the credentials. If it uses https with your own CA, set --master-ca-file.',
   });
 }

@@ -4,16 +4,15 @@ import { MesosError } from './errors.ts';
 import type { MasterSource } from './master-source.ts';
 import type { Session } from './session.ts';
 
-/** Milliseconds for a source to return the masters. */
+/** Timeout for looking up the master addresses. */
 const SOURCE_DEADLINE_MS = 30_000;
-/** Milliseconds between two reads of the source when it reports a change, but the same master still leads. */
+/** Delay before watching the master source again after a change that did not produce a new leader. */
 const READ_AGAIN_MS = 200;
 
 /**
- * The masters to try, in this order: the last leader, then the masters that the source returns. If the source knows
- * the leader (it has {@link MasterSource.changed}), it comes first, and the last leader is only tried when the source
- * returns none.
- * @throws MesosError that of the source; `timeout` when the source does not answer
+ * Yields the masters to try: the last known leader first, then the masters from the source. If the source tracks the
+ * leader (it implements {@link MasterSource.changed}), the last known leader is only a fallback.
+ * @throws MesosError if the source fails or times out
  */
 export async function* candidateMasters(
   clock: Clock,
@@ -64,7 +63,7 @@ async function readSource(
   }
 }
 
-/** One error for all masters that failed. */
+/** Combines the errors from all attempted masters into one error. */
 export function combinedError(failed: readonly MesosError[]): MesosError {
   const [first] = failed;
   if (first === undefined) return new MesosError('no-master', 'no Mesos master is known at the moment');
@@ -78,7 +77,7 @@ export function combinedError(failed: readonly MesosError[]): MesosError {
   });
 }
 
-/** Ends the session when another master leads. The old one may keep its connections open for a while. */
+/** Closes the session when another master is elected, because the old leader may keep its connections open. */
 export async function dropWhenDeposed(
   clock: Clock,
   masters: MasterSource,
@@ -98,7 +97,7 @@ export async function dropWhenDeposed(
   }
 }
 
-/** Waits for `durationMs`, or until another master leads. */
+/** Waits for `durationMs`, or until another master is elected. */
 export async function sleepUntilNewLeader(
   clock: Clock,
   durationMs: number,

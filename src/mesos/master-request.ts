@@ -5,13 +5,13 @@ import type { MasterHeaders } from './credentials.ts';
 import { MesosError } from './errors.ts';
 import { isRedirect, redirectedBase } from './redirect.ts';
 
-/** Milliseconds for the head of an answer to arrive, for each redirect again. */
+/** Timeout for receiving the response headers. It restarts after each redirect. */
 export const HEAD_DEADLINE_MS = 10_000;
-/** Redirects that are followed for one request. A standby redirects to the leader, which may have changed since. */
+/** Maximum number of redirects per request. Several may be needed if the leader changes during the request. */
 export const REDIRECTS_MAX = 5;
-/** The longest part of an error answer that is read, bytes. */
+/** Error response bodies are truncated to this size. */
 export const REFUSAL_BYTES_MAX = 64 * 1024;
-/** Milliseconds for reading it. */
+/** Timeout for reading the body of an error response. */
 const REFUSAL_DEADLINE_MS = 5000;
 
 export interface MasterLink {
@@ -24,25 +24,25 @@ export interface MasterLink {
 export interface MasterRequest {
   /** URL of the master, without a trailing slash. */
   readonly base: string;
-  /** Below the base, such as `/api/v1/scheduler`. */
+  /** The path relative to `base`, such as `/api/v1/scheduler`. */
   readonly path: string;
   readonly method: 'GET' | 'POST';
   /** Sent as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Default {@link REDIRECTS_MAX}. With 0 the redirect itself is returned. */
+  /** Defaults to {@link REDIRECTS_MAX}. If 0, a redirect response is returned to the caller. */
   readonly redirectsMax?: number;
 }
 
 export interface MasterAnswer extends HttpResponse {
-  /** The base URL of the master that answered. */
+  /** The base URL of the master that responded. */
   readonly base: string;
-  /** Closes the connection, even if the body was not read. Must be called in the end. */
+  /** Closes the connection. The caller must always call this, even if it did not read the body. */
   close(): void;
 }
 
 /**
- * Sends a request to a master and follows redirects. Resolves with the head of the answer, whatever its status.
+ * Sends a request to a master and follows redirects. Resolves once the headers arrive, regardless of the status.
  * @throws MesosError `no-master`, `timeout`, `connection-lost`, `not-mesos`, `redirect-loop`, `aborted`
  */
 export async function requestMaster(
@@ -64,19 +64,19 @@ export async function requestMaster(
     base = next;
   }
   throw new MesosError('redirect-loop', `${request.base}: redirected more than ${redirectsMax} times`, {
-    hint: 'The masters disagree about the leader. This ends by itself when they have elected one.',
+    hint: 'The masters disagree about the leader. This should clear up once their election finishes.',
   });
 }
 
 /**
- * The body as text. With `mayCut`, the text ends at the limit, and the rest is not read.
- * @throws MesosError `body-too-large` without `mayCut`, and those of {@link requestMaster}
+ * Reads the response body as text. If `mayTruncate` is set, the body is truncated to `bytesMax`.
+ * @throws MesosError `body-too-large` unless `mayTruncate` is set, or any error listed at {@link requestMaster}
  */
 export async function readText(
   answer: MasterAnswer,
   bytesMax: number,
   signal: AbortSignal,
-  mayCut = false,
+  mayTruncate = false,
 ): Promise<string> {
   let read: BodyText;
   try {
@@ -84,11 +84,11 @@ export async function readText(
   } catch (error) {
     throw mesosErrorOf(error, answer.base, signal);
   }
-  if (read.isComplete || mayCut) return read.text;
+  if (read.isComplete || mayTruncate) return read.text;
   throw new MesosError('body-too-large', `${answer.base} sent more than the maximum of ${bytesMax} bytes`);
 }
 
-/** The text of an error answer, or an empty text if it does not arrive. Closes the answer. */
+/** Reads the body of an error response and closes the connection. Returns an empty string if reading fails. */
 export async function readRefusal(
   link: MasterLink,
   answer: MasterAnswer,
@@ -105,7 +105,7 @@ export async function readRefusal(
   }
 }
 
-/** The MesosError for a failed exchange. Errors that do not come from the network are bugs and stay as they are. */
+/** Converts a network error to a MesosError. Other errors indicate bugs and are returned unchanged. */
 export function mesosErrorOf(error: unknown, base: string, signal: AbortSignal): unknown {
   if (signal.aborted) {
     const { reason } = signal;
@@ -116,9 +116,9 @@ export function mesosErrorOf(error: unknown, base: string, signal: AbortSignal):
   if (!(error instanceof HttpTransportError)) return error;
   const message = error.message.includes(base) ? error.message : `${base}: ${error.message}`;
   if (error.code === 'untrusted') {
-    return new MesosError('untrusted-master', `${message}; set --master-ca-file to the CA that signed it`, {
+    return new MesosError('untrusted-master', `${message}; set --master-ca-file to the issuing CA`, {
       cause: error,
-      hint: '--master-ca-file must contain the CA’s certificate. In --master, use the host names of the masters’ certificates.',
+      hint: '--master-ca-file must contain the CA certificate. Host names in --master must match the certificates.',
     });
   }
   return new MesosError(TRANSPORT_CODES[error.code], message, { cause: error });
@@ -133,7 +133,7 @@ const TRANSPORT_CODES: Readonly<
   aborted: 'aborted',
 };
 
-/** Repeats the request once if the master refuses the credentials and they can be renewed. */
+/** Retries the request once if the master rejects the credentials and they can be renewed. */
 async function requestAuthenticated(
   link: MasterLink,
   request: MasterRequest,
@@ -165,7 +165,7 @@ async function requestOnce(
   } catch (error) {
     deadline.cancel();
     if (deadline.passed) {
-      throw new MesosError('timeout', `${request.base}: no answer within ${HEAD_DEADLINE_MS} ms`);
+      throw new MesosError('timeout', `${request.base}: no response within ${HEAD_DEADLINE_MS} ms`);
     }
     throw mesosErrorOf(error, request.base, signal);
   }

@@ -3,18 +3,17 @@ import { MesosError } from './errors.ts';
 /** Finds the Mesos masters. */
 export interface MasterSource {
   /**
-   * Base URLs to try, in this order, without a trailing slash: `http://10.0.0.1:5050`. Empty if none is known at the
-   * moment. Rejects with a {@link MesosError}.
+   * Returns the base URLs to try, in order and without a trailing slash, such as `http://10.0.0.1:5050`. The list is
+   * empty if no master is currently known. Rejects with a {@link MesosError}.
    */
   next(signal: AbortSignal): Promise<readonly string[]>;
   /**
-   * Only for sources that know the leader. Resolves when it is no longer the one that {@link next} last returned, or
-   * when `signal` aborts. Never rejects.
+   * Resolves when the leader has changed since the last call to {@link next}, or when `signal` aborts. Never rejects.
+   * Only sources that track the leader implement this method.
    */
   readonly changed?: (signal: AbortSignal) => Promise<void>;
 }
 
-/** The port of a master whose address has none. */
 const MASTER_PORT_DEFAULT = 5050;
 
 /**
@@ -53,7 +52,7 @@ function parseMasterAddress(address: string): string {
   const path = url.pathname.replace(/\/+$/, '');
   if (scheme !== undefined) return `${url.protocol}//${url.host}${path}`;
   if (path !== '') throw badAddress(address, 'an address with a path needs a scheme');
-  // URL drops port 80 because it is the default of http, but here it was typed on purpose.
+  // The URL parser drops port 80 as the HTTP default, but an explicit `:80` must be preserved.
   const port = /:0*80$/.test(address) ? '80' : url.port;
   return `http://${url.hostname}:${port === '' ? MASTER_PORT_DEFAULT : port}`;
 }
@@ -69,7 +68,7 @@ function hideUserInfo(address: string): string {
 function badAddress(address: string, why: string): MesosError {
   return new MesosError(
     'bad-master-address',
-    `${JSON.stringify(address)} is not the address of a master: ${why}`,
+    `${JSON.stringify(address)} is not a valid master address: ${why}`,
     {
       hint: 'Use host:port, http://host:port or https://host:port, separated by commas.',
     },

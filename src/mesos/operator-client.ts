@@ -25,20 +25,20 @@ import {
 import { refusalOf } from './refusal.ts';
 import { isRecord, Misfit, parseMasterJson, type Shape } from './shape.ts';
 
-/** Milliseconds for one call, including redirects, the body, and attempts with other masters. */
+/** Overall timeout for one call, including redirects, reading the body, and trying other masters. */
 export const OPERATOR_DEADLINE_MS = 30_000;
 /**
- * The largest accepted answer, bytes. By default a master remembers 50,000 completed tasks of 2 to 3 KB each, and
- * there may be 10,000 agents with all their resources and tasks.
+ * Maximum response size. By default a master remembers 50,000 completed tasks of 2 to 3 KB each, and a response may
+ * list 10,000 agents with all their resources and tasks.
  */
 export const OPERATOR_BODY_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Operator calls to the leading master. Each rejects with a {@link MesosError}, also when `signal` aborts. */
+/** Calls the leading master's operator API. Methods reject with a {@link MesosError} on failure or abort. */
 export interface OperatorClient {
   getAgents(signal: AbortSignal): Promise<OperatorAgents>;
   getFrameworks(signal: AbortSignal): Promise<OperatorFrameworks>;
   getTasks(signal: AbortSignal): Promise<OperatorTasks>;
-  /** `GET /roles`: no call of `/api/v1` returns how much of a quota is consumed. */
+  /** Uses `GET /roles` because `/api/v1` does not report quota consumption. */
   getRoles(signal: AbortSignal): Promise<readonly MasterRole[]>;
 }
 
@@ -64,11 +64,11 @@ export function createOperatorClient(options: OperatorClientOptions): OperatorCl
     try {
       for await (const base of candidateMasters(link.clock, lastLeader, options.masters, deadline.signal)) {
         try {
-          const answer = await requestAt(link, { ...to, base }, deadline.signal);
-          lastLeader = answer.base;
-          return answer.body;
+          const response = await requestAt(link, { ...to, base }, deadline.signal);
+          lastLeader = response.base;
+          return response.body;
         } catch (error) {
-          if (!mayAnotherAnswer(error) || deadline.signal.aborted) throw error;
+          if (!shouldTryNextMaster(error) || deadline.signal.aborted) throw error;
           failed.push(error);
         }
       }
@@ -79,9 +79,10 @@ export function createOperatorClient(options: OperatorClientOptions): OperatorCl
   };
   const get = async <T>(type: string, shape: Shape, signal: AbortSignal): Promise<T> => {
     const body = await request({ path: '/api/v1', method: 'POST', body: { type } }, signal);
-    const answer = parseObject(type, body);
-    if (answer['type'] !== type) throw new MesosError('not-mesos', `the answer to ${type} has another type`);
-    return checked<T>(type, answer[type.toLowerCase()] ?? {}, shape);
+    const response = parseObject(type, body);
+    if (response['type'] !== type)
+      throw new MesosError('not-mesos', `the response to ${type} has the wrong type`);
+    return checked<T>(type, response[type.toLowerCase()] ?? {}, shape);
   };
 
   return {
@@ -89,8 +90,8 @@ export function createOperatorClient(options: OperatorClientOptions): OperatorCl
     getFrameworks: (signal) => get('GET_FRAMEWORKS', frameworksShape, signal),
     getTasks: (signal) => get('GET_TASKS', tasksShape, signal),
     getRoles: async (signal) => {
-      const answer = parseObject('/roles', await request({ path: '/roles', method: 'GET' }, signal));
-      return checked<{ readonly roles: readonly MasterRole[] }>('/roles', answer, rolesShape).roles;
+      const response = parseObject('/roles', await request({ path: '/roles', method: 'GET' }, signal));
+      return checked<{ readonly roles: readonly MasterRole[] }>('/roles', response, rolesShape).roles;
     },
   };
 }
@@ -100,18 +101,18 @@ async function requestAt(
   request: MasterRequest,
   signal: AbortSignal,
 ): Promise<{ readonly base: string; readonly body: string }> {
-  const answer = await requestMaster(link, request, signal);
+  const response = await requestMaster(link, request, signal);
   try {
-    if (answer.status === 200) {
-      return { base: answer.base, body: await readText(answer, OPERATOR_BODY_BYTES_MAX, signal) };
+    if (response.status === 200) {
+      return { base: response.base, body: await readText(response, OPERATOR_BODY_BYTES_MAX, signal) };
     }
-    throw refusalOf(answer.base, answer.status, await readRefusal(link, answer, signal));
+    throw refusalOf(response.base, response.status, await readRefusal(link, response, signal));
   } finally {
-    answer.close();
+    response.close();
   }
 }
 
-function mayAnotherAnswer(error: unknown): error is MesosError {
+function shouldTryNextMaster(error: unknown): error is MesosError {
   return (
     error instanceof MesosError &&
     ['no-master', 'timeout', 'connection-lost', 'not-mesos', 'redirect-loop'].includes(error.code)
@@ -119,19 +120,22 @@ function mayAnotherAnswer(error: unknown): error is MesosError {
 }
 
 function parseObject(what: string, body: string): Record<string, unknown> {
-  let answer: unknown;
+  let response: unknown;
   try {
-    answer = parseMasterJson(body);
+    response = parseMasterJson(body);
   } catch (error) {
-    const message = `the answer to ${what} is not JSON (${describeError(error)})`;
+    const message = `the response to ${what} is not JSON (${describeError(error)})`;
     throw new MesosError('not-mesos', message, { cause: error });
   }
-  if (isRecord(answer)) return answer;
-  throw new MesosError('not-mesos', `the answer to ${what} is not an object`);
+  if (isRecord(response)) return response;
+  throw new MesosError('not-mesos', `the response to ${what} is not an object`);
 }
 
 function checked<T>(what: string, value: unknown, shape: Shape): T {
   const read = shape(value);
   if (!(read instanceof Misfit)) return read as T;
-  throw new MesosError('malformed-record', `the answer to ${what}: ${read.problem.replace(/^[. ]/, '')}`);
+  throw new MesosError(
+    'malformed-record',
+    `invalid response to ${what}: ${read.problem.replace(/^[. ]/, '')}`,
+  );
 }

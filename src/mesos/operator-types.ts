@@ -19,8 +19,8 @@ import {
 } from './wire-shapes.ts';
 
 /**
- * The fields that this project reads from the answers of the operator API. An answer is rejected if one of its agents
- * or tasks cannot be read: without it, a cluster could seem to be absent.
+ * The fields that this project reads from operator API responses. One malformed agent or task invalidates the entire
+ * response, because skipping that entry could hide an existing etcd cluster.
  */
 
 export interface OperatorAgent {
@@ -30,9 +30,9 @@ export interface OperatorAgent {
     readonly attributes?: readonly Attribute[];
     readonly domain?: DomainInfo;
   };
-  /** Such as `slave(1)@10.0.0.7:5051`. */
+  /** The agent's libprocess PID, such as `slave(1)@10.0.0.7:5051`. */
   readonly pid?: string;
-  /** Including reservations and persistent volumes. */
+  /** Includes reservations and persistent volumes. */
   readonly total_resources: readonly Resource[];
 }
 export interface OperatorAgents {
@@ -43,12 +43,12 @@ export interface OperatorAgents {
 
 export interface OperatorFramework {
   readonly framework_info: Pick<FrameworkInfo, 'name' | 'id' | 'labels'>;
-  /** A scheduler is subscribed. */
+  /** Whether the framework's scheduler is currently subscribed. */
   readonly connected: boolean;
 }
 export interface OperatorFrameworks {
   readonly frameworks: readonly OperatorFramework[];
-  /** Torn down, or gone for longer than their failover timeout. */
+  /** Frameworks that were torn down or exceeded their failover timeout. */
   readonly completed_frameworks: readonly OperatorFramework[];
 }
 
@@ -56,7 +56,7 @@ export interface OperatorTask {
   readonly task_id: Value;
   readonly framework_id: Value;
   readonly agent_id: Value;
-  /** A `TaskState` or a newer one; `UNKNOWN` if the master's v1 API does not know it. */
+  /** A `TaskState`, or a state added by a newer Mesos. `UNKNOWN` if the master omitted the state. */
   readonly state: string;
   readonly resources?: readonly Resource[];
   readonly labels?: Labels;
@@ -67,23 +67,23 @@ export interface OperatorTasks {
   readonly tasks: readonly OperatorTask[];
   readonly unreachable_tasks: readonly OperatorTask[];
   readonly completed_tasks: readonly OperatorTask[];
-  /** Of frameworks that have not subscribed since the master was elected. */
+  /** Tasks whose framework has not resubscribed since the master was elected. */
   readonly orphan_tasks: readonly OperatorTask[];
 }
 
-/** A role in the answer to `GET /roles`, since Mesos 1.9. The operator call GET_QUOTA does not return `consumed`. */
+/** A role as returned by `GET /roles` (Mesos 1.9 and later). Unlike GET_QUOTA, it includes `consumed`. */
 export interface MasterRole {
   readonly name: string;
   readonly quota?: {
-    /** The most unreserved resources that the role gets. A resource that is not listed has no limit. */
+    /** The upper limit on unreserved resources allocated to the role. Unlisted resources are unlimited. */
     readonly limit?: Amounts;
     /** Mesos withholds free resources from other roles until the role has consumed this much. */
     readonly guarantee?: Amounts;
-    /** What the role and the roles below it have reserved, used or not, and what else their tasks use. */
+    /** All reservations of the role and its sub-roles, plus the unreserved resources that their tasks use. */
     readonly consumed?: Amounts;
   };
 }
-/** By resource; mem and disk in MB. */
+/** Amounts keyed by resource name. `mem` and `disk` are in MB. */
 export type Amounts = Readonly<Record<string, number | undefined>>;
 
 const agentInfo = record({

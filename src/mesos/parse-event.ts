@@ -22,16 +22,15 @@ import {
 } from './wire-shapes.ts';
 
 /**
- * Parses one record of the scheduler stream. Unknown fields are kept. An event with an unknown type, or one that
- * cannot be read, becomes `UNKNOWN`. Bytes that are not UTF-8 become U+FFFD, because agents forward the output of
- * tasks unchanged.
- * @throws MesosError `malformed-record` if it is not an event, or a SUBSCRIBED without the framework's ID
+ * Parses one record of the scheduler stream. Unknown fields are kept. Malformed events and events of an unknown type
+ * become `UNKNOWN`. Invalid UTF-8 is replaced with U+FFFD rather than rejected, because agents forward raw task output.
+ * @throws MesosError `malformed-record` if the record is not an event, or if SUBSCRIBED lacks the framework ID
  */
 export function parseEvent(bytes: Uint8Array): SchedulerEvent {
   const event = parseJson(bytes);
   if (!isRecord(event))
-    throw new MesosError('malformed-record', `a record is not an event: ${beginning(bytes)}`);
-  // Missing if the master's v1 API does not know the type.
+    throw new MesosError('malformed-record', `a record is not an event: ${excerpt(bytes)}`);
+  // The master omits `type` if its v1 API does not define the event's type.
   const name = typeof event['type'] === 'string' ? event['type'] : '';
   const shape = EVENT_SHAPES.get(name);
   if (shape === undefined) return { type: 'UNKNOWN', name };
@@ -44,30 +43,32 @@ export function parseEvent(bytes: Uint8Array): SchedulerEvent {
 
 type KnownType = Exclude<SchedulerEvent['type'], 'UNKNOWN'>;
 
-/** The record type makes the compiler report a missing event type. */
+/** Typed as a `Record` so that the compiler reports any missing event type. */
 const SHAPES: Readonly<Record<KnownType, Shape>> = {
-  SUBSCRIBED: holding('subscribed', {
+  SUBSCRIBED: eventWith('subscribed', {
     required: { framework_id: valueShape },
     optional: { heartbeat_interval_seconds: number, master_info: masterInfoShape },
   }),
-  OFFERS: holding('offers', { lists: { offers: anyOf(anything) } }),
-  INVERSE_OFFERS: holding('inverse_offers', { lists: { inverse_offers: anyOf(inverseOfferShape) } }),
-  RESCIND: holding('rescind', { required: { offer_id: valueShape } }),
-  RESCIND_INVERSE_OFFER: holding('rescind_inverse_offer', { required: { inverse_offer_id: valueShape } }),
-  UPDATE: holding('update', { required: { status: taskStatusShape } }),
-  UPDATE_OPERATION_STATUS: holding('update_operation_status', { required: { status: operationStatusShape } }),
+  OFFERS: eventWith('offers', { lists: { offers: anyOf(anything) } }),
+  INVERSE_OFFERS: eventWith('inverse_offers', { lists: { inverse_offers: anyOf(inverseOfferShape) } }),
+  RESCIND: eventWith('rescind', { required: { offer_id: valueShape } }),
+  RESCIND_INVERSE_OFFER: eventWith('rescind_inverse_offer', { required: { inverse_offer_id: valueShape } }),
+  UPDATE: eventWith('update', { required: { status: taskStatusShape } }),
+  UPDATE_OPERATION_STATUS: eventWith('update_operation_status', {
+    required: { status: operationStatusShape },
+  }),
   MESSAGE: anything,
   FAILURE: anything,
-  ERROR: holding('error', { required: { message: text } }),
+  ERROR: eventWith('error', { required: { message: text } }),
   HEARTBEAT: anything,
 };
 const EVENT_SHAPES: ReadonlyMap<string, Shape> = new Map(Object.entries(SHAPES));
 
-function holding(name: string, fields: Parameters<typeof record>[0]): Shape {
+function eventWith(name: string, fields: Parameters<typeof record>[0]): Shape {
   return record({ required: { [name]: record(fields) } });
 }
 
-/** The offer, or the reason why it cannot be read. */
+/** Validates an offer. Returns an {@link UnreadableOffer} with the reason if the offer is malformed. */
 export function readOffer(offer: unknown): Offer | UnreadableOffer {
   const read = offerShape(offer);
   if (!(read instanceof Misfit)) return read as Offer;
@@ -85,7 +86,7 @@ function withReadOffers(event: Record<string, unknown>): OffersEvent {
 
 export type OffersEvent = SchedulerEvent & { readonly type: 'OFFERS' };
 
-/** The event with these offers instead of its own. */
+/** Returns a copy of the event with its offers replaced by `all`. */
 export function withOffers(event: OffersEvent, all: readonly (Offer | UnreadableOffer)[]): OffersEvent {
   const offers = all.filter((offer) => 'agent_id' in offer);
   const unreadable = all.filter((offer): offer is UnreadableOffer => !('agent_id' in offer));
@@ -101,15 +102,15 @@ export function parseJson(bytes: Uint8Array): unknown {
   try {
     return parseMasterJson(new TextDecoder().decode(bytes));
   } catch (error) {
-    const message = `a record is not JSON (${describeError(error)}): ${beginning(bytes)}`;
+    const message = `a record is not JSON (${describeError(error)}): ${excerpt(bytes)}`;
     throw new MesosError('malformed-record', message, { cause: error });
   }
 }
 
-/** Bytes of a record that an error message shows. */
+/** How much of a malformed record is quoted in an error message. */
 const SHOWN_BYTES_MAX = 80;
 
-function beginning(bytes: Uint8Array): string {
+function excerpt(bytes: Uint8Array): string {
   const shown = JSON.stringify(new TextDecoder().decode(bytes.subarray(0, SHOWN_BYTES_MAX)));
   return bytes.length > SHOWN_BYTES_MAX ? `${shown}…` : shown;
 }

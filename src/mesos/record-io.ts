@@ -1,11 +1,11 @@
 import { MesosError } from './errors.ts';
 
-/** The largest accepted record, bytes. A master with 10,000 agents sends about 30 MB of offers in one record. */
+/** Maximum record size. A master with 10,000 agents sends about 30 MB of offers in one record. */
 export const RECORD_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Digits of a record's length, including leading zeros. */
+/** Maximum number of digits in a record's length prefix, including leading zeros. */
 const LENGTH_DIGITS_MAX = 20;
-/** Bytes that are allocated when a record starts. The buffer grows as more arrives. */
+/** Initial size of a record's buffer, which grows as more data arrives. */
 const RESERVE_BYTES_MIN = 64 * 1024;
 
 const NEWLINE = 0x0a;
@@ -13,33 +13,32 @@ const ZERO = 0x30;
 const NINE = 0x39;
 
 /**
- * Splits a RecordIO stream into its records. A record is its length as a decimal number, a newline, and that many
- * bytes; chunks may end anywhere. The memory used depends on the bytes that have arrived, not on the announced
- * length.
+ * Splits a RecordIO stream into records. Each record consists of a decimal length, a newline, and that many bytes.
+ * Chunks need not align with records. Memory use depends on the bytes received, not on the declared length.
  */
 export interface RecordDecoder<T> {
   /**
-   * Calls `onRecord` for each record that `chunk` completes, in order. A record may share memory with `chunk`.
-   * @throws MesosError `malformed-record` at the first invalid byte; `record-too-large` when a length is over the
-   * limit; any error of a sink. All later calls throw the same error.
+   * Calls `onRecord` for each record that `chunk` completes, in order. A record may share memory with `chunk`. Errors
+   * from the sink are propagated. After an error, all later calls throw the same error.
+   * @throws MesosError `malformed-record` at the first invalid byte, or `record-too-large`
    */
   push(chunk: Uint8Array, onRecord: (record: T) => void): void;
-  /** Call it when the stream has ended. @throws MesosError `malformed-record` if it ended inside a record */
+  /** Signals the end of the stream. @throws MesosError `malformed-record` if the last record is incomplete */
   end(): void;
-  /** Bytes received of an incomplete record, including its length line; 0 between records. */
+  /** The bytes received so far for the current record, including its length prefix. 0 between records. */
   readonly pendingBytes: number;
 }
 
-/** Receives one record in parts. */
+/** Consumes a single record chunk by chunk. */
 export interface RecordSink<T> {
   /**
-   * Adds bytes. Emits one or several values; the last one when the record is complete.
+   * Consumes the next chunk. The sink emits a value when the record is complete, and may emit others earlier.
    * @throws MesosError if the record is invalid
    */
   take(part: Uint8Array, emit: (value: T) => void): void;
 }
 
-/** @param openSink called when the length of a record is known; returns the sink for this record */
+/** @param openSink creates the sink for a record once the record's length is known */
 export function createRecordDecoder<T>(openSink: (lengthBytes: number) => RecordSink<T>): RecordDecoder<T> {
   let digits = '';
   let record: PartialRecord<T> | null = null;
@@ -97,7 +96,6 @@ export function createRecordDecoder<T>(openSink: (lengthBytes: number) => Record
   };
 }
 
-/** The bytes of one record in a RecordIO stream. */
 export function encodeRecord(record: Uint8Array | string): Uint8Array {
   const body = typeof record === 'string' ? new TextEncoder().encode(record) : record;
   const head = new TextEncoder().encode(`${body.length}\n`);
@@ -113,7 +111,7 @@ interface PartialRecord<T> {
   readonly sink: RecordSink<T>;
 }
 
-/** Collects the bytes of a record and emits them together. */
+/** Buffers a record and emits it once it is complete. */
 export function createBytesSink(lengthBytes: number): RecordSink<Uint8Array> {
   let buffer = new Uint8Array(0);
   let filledBytes = 0;
@@ -143,7 +141,7 @@ function checkedLength(digits: string): number {
   if (lengthBytes <= RECORD_BYTES_MAX) return lengthBytes;
   throw new MesosError(
     'record-too-large',
-    `a record of ${digits} bytes was announced; the maximum is ${RECORD_BYTES_MAX}`,
+    `a record declares a length of ${digits} bytes, but the maximum is ${RECORD_BYTES_MAX}`,
   );
 }
 

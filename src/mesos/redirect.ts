@@ -6,11 +6,11 @@ export function isRedirect(status: number): boolean {
 }
 
 /**
- * The base URL of the master that a redirect leads to. A standby master answers with
- * `//host:port/master/api/v1/scheduler`, older ones with `//host:port`. The path of the request can be added to the
- * base in both cases.
- * @param path the path of the request below `base`, such as `/api/v1/scheduler`
- * @throws MesosError `not-mesos` if the location is not a master
+ * Returns the base URL of the master that a redirect points to. Standby masters redirect to
+ * `//host:port/master/api/v1/scheduler`, or to `//host:port` in older Mesos versions. In both cases the request path
+ * can be appended to the result.
+ * @param path the request path relative to `base`, such as `/api/v1/scheduler`
+ * @throws MesosError `not-mesos` if the location does not look like a master URL
  */
 export function redirectedBase(base: string, path: string, location: string | undefined): string {
   const url = location === undefined || location === '' ? null : URL.parse(location, base + path);
@@ -26,5 +26,5 @@ export function redirectedBase(base: string, path: string, location: string | un
 function notMesos(base: string, location: string | undefined): MesosError {
   const where =
     location === undefined ? 'without a location' : `to ${JSON.stringify(location.slice(0, 200))}`;
-  return new MesosError('not-mesos', `${base} redirects ${where}, which no Mesos master does`);
+  return new MesosError('not-mesos', `${base} redirected ${where}, so it is probably not a Mesos master`);
 }

@@ -12,15 +12,14 @@ import { silenceMsFor } from './silence-watch.ts';
 import { Subscription } from './subscription.ts';
 import type { Call, FrameworkInfo, MasterInfo, SchedulerEvent } from './wire.ts';
 
-/** The longest wait before the first retry, milliseconds. It is short because most failures are short. */
+/** Maximum delay before the first retry. It is short because most outages are brief. */
 export const RETRY_FIRST_MS = 200;
-/** The longest wait between two attempts, milliseconds. */
 export const RETRY_MAX_MS = 10_000;
-/** After a subscription has lasted this long (milliseconds), the waits start again with the shortest. */
+/** The backoff is reset once a subscription has lasted this long. */
 export const STEADY_MS = 30_000;
 /**
- * How long to retry with credentials that a master accepted before and refuses now (milliseconds). A new leader may not
- * have received them yet, or the identity service may be down. After that, a person has to help.
+ * How long to keep retrying when previously accepted credentials are rejected. A newly elected master may not know the
+ * credentials yet, or the identity service may be down. After this time an operator has to intervene.
  */
 export const REFUSED_MS_MAX = 600_000;
 
@@ -30,56 +29,54 @@ export interface SchedulerConnectionOptions {
   readonly random: Random;
   readonly log: Logger;
   readonly masters: MasterSource;
-  /** Read before every subscription. Its `id` is replaced by the ID that the connection knows. */
+  /** Called before every subscription. The connection overwrites `id` with the current framework ID. */
   readonly frameworkInfo: () => FrameworkInfo;
-  /** The ID from an earlier subscription; `null` registers a new framework. */
+  /** The ID from an earlier subscription, or `null` to register a new framework. */
   readonly frameworkId: string | null;
   /** Whether an earlier run may have registered the framework without learning its ID. Default false. */
   readonly mayBeRegistered?: boolean;
   /**
-   * Called before a subscription without an ID if the framework may be registered. Resolves with the ID, or with
-   * `null` if it is not registered. Without this function, every attempt may register another framework.
+   * Looks up the framework ID when an earlier attempt may have registered the framework without receiving the ID.
+   * Resolves with `null` if the framework is not registered. Without this lookup, each retry could register a duplicate
+   * framework.
    */
   readonly findRegistration?: (signal: AbortSignal) => Promise<string | null>;
-  /** Roles for which the master sends no offers at first. Default none. */
+  /** Roles whose offers are initially suppressed. Defaults to none. */
   readonly suppressedRoles?: () => readonly string[];
-  /** Headers with credentials, read before every request. Default none. */
+  /** Provides the authentication headers for each request. Defaults to none. */
   readonly masterHeaders?: MasterHeaders;
   readonly onEvent: (event: ConnectionEvent) => void;
 }
 
-/** Reported in the order in which they arrive, synchronously. */
+/** Events are delivered synchronously, in order of arrival. */
 export type ConnectionEvent =
   | { readonly kind: 'subscribed'; readonly frameworkId: string; readonly master: MasterInfo | null }
   | { readonly kind: 'event'; readonly event: Exclude<SchedulerEvent, { type: 'SUBSCRIBED' | 'HEARTBEAT' }> }
-  /** An attempt failed or the stream ended, and all offers are void. The next attempt follows after `retryMs`. */
+  /** Subscribing failed or the stream closed, which invalidates all offers. A retry follows after `retryMs`. */
   | { readonly kind: 'disconnected'; readonly error: MesosError; readonly retryMs: number };
 
 interface SubscriptionEnd {
   readonly error: MesosError;
-  /** Milliseconds from SUBSCRIBED to the end; `null` if no master accepted the subscription. */
+  /** How long the subscription lasted, or `null` if no master accepted it. */
   readonly heldMs: number | null;
 }
 
 /**
- * Keeps a scheduler subscribed to the leading Mesos master. It finds the master through the source and through
- * redirects, notices when the master is silent, and subscribes again with the same framework ID. Calls are sent
- * immediately and in parallel: to keep an order, wait for one call before sending the next.
+ * Keeps a scheduler subscribed to the leading Mesos master. The connection finds the leader, detects missed heartbeats,
+ * and resubscribes with the same framework ID. Calls are sent immediately and concurrently. If their order matters,
+ * await each call before sending the next.
  */
 export class SchedulerConnection {
   readonly #options: SchedulerConnectionOptions;
   readonly #link: MasterLink;
   #frameworkId: string | null;
-  /** A master may have registered the framework, but its answer with the ID did not arrive. */
+  /** Whether a master may have registered the framework even though we never received the ID. */
   #mayBeRegistered: boolean;
   #subscription: Subscription | null = null;
   /** Base URL of the master that accepted the last subscription. */
   #lastLeader: string | null = null;
   #wasAccepted = false;
-  /**
-   * When credentials were first refused since the last subscription, in monotonic milliseconds; `null`: they were
-   * not.
-   */
+  /** The monotonic time of the first authentication failure since the last subscription, or `null`. */
   #refusedSinceMs: number | null = null;
   #isTornDown = false;
 
@@ -91,15 +88,15 @@ export class SchedulerConnection {
     this.#mayBeRegistered = mayBeRegistered;
   }
 
-  /** Resolves when `signal` aborts. Rejects with a {@link MesosError} when another attempt is useless. */
+  /** Resolves when `signal` aborts. Rejects with a {@link MesosError} on a permanent failure. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log, random, masters, onEvent } = this.#options;
     for (let failures = 1; ; failures += 1) {
-      // The stream may end before the answer to TEARDOWN arrives.
+      // The stream may close before the response to TEARDOWN arrives.
       const end = this.#isTornDown ? { error: tornDown(), heldMs: null } : await this.#subscribe(signal);
       if (signal.aborted) return;
       if ((end.heldMs ?? 0) >= STEADY_MS) failures = 1;
-      if (this.#isUseless(end)) throw end.error;
+      if (this.#shouldGiveUp(end)) throw end.error;
       const retryMs = retryMsAfter(failures, random);
       log.warn('disconnected', { code: end.error.code, reason: end.error.message, retryMs });
       onEvent({ kind: 'disconnected', error: end.error, retryMs });
@@ -108,8 +105,8 @@ export class SchedulerConnection {
   }
 
   /**
-   * Sends one call on the current subscription. Rejects with a {@link MesosError}: `not-subscribed` if there is no
-   * subscription. After other errors the master may have received the call nevertheless.
+   * Sends one call on the current subscription. Rejects with the {@link MesosError} `not-subscribed` if there is no
+   * subscription. After any other error, the master may still have received the call.
    */
   async call(call: Call): Promise<void> {
     const subscription = this.#subscription;
@@ -122,7 +119,7 @@ export class SchedulerConnection {
     subscription.drop(tornDown());
   }
 
-  /** Tries the masters until one accepts the subscription. Resolves when this subscription has ended, or all failed. */
+  /** Subscribes to the first master that accepts. Resolves when the subscription ends or all masters have failed. */
   async #subscribe(signal: AbortSignal): Promise<SubscriptionEnd> {
     const { clock, masters, findRegistration } = this.#options;
     const failed: MesosError[] = [];
@@ -169,7 +166,7 @@ export class SchedulerConnection {
       throw new MesosError('connection-lost', `${master} ended the stream`);
     } catch (error) {
       if (!(error instanceof MesosError)) throw error;
-      // Only a master that was not reached has certainly not registered the framework.
+      // If the request reached a master, the framework may have been registered despite the error.
       if (error.code !== 'no-master') this.#mayBeRegistered = true;
       return { error, heldMs: subscribedMs === null ? null : clock.monotonicMs() - subscribedMs };
     } finally {
@@ -213,8 +210,8 @@ export class SchedulerConnection {
     if (event.type === 'ERROR') throw errorOfEvent(event.error.message, this.#subscription !== null);
   }
 
-  /** Whether another attempt is useless. Refused credentials that worked before are retried for a while. */
-  #isUseless({ error, heldMs }: SubscriptionEnd): boolean {
+  /** Whether to stop retrying. Credentials that worked before are retried for {@link REFUSED_MS_MAX}. */
+  #shouldGiveUp({ error, heldMs }: SubscriptionEnd): boolean {
     if (heldMs !== null) {
       this.#wasAccepted = true;
       this.#refusedSinceMs = null;
@@ -229,9 +226,8 @@ export class SchedulerConnection {
 }
 
 /**
- * Milliseconds to wait after this number of failures in a row. The maximum doubles with each failure up to {@link
- * RETRY_MAX_MS}; the wait is a random time between half the maximum and the maximum, so that several schedulers do
- * not return at the same moment.
+ * Returns the retry delay after this many consecutive failures, using exponential backoff up to {@link RETRY_MAX_MS}.
+ * The delay is randomly reduced by up to half, so that schedulers do not all reconnect at the same moment.
  */
 function retryMsAfter(failures: number, random: Random): number {
   const ceilingMs = backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);

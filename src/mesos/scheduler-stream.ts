@@ -14,20 +14,20 @@ import type { Session } from './session.ts';
 import { SilenceWatch } from './silence-watch.ts';
 import type { SchedulerEvent } from './wire.ts';
 
-/** Path for subscriptions and calls, below a master's base URL. */
+/** The scheduler API path, relative to a master's base URL. */
 export const SCHEDULER_PATH = '/api/v1/scheduler';
-/** Milliseconds for one record to arrive completely, even if some bytes arrive all the time. */
+/** Timeout for receiving one complete record, even if bytes keep trickling in. */
 export const RECORD_MS_MAX = 300_000;
 
 export interface EventStream {
   readonly answer: MasterAnswer;
-  /** Every call on this subscription must carry it. */
+  /** Every call on this subscription must include this ID. */
   readonly streamId: string;
 }
 
 /**
- * Sends SUBSCRIBE to the master at `base`, or where that redirects to. Resolves when the stream of events starts.
- * @throws MesosError `refused-subscription`, and those of {@link requestMaster} and {@link refusalOf}
+ * Sends SUBSCRIBE to the master at `base`, following redirects. Resolves when the event stream starts.
+ * @throws MesosError `refused-subscription`, or any error from {@link requestMaster} or {@link refusalOf}
  */
 export async function openEventStream(
   link: MasterLink,
@@ -35,45 +35,50 @@ export async function openEventStream(
   subscribe: unknown,
   session: Session,
 ): Promise<EventStream> {
-  const answer = await requestMaster(
+  const response = await requestMaster(
     link,
     { base, path: SCHEDULER_PATH, method: 'POST', body: subscribe },
     session.signal,
   );
-  if (answer.status !== 200) {
-    const refusal = refusalOf(answer.base, answer.status, await readRefusal(link, answer, session.signal));
+  if (response.status !== 200) {
+    const refusal = refusalOf(
+      response.base,
+      response.status,
+      await readRefusal(link, response, session.signal),
+    );
     throw refusal.code === 'bad-call' ? new MesosError('refused-subscription', refusal.message) : refusal;
   }
-  const streamId = answer.headers['mesos-stream-id'];
-  const contentType = answer.headers['content-type'] ?? '';
-  if (streamId !== undefined && /^application\/json\b/i.test(contentType)) return { answer, streamId };
-  answer.close();
+  const streamId = response.headers['mesos-stream-id'];
+  const contentType = response.headers['content-type'] ?? '';
+  if (streamId !== undefined && /^application\/json\b/i.test(contentType))
+    return { answer: response, streamId };
+  response.close();
   const problem =
     streamId === undefined
       ? 'without a Mesos-Stream-Id'
       : `with ${contentType === '' ? 'no content type' : contentType} instead of a stream of JSON events`;
-  throw new MesosError('not-mesos', `${answer.base} answers SUBSCRIBE ${problem}`, {
+  throw new MesosError('not-mesos', `${response.base} responded to SUBSCRIBE ${problem}`, {
     hint: NOT_A_MASTER_HINT,
   });
 }
 
 /**
- * The events of the stream in their order. It throws when the stream ends, and drops the session when the master is
- * silent for too long.
- * @throws MesosError `connection-lost`, `heartbeat-missed`, `malformed-record`, `record-too-large`; `not-mesos` if
- * already the first record cannot be read
+ * Yields the stream's events in order, and throws when the stream ends. Drops the session if the master is silent for
+ * too long.
+ * @throws MesosError `connection-lost`, `heartbeat-missed`, `malformed-record`, `record-too-large`, or `not-mesos` if
+ * the very first record is invalid
  */
 export async function* readEvents(
-  answer: MasterAnswer,
+  response: MasterAnswer,
   clock: Clock,
   session: Session,
 ): AsyncGenerator<SchedulerEvent> {
   const decoder = createRecordDecoder(createEventSink);
-  const silence = new SilenceWatch(answer.base, clock, session);
+  const silence = new SilenceWatch(response.base, clock, session);
   let recordMs = clock.monotonicMs();
   let hasEvents = false;
   try {
-    for await (const chunk of answer.body) {
+    for await (const chunk of response.body) {
       silence.heard();
       const { events, failure } = decodeAll(decoder, chunk);
       for (const event of events) {
@@ -84,19 +89,19 @@ export async function* readEvents(
       }
       if (failure !== null) throw failure;
       if (events.length > 0 || decoder.pendingBytes === 0) recordMs = clock.monotonicMs();
-      else if (clock.monotonicMs() - recordMs > RECORD_MS_MAX) throw stuckRecord(answer.base);
+      else if (clock.monotonicMs() - recordMs > RECORD_MS_MAX) throw stuckRecord(response.base);
     }
     decoder.end();
-    throw new MesosError('connection-lost', `${answer.base} ended the stream`);
+    throw new MesosError('connection-lost', `${response.base} ended the stream`);
   } catch (error) {
-    const known = mesosErrorOf(error, answer.base, session.signal);
-    throw hasEvents ? known : firstRecordError(known, answer.base);
+    const known = mesosErrorOf(error, response.base, session.signal);
+    throw hasEvents ? known : firstRecordError(known, response.base);
   } finally {
     silence.end();
   }
 }
 
-/** The events that are complete with this chunk. They count even if the rest of the chunk cannot be read. */
+/** Returns the events that this chunk completes, even if the rest of the chunk is malformed. */
 function decodeAll(
   decoder: RecordDecoder<SchedulerEvent>,
   chunk: Uint8Array,
@@ -110,7 +115,7 @@ function decodeAll(
   }
 }
 
-/** If already the first record cannot be read, the server is not a Mesos master. */
+/** If the very first record is invalid, the server is assumed not to be a Mesos master. */
 function firstRecordError(error: unknown, base: string): unknown {
   if (!(error instanceof MesosError)) return error;
   if (error.code !== 'malformed-record' && error.code !== 'record-too-large') return error;
@@ -121,6 +126,6 @@ function firstRecordError(error: unknown, base: string): unknown {
 }
 
 function stuckRecord(base: string): MesosError {
-  const message = `${base} has not completed a record within ${RECORD_MS_MAX} ms`;
+  const message = `${base} did not finish sending a record within ${RECORD_MS_MAX} ms`;
   return new MesosError('connection-lost', message);
 }

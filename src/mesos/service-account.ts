@@ -3,21 +3,21 @@ import * as z from 'zod';
 import { CodedError } from '../base/errors.ts';
 import { JsonError, parseWrittenJson } from '../text/json-text.ts';
 
-/** A DC/OS service account, from a secret that `dcos security secrets create-sa-secret` has created. */
+/** A DC/OS service account, parsed from a secret created by `dcos security secrets create-sa-secret`. */
 export interface ServiceAccount {
   /** The name of the account, which is also the framework's principal. */
   readonly uid: string;
   readonly privateKey: KeyObject;
-  /** `null` if the secret does not contain one. */
+  /** `null` if the secret has no `login_endpoint`. */
   readonly loginUrl: string | null;
 }
 
-/** The credentials of a service account cannot be used. Its messages never show them. */
+/** Thrown for invalid service account credentials. The message never includes the credentials. */
 export class ServiceAccountError extends CodedError<'malformed'> {}
 
 const TEXT_CHARS_MAX = 64 * 1024;
 const KEY_BITS_MIN = 2048;
-/** Milliseconds for which the signed request for a login is valid. */
+/** How long a signed login request is valid. */
 const LOGIN_VALID_MS = 120_000;
 
 const credentialSchema = z.object({
@@ -29,7 +29,7 @@ const credentialSchema = z.object({
 
 /**
  * Parses the JSON of a secret. Throws a {@link ServiceAccountError}.
- * @param file the file with the secret, for messages; `null` if there is none
+ * @param file the path to show in error messages, or `null` if the secret did not come from a file
  */
 export function parseServiceAccount(text: string, file: string | null = null): ServiceAccount {
   try {
@@ -46,7 +46,7 @@ function accountIn(text: string): ServiceAccount {
     const fields = [
       ...new Set(parsed.error.issues.map((issue) => issue.path.join('.') || 'the JSON itself')),
     ];
-    throw malformed(`missing or wrong: ${fields.join(', ')}`);
+    throw malformed(`missing or invalid: ${fields.join(', ')}`);
   }
   const { uid, private_key: pem, login_endpoint: loginUrl = null } = parsed.data;
   return { uid, privateKey: keyOf(pem), loginUrl };
@@ -80,13 +80,13 @@ function malformed(problem: string): ServiceAccountError {
     `the credentials of the service account cannot be used: ${problem}`,
     {
       hint:
-        'They must be a JSON object with uid, private_key (PKCS #8 in PEM) and optionally login_endpoint, as ' +
-        'dcos security secrets create-sa-secret creates it.',
+        'Provide a JSON object with uid, private_key (PKCS #8 in PEM) and optionally login_endpoint, as ' +
+        'created by dcos security secrets create-sa-secret.',
     },
   );
 }
 
-/** The signed request for a login: a JWT with RS256, valid for two minutes. */
+/** Creates the signed login request, an RS256 JWT that is valid for two minutes. */
 export function loginToken({ uid, privateKey }: ServiceAccount, wallMs: number): string {
   const claims = { uid, exp: Math.floor((wallMs + LOGIN_VALID_MS) / 1000) };
   const signed = `${base64url({ alg: 'RS256', typ: 'JWT' })}.${base64url(claims)}`;
@@ -95,10 +95,7 @@ export function loginToken({ uid, privateKey }: ServiceAccount, wallMs: number):
 
 const base64url = (value: object): string => Buffer.from(JSON.stringify(value), 'utf8').toString('base64url');
 
-/**
- * When a token expires, in milliseconds since 1970; `null` if it does not contain this. Its signature is not
- * verified.
- */
+/** Returns a token's expiry time in Unix milliseconds, or `null` if it has none. Does not verify the signature. */
 export function tokenEndMs(token: string): number | null {
   try {
     const payload: unknown = JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString('utf8'));

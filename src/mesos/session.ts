@@ -1,13 +1,13 @@
 import type { MesosError } from './errors.ts';
 
-/** The lifetime of one stream. */
+/** Controls the lifetime of one event stream. */
 export interface Session {
   readonly signal: AbortSignal;
-  /** Ends the stream; its reader then throws this error. */
+  /** Closes the stream and makes its reader throw this error. */
   drop(error: MesosError): void;
 }
 
-/** A session that also ends when `signal` aborts. */
+/** Creates a session that closes automatically when `signal` aborts. */
 export function createSession(signal: AbortSignal): Session & { end(): void } {
   const controller = new AbortController();
   const follow = (): void => controller.abort(signal.reason);

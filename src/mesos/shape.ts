@@ -1,15 +1,15 @@
 /**
- * Checks the JSON of masters as tolerantly as protobuf: a field is required only if the message is useless without
- * it, and unknown fields and values are kept. No schema library is used because a master with 10,000 agents sends
- * 10,000 offers in one event. Without copying valid values, this takes a quarter of the time of zod (measured).
+ * Validates JSON from masters as leniently as protobuf does. A field is required only if the message is useless without
+ * it, and unknown fields and values are kept. A single event can contain 10,000 offers, so this module validates in
+ * place, which measured four times faster than zod.
  */
 
-/** Returns the value to use, usually the same one, or a {@link Misfit} if it cannot be read. */
+/** A validator. Returns the validated value (usually the input itself), or a {@link Misfit} if it is invalid. */
 export type Shape = (value: unknown) => unknown;
 
-/** The reason why a value cannot be read. */
+/** A validation failure. */
 export class Misfit {
-  /** With the path of the value, such as `.id.value must be a string, is 7`. */
+  /** The message, prefixed with the value's path, such as `.id.value must be a string, but is 7`. */
   readonly problem: string;
 
   constructor(problem: string) {
@@ -22,7 +22,7 @@ export class Misfit {
 }
 
 export const text: Shape = (value) => (typeof value === 'string' ? value : mismatch('a string', value));
-/** Accepts numbers as text, because protobuf writes 64-bit integers like this. */
+/** Also accepts numeric strings, because protobuf encodes 64-bit integers as strings in JSON. */
 export const number: Shape = (value) => {
   const read = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
   return typeof read === 'number' && Number.isFinite(read) ? read : mismatch('a number', value);
@@ -35,7 +35,7 @@ export function oneOf(values: readonly string[]): Shape {
   return (value) => (known.has(value) ? value : mismatch(`one of ${values.join(', ')}`, value));
 }
 
-/** @param mayOmit whether the list omits this item if it cannot be read. By default the list cannot be read either. */
+/** @param mayOmit whether an invalid item may be dropped. By default, an invalid item invalidates the list. */
 export function listOf(item: Shape, mayOmit: (item: unknown) => boolean = () => false): Shape {
   return (value) => {
     if (!Array.isArray(value)) return mismatch('a list', value);
@@ -52,21 +52,21 @@ export function listOf(item: Shape, mayOmit: (item: unknown) => boolean = () => 
   };
 }
 
-/** A list that omits all items that cannot be read. */
+/** Validates a list and drops all invalid items. */
 export function anyOf(item: Shape): Shape {
   return listOf(item, () => true);
 }
 
 export interface Fields {
-  /** The object is useless without these. */
+  /** Fields that must be present and valid. */
   readonly required?: Readonly<Record<string, Shape>>;
-  /** These may be missing, but if one cannot be read, the object cannot be read: without it, it would mislead. */
+  /** Fields that may be missing but must be valid if present, because dropping them would change the meaning. */
   readonly decisive?: Readonly<Record<string, Shape>>;
-  /** These may be missing. They are removed if they cannot be read. */
+  /** Fields that may be missing, and are dropped if invalid. */
   readonly optional?: Readonly<Record<string, Shape>>;
-  /** Values of enums. A missing one becomes `UNKNOWN`, the name that Mesos uses for unknown values. */
+  /** Enum fields. A missing field defaults to `UNKNOWN`, the name that Mesos uses for unknown values. */
   readonly enums?: readonly string[];
-  /** Lists, which Mesos omits if they are empty. A missing one becomes an empty list. */
+  /** List fields. Mesos omits empty lists, so a missing field defaults to `[]`. */
   readonly lists?: Readonly<Record<string, Shape>>;
 }
 
@@ -114,27 +114,29 @@ export function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Characters of a wrong value that an error message shows. */
+/** How much of an invalid value is quoted in an error message. */
 const SHOWN_CHARS_MAX = 60;
 
 function mismatch(expected: string, value: unknown): Misfit {
   const shown = value === undefined ? 'missing' : JSON.stringify(value);
   const cut = shown.length > SHOWN_CHARS_MAX ? `${shown.slice(0, SHOWN_CHARS_MAX)}…` : shown;
-  return new Misfit(` must be ${expected}, is ${cut}`);
+  return new Misfit(` must be ${expected}, but is ${cut}`);
 }
 
-/** Matches strings, so that they stay unchanged, and the words for numbers that JSON does not have. */
-const TEXT_OR_WORD = /"[^"\\]*(?:\\.[^"\\]*)*"|NaN|-?Infinity/g;
+/** Matches `NaN` and `Infinity`. Also matches string literals, so that their contents can be skipped. */
+const STRING_OR_NON_FINITE = /"[^"\\]*(?:\\.[^"\\]*)*"|NaN|-?Infinity/g;
 
 /**
- * Parses the JSON of a master. Since 1.10 masters write `NaN` and `Infinity`, which JSON does not allow; they become
- * `null`. @throws SyntaxError
+ * Parses JSON from a master. Mesos 1.10 and later write `NaN` and `Infinity`, which are not valid JSON and are
+ * converted to `null`. @throws SyntaxError
  */
 export function parseMasterJson(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch (error) {
     if (!/NaN|Infinity/.test(json)) throw error;
-    return JSON.parse(json.replaceAll(TEXT_OR_WORD, (found) => (found.startsWith('"') ? found : 'null')));
+    return JSON.parse(
+      json.replaceAll(STRING_OR_NON_FINITE, (found) => (found.startsWith('"') ? found : 'null')),
+    );
   }
 }

@@ -2,18 +2,18 @@ import type { Clock } from '../base/ports.ts';
 import { MesosError } from './errors.ts';
 import type { Session } from './session.ts';
 
-/** Milliseconds from the head of the answer to SUBSCRIBED. */
+/** How long to wait for the SUBSCRIBED event after the response headers have arrived. */
 export const FIRST_EVENT_MS = 15_000;
-/** A master is lost when it is silent for this many heartbeat intervals, within the bounds below (milliseconds). */
+/** The connection times out after this many heartbeat intervals without data, clamped to the bounds below. */
 const SILENCE_INTERVALS = 2.5;
 const SILENCE_MS_MIN = 2000;
 const SILENCE_MS_MAX = 120_000;
-/** Milliseconds between heartbeats if the master does not announce an interval; the default of Mesos. */
+/** Mesos's default heartbeat interval, used if the master does not announce its own. */
 const HEARTBEAT_MS_DEFAULT = 15_000;
-/** Milliseconds between the first and the second check of a silence. */
+/** Delay before an apparent timeout is confirmed by a second check. */
 const SECOND_CHECK_MS = 250;
 
-/** Milliseconds of silence after which a master with this heartbeat interval is lost. */
+/** Returns the idle timeout for a master with this heartbeat interval. */
 export function silenceMsFor(intervalSeconds: number | undefined): number {
   const intervalMs = (intervalSeconds ?? 0) > 0 ? Number(intervalSeconds) * 1000 : HEARTBEAT_MS_DEFAULT;
   return Math.min(Math.max(intervalMs * SILENCE_INTERVALS, SILENCE_MS_MIN), SILENCE_MS_MAX);
@@ -27,7 +27,7 @@ export class SilenceWatch {
   #heardMs: number;
   #ended = new AbortController();
 
-  /** Starts with the wait for SUBSCRIBED. */
+  /** Starts the timeout for the SUBSCRIBED event. */
   constructor(master: string, clock: Clock, session: Session) {
     this.#master = master;
     this.#clock = clock;
@@ -36,12 +36,12 @@ export class SilenceWatch {
     void this.#watch(FIRST_EVENT_MS, 'timeout', this.#ended.signal);
   }
 
-  /** The master has sent something. */
+  /** Resets the timeout. Call this whenever data arrives from the master. */
   heard(): void {
     this.#heardMs = this.#clock.monotonicMs();
   }
 
-  /** The master sends heartbeats from this moment, at this interval. */
+  /** Switches to a timeout based on the master's heartbeat interval. */
   subscribed(intervalSeconds: number | undefined): void {
     this.end();
     this.heard();
@@ -54,8 +54,8 @@ export class SilenceWatch {
   }
 
   /**
-   * Checks twice before it drops the session: when this process was stopped for a while, its timers fire before it
-   * has read what arrived in the meantime.
+   * Checks twice before dropping the session. If this process was suspended, its timers fire before it has read the
+   * data that arrived in the meantime.
    */
   async #watch(limitMs: number, code: 'timeout' | 'heartbeat-missed', ended: AbortSignal): Promise<void> {
     for (let isSecondCheck = false; ; ) {

@@ -8,19 +8,19 @@ import { SCHEDULER_PATH } from './scheduler-stream.ts';
 import type { Session } from './session.ts';
 import type { Call, UnreadableOffer } from './wire.ts';
 
-/** Milliseconds for one call and its answer. */
+/** Timeout for one call, including reading the response. */
 export const CALL_DEADLINE_MS = 10_000;
-/** Seconds for which the master does not offer the same resources again after an unreadable offer. */
+/** The `refuse_seconds` filter used when declining a malformed offer. */
 const UNREADABLE_REFUSED_S = 3600;
 
 /**
- * What a master answers when it has lost our stream, but a proxy between us keeps the connection open, for example
- * after another master was elected behind the same address. When another scheduler takes over the stream, the master
- * sends an ERROR event instead.
+ * Matches the error that a master returns when it no longer knows our subscription. A proxy can keep the stream open in
+ * that case, for example after a master failover behind the same address. A takeover by another scheduler is reported
+ * with an ERROR event instead.
  */
 const NOT_SUBSCRIBED = /^Framework (is not subscribed|cannot be found)/;
 
-/** A subscription that a master has accepted. All calls go to this master, with the ID of the stream. */
+/** An accepted subscription. All calls carry its stream ID and go to the master that accepted it. */
 export class Subscription {
   readonly #link: MasterLink;
   readonly #master: string;
@@ -29,7 +29,7 @@ export class Subscription {
   readonly #session: Session;
   readonly #lifetime: AbortSignal;
 
-  /** @param accepted `lifetime` aborts when the scheduler stops. A call may outlive the session, but not that. */
+  /** Closing the session does not cancel pending calls. `accepted.lifetime` cancels them on scheduler shutdown. */
   constructor(
     link: MasterLink,
     accepted: {
@@ -48,12 +48,11 @@ export class Subscription {
     this.#lifetime = accepted.lifetime;
   }
 
-  /** Ends the session with this error. */
   drop(error: MesosError): void {
     this.#session.drop(error);
   }
 
-  /** Sends one call. Rejects with a {@link MesosError}; the master may have received the call nevertheless. */
+  /** Sends one call. Even if this rejects with a {@link MesosError}, the master may have received the call. */
   async send(call: Call): Promise<void> {
     try {
       await this.#request(call);
@@ -63,11 +62,11 @@ export class Subscription {
     }
   }
 
-  /** Declines offers that cannot be read: the master never takes back an offer that is not answered. */
+  /** Declines malformed offers, which would otherwise stay outstanding forever. */
   declineUnreadable(offers: readonly UnreadableOffer[], log: Logger): void {
     const [first] = offers;
     if (first === undefined) return;
-    log.warn('offers that cannot be read are declined', { offers: offers.length, problem: first.problem });
+    log.warn('declining malformed offers', { offers: offers.length, problem: first.problem });
     const offerIds = offers.flatMap(({ id }) => id ?? []);
     if (offerIds.length === 0) return;
     const filters = { refuse_seconds: UNREADABLE_REFUSED_S };
@@ -78,7 +77,7 @@ export class Subscription {
     const base = this.#master;
     const deadline = startDeadline(this.#link.clock, CALL_DEADLINE_MS, this.#lifetime);
     try {
-      const answer = await requestMaster(
+      const response = await requestMaster(
         this.#link,
         {
           base,
@@ -90,30 +89,30 @@ export class Subscription {
         },
         deadline.signal,
       );
-      const body = await readText(answer, REFUSAL_BYTES_MAX, deadline.signal, true);
-      answer.close();
-      if (answer.status === 202 || answer.status === 200) return;
-      if (isRedirect(answer.status)) {
+      const body = await readText(response, REFUSAL_BYTES_MAX, deadline.signal, true);
+      response.close();
+      if (response.status === 202 || response.status === 200) return;
+      if (isRedirect(response.status)) {
         this.drop(new MesosError('connection-lost', `${base} is no longer the leading master`));
         throw new MesosError('connection-lost', `${call.type}: ${base} is no longer the leading master`);
       }
       if (NOT_SUBSCRIBED.test(body)) {
         this.drop(new MesosError('connection-lost', `${base} no longer knows the subscription`));
       }
-      throw refusalOf(base, answer.status, body);
+      throw refusalOf(base, response.status, body);
     } finally {
       deadline.cancel();
     }
   }
 
   /**
-   * Ends the session if a call that answers offers was lost. A master takes back the offers of an ended subscription,
-   * but otherwise waits for the answer forever, unless it was started with `--offer_timeout`.
+   * Closes the session if an ACCEPT or DECLINE call may have been lost, so that the master rescinds the offers.
+   * Otherwise the offers would stay outstanding forever, unless the master runs with `--offer_timeout`.
    */
   #releaseOffers(call: Call, error: unknown): void {
     if (call.type !== 'ACCEPT' && call.type !== 'DECLINE') return;
     if (!(error instanceof MesosError) || error.code === 'bad-call' || error.code === 'aborted') return;
-    const message = `${this.#master} may not have received the answer to its offers (${call.type}: ${error.message})`;
+    const message = `${this.#master} may not have received our response to its offers (${call.type}: ${error.message})`;
     this.drop(new MesosError('connection-lost', message, { cause: error }));
   }
 }

@@ -1,8 +1,8 @@
 import { anyOf, flag, isRecord, listOf, number, oneOf, record, text } from './shape.ts';
 
 /**
- * A shape for each type of `wire.ts` that masters send. Masters omit the value of an enum if their v1 API does not
- * know it, even if the field is required: 1.9 to 1.11 do this with `QUOTA_V2`.
+ * Validators for the `wire.ts` types that masters send. A master omits an enum field, even a required one, if its v1
+ * API does not define the value. For example, Mesos 1.9 to 1.11 omit `QUOTA_V2`.
  */
 
 export const valueShape = record({ required: { value: text } });
@@ -35,12 +35,12 @@ const resource = record({
 });
 
 /**
- * Omits resources that cannot be read, except those that may belong to a member: if the volume were missing, the data
- * would seem lost.
+ * Drops malformed resources, unless they may belong to a member. Dropping a member's volume would make its data appear
+ * to be lost.
  */
 export const resourcesShape = listOf(resource, (value) => !mayBeOurs(value));
 
-/** The resources of members are dynamically reserved or have a volume. */
+/** A resource may belong to a member if it is dynamically reserved or has a volume. */
 function mayBeOurs(value: unknown): boolean {
   if (!isRecord(value) || typeof value['type'] !== 'string') return false;
   const { disk, reservations } = value;
@@ -48,7 +48,7 @@ function mayBeOurs(value: unknown): boolean {
   return isRecord(disk) || (Array.isArray(reservations) && reservations.some(isDynamic));
 }
 
-/** The field that holds the value of an attribute of each type. */
+/** Maps each attribute type to the field that holds its value. */
 const VALUE_FIELDS = new Map([
   ['SCALAR', 'scalar'],
   ['RANGES', 'ranges'],
@@ -73,7 +73,7 @@ const address = record({ required: { port: number }, optional: { hostname: text,
 
 export const offerShape = record({
   required: { id: valueShape, agent_id: valueShape, hostname: text },
-  // If the address has changed, it is another agent.
+  // The address must be valid because it is used to identify the agent.
   decisive: { url: record({ required: { address } }) },
   lists: { resources: resourcesShape },
   optional: { attributes: attributesShape, domain: domainShape, unavailability },

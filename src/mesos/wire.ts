@@ -1,9 +1,9 @@
 /**
- * The messages of the Mesos v1 API (scheduler and operator, as JSON) that this project uses. Field names are those of
- * the protobuf files `include/mesos/v1/{mesos,scheduler/scheduler,master/master}.proto` in Mesos 1.9 and later.
- * Masters also send fields that are not listed here; they are ignored.
+ * The JSON messages of the Mesos v1 scheduler and operator APIs that this project uses. Field names follow
+ * `include/mesos/v1/{mesos,scheduler/scheduler,master/master}.proto` in Mesos 1.9 and later. Fields that are not listed
+ * here are ignored.
  *
- * The file is long because it is one set of types that refer to each other, without any code.
+ * The types are kept in one long file because they refer to each other.
  */
 
 export interface Value {
@@ -52,7 +52,7 @@ export interface Resource {
   readonly allocation_info?: { readonly role?: string };
   readonly reservations?: readonly ReservationInfo[];
   readonly disk?: DiskInfo;
-  /** Only for resources of a resource provider (CSI), not for the agent's own. */
+  /** Set only if the resource comes from a resource provider (CSI) rather than from the agent itself. */
   readonly provider_id?: Value;
 }
 
@@ -131,7 +131,7 @@ export interface TaskStatus {
 
 /** A status from a master. Newer masters may send states that are not in {@link TASK_STATES}. */
 export type ReceivedTaskStatus = Omit<TaskStatus, 'state' | 'source'> & {
-  /** `UNKNOWN` if the master's v1 API does not know it. */
+  /** `UNKNOWN` if the master omitted the state because its v1 API does not define it. */
   readonly state: string;
   readonly source?: string;
 };
@@ -170,7 +170,7 @@ export interface HealthCheck {
   readonly grace_period_seconds?: number;
 }
 
-/** A check whose result is only reported. */
+/** A check whose result Mesos reports but never acts on. */
 export interface CheckInfo {
   readonly type: 'TCP' | 'HTTP' | 'COMMAND';
   readonly tcp?: { readonly port: number };
@@ -231,7 +231,7 @@ export interface ContainerInfo {
   readonly network_infos?: readonly unknown[];
 }
 
-/** The executor of task groups. Groups with the same one share it. */
+/** The executor of a task group. Groups with identical `ExecutorInfo` share one executor. */
 export interface ExecutorInfo {
   readonly type?: 'DEFAULT' | 'CUSTOM';
   readonly executor_id: Value;
@@ -289,7 +289,7 @@ export interface Filters {
   readonly refuse_seconds?: number;
 }
 
-/** Calls other than SUBSCRIBE; the connection adds `framework_id`. */
+/** All calls except SUBSCRIBE. The connection adds `framework_id`. */
 export type Call =
   | { readonly type: 'TEARDOWN' }
   | {
@@ -372,7 +372,7 @@ export interface MasterInfo {
 
 export interface OperationStatus {
   readonly operation_id?: Value;
-  /** `UNKNOWN` if the master's v1 API does not know it. */
+  /** `UNKNOWN` if the master omitted the state because its v1 API does not define it. */
   readonly state: string;
   readonly message?: string;
   readonly uuid?: Value;
@@ -387,13 +387,13 @@ export interface InverseOffer {
 }
 
 export interface UnreadableOffer {
-  /** `null` if it cannot be read either. */
+  /** `null` if the offer ID is malformed too. */
   readonly id: Value | null;
-  /** For people. */
+  /** A human-readable description of the validation error. */
   readonly problem: string;
 }
 
-/** Events of the scheduler stream. Events with other types, and those that cannot be read, become `UNKNOWN`. */
+/** Events of the scheduler stream. Malformed events and unrecognized types become `UNKNOWN`. */
 export type SchedulerEvent =
   | {
       readonly type: 'SUBSCRIBED';
@@ -406,7 +406,7 @@ export type SchedulerEvent =
   | {
       readonly type: 'OFFERS';
       readonly offers: { readonly offers: readonly Offer[] };
-      /** Offers that cannot be read; missing if there are none. */
+      /** The malformed offers, if any. */
       readonly unreadable?: readonly UnreadableOffer[];
     }
   | {

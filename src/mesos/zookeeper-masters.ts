@@ -13,23 +13,21 @@ export interface ZooKeeperMastersOptions {
   readonly zooKeeper: ZooKeeper;
   /** The path at which the masters elect their leader, usually `/mesos`. */
   readonly path: string;
-  /** The scheme of the masters' URLs, which is not in their nodes. Default http. */
+  /** The masters' URL scheme, which ZooKeeper does not store. Defaults to `http`. */
   readonly scheme?: 'http' | 'https';
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-/** Milliseconds to wait for ZooKeeper before the last known leader is used. */
+/** How long to wait for ZooKeeper before falling back to the last known leader. */
 const SESSION_MS = 5_000;
-/** Milliseconds between two attempts to watch the election. */
+/** Delay before retrying a failed watch on the election. */
 const RETRY_MS = 500;
-/** Attempts to read the leader's node, which may disappear after the list of nodes was read. */
+/** Maximum attempts to read the leader's node, which may disappear between being listed and being read. */
 const READS_MAX = 5;
-/**
- * The node of a candidate, such as `json.info_0000000001`. There are other nodes beside them, such as `log_replicas`.
- */
+/** Matches candidate nodes such as `json.info_0000000001`, but not siblings such as `log_replicas`. */
 const CANDIDATE = /^json\.info_(\d{10})$/;
-/** The node of a master before 0.24, with a protocol buffer. */
+/** Matches the protobuf-encoded nodes that Mesos wrote before 0.24. */
 const OLD_CANDIDATE = /^info_\d{10}$/;
 
 /** The content of a node: `MasterInfo` as JSON. Only newer masters write `address`. */
@@ -41,10 +39,10 @@ const masterInfoSchema = z.object({
   port: z.number().optional(),
 });
 
-/** Reads the leader from the masters' election in ZooKeeper: it has the node with the lowest number. */
+/** Finds the leading master in ZooKeeper. The leader owns the election node with the lowest sequence number. */
 export function createZooKeeperMasters(options: ZooKeeperMastersOptions): MasterSource {
   const { zooKeeper, clock, log } = options;
-  /** Used while ZooKeeper is not available. */
+  /** The last known leader, used while ZooKeeper is unavailable. */
   let known: Leader | null = null;
 
   return {
@@ -56,7 +54,10 @@ export function createZooKeeperMasters(options: ZooKeeperMastersOptions): Master
           throw new MesosError('aborted', 'the search for the master was cancelled', { cause: error });
         if (!(error instanceof ZooKeeperError)) throw error;
         if (known === null || !isTransient(error)) throw notReadable(options.path, error);
-        log.warn('leader not read from zookeeper', { reason: error.message, last: known.bases[0] });
+        log.warn('cannot read the leading master from zookeeper', {
+          reason: error.message,
+          last: known.bases[0],
+        });
       }
       return known.bases;
     },
@@ -104,11 +105,11 @@ async function readLeader(
 }
 
 function candidatesOf(names: readonly string[]): readonly string[] {
-  // The numbers have ten digits, so sorting the names sorts the numbers.
+  // Sequence numbers are zero-padded to ten digits, so a string sort orders them correctly.
   return names.filter((name) => CANDIDATE.test(name)).sort();
 }
 
-/** The IP address comes first because it does not need DNS; with TLS the name, because certificates contain names. */
+/** Prefers the IP address, which needs no DNS lookup. With TLS, prefers the host name to match the certificate. */
 function basesOf(path: string, data: Uint8Array, scheme: 'http' | 'https'): readonly string[] {
   let info: z.infer<typeof masterInfoSchema>;
   try {
@@ -145,7 +146,7 @@ function noLeader(path: string, names: readonly string[]): MesosError {
     );
   }
   return new MesosError('no-master', `there is no leading Mesos master at ${path} in ZooKeeper`, {
-    hint: 'Check that this is the path in the masters’ own --zk option.',
+    hint: 'Check that the path matches the masters’ own --zk option.',
   });
 }
 

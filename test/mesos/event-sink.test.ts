@@ -6,7 +6,7 @@ import { parseEvent } from '../../src/mesos/parse-event.ts';
 import type { SchedulerEvent } from '../../src/mesos/wire.ts';
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
-/** Makes a record so long that its offers are parsed one by one. */
+/** Padding that makes a record large enough for its offers to be parsed incrementally. */
 const PADDING = 'x'.repeat(PIECEMEAL_BYTES_MIN);
 
 function offer(id: string, hostname = 'agent'): Record<string, unknown> {
@@ -73,7 +73,7 @@ describe('a large OFFERS event', () => {
   it.each([
     ['no offers', []],
     ['one offer', [offer('a')]],
-  ])('may have %s and arrive byte by byte at its start and end', (_what, offers) => {
+  ])('is parsed with %s when its first and last bytes arrive one at a time', (_what, offers) => {
     const record = encode(
       `${JSON.stringify({ type: 'OFFERS', offers: { offers } }).slice(0, -1)}${' '.repeat(PIECEMEAL_BYTES_MIN)}}`,
     );
@@ -118,13 +118,13 @@ describe('a large OFFERS event', () => {
     expect(failureOf(record)).toContain(message);
   });
 
-  it('lists the offers that cannot be read separately', () => {
+  it('lists malformed offers separately', () => {
     const record = eventOf([offer('a', PADDING), { id: { value: 'b' } }, { hostname: 'c' }, offer('d')]);
     expect(parseEvent(record)).toMatchObject({ unreadable: [{ id: { value: 'b' } }, { id: null }] });
     expect(through(record, [17, 70, 300_000])).toEqual(parseEvent(record));
   });
 
-  it('of several megabytes becomes several events before it is complete', () => {
+  it('is emitted in batches while it is still arriving', () => {
     const record = eventOf(Array.from({ length: 40 }, (_, at) => offer(`${at}`, PADDING)));
     const sink = createEventSink(record.length);
     const arrived: number[] = [];
@@ -139,7 +139,7 @@ describe('a large OFFERS event', () => {
     expect(Math.max(...arrived)).toBeLessThanOrEqual(9);
   });
 
-  it('is rejected if one offer does not end', () => {
+  it('is rejected if an offer is never terminated', () => {
     const record = encode(`{"type":"OFFERS","offers":{"offers":[{"a":"${'x'.repeat(9 * 1024 * 1024)}"}]}}`);
     const sink = createEventSink(record.length);
     const pieces = Array.from({ length: 40 }, (_, at) =>

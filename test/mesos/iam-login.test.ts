@@ -25,7 +25,7 @@ interface World {
   readonly clock: VirtualClock;
   readonly network: Network;
   readonly headers: MasterHeaders;
-  /** The answer of the identity service. Default: a token for one hour. */
+  /** The identity service's response. Defaults to a token that is valid for one hour. */
   answer: (login: number) => MemoryResponse | Promise<MemoryResponse>;
   readonly logins: () => number;
   /** The token in the headers. */
@@ -49,7 +49,7 @@ function world(): World {
   return made;
 }
 
-/** An answer with a token that contains its end. */
+/** A successful login response whose token expires at `endMs`. */
 function granted(name: string, endMs: number | null): MemoryResponse {
   const payload = endMs === null ? {} : { exp: endMs / 1000 };
   const token = `${name}.${Buffer.from(JSON.stringify(payload)).toString('base64url')}.s`;
@@ -57,7 +57,7 @@ function granted(name: string, endMs: number | null): MemoryResponse {
 }
 
 describe('a login', () => {
-  it('sends the account and a signed request, and uses the token from the answer', async () => {
+  it('sends the account and a signed request, and uses the token from the response', async () => {
     const { network, token } = world();
     expect(await token()).toMatch(/^token=token-1\./);
     const [request] = network.requests;
@@ -109,9 +109,9 @@ describe('a login', () => {
   });
 
   it.each([
-    ['a token without an end', null, 300_000],
-    ['one that has expired according to our clock', -HOUR_MS, 60_000],
-    ['one that is valid for ten years', 10 * 365 * 24 * HOUR_MS, 7 * 24 * HOUR_MS],
+    ['a token without an expiry time', null, 300_000],
+    ['a token that has expired according to our clock', -HOUR_MS, 60_000],
+    ['a token that is valid for ten years', 10 * 365 * 24 * HOUR_MS, 7 * 24 * HOUR_MS],
   ])('limits the lifetime of %s', async (_what, lifeMs, usedMs) => {
     const made = world();
     made.answer = (login) => granted(`t${login}`, lifeMs === null ? null : made.clock.wallMs() + lifeMs);
@@ -127,9 +127,9 @@ describe('a login', () => {
 
 describe('a login that fails', () => {
   it.each([
-    ['refused', { status: 401, body: 'no' }, 'refused-login', 'refuses the login of etcd with status 401'],
+    ['refused', { status: 401, body: 'no' }, 'refused-login', 'rejected the login of etcd with status 401'],
     ['forbidden', { status: 403, body: 'no' }, 'refused-login', '403'],
-    ['an outage', { status: 503, body: 'later' }, 'login-failed', 'answers 503'],
+    ['an outage', { status: 503, body: 'later' }, 'login-failed', 'returned status 503'],
     ['no JSON', { status: 200, body: '<html>' }, 'login-failed', 'without a token'],
     ['no token', { status: 200, body: '{"token":7}' }, 'login-failed', 'without a token'],
     [
@@ -153,7 +153,7 @@ describe('a login that fails', () => {
     });
   });
 
-  it('because no answer arrives ends at its deadline', async () => {
+  it('times out if no response arrives', async () => {
     const made = world();
     made.answer = () => new Promise(() => {});
     const startMs = made.clock.monotonicMs();
@@ -161,7 +161,7 @@ describe('a login that fails', () => {
     expect(made.clock.monotonicMs() - startMs).toBe(LOGIN_DEADLINE_MS);
   });
 
-  it('is not repeated immediately, even for several requests', async () => {
+  it('is not retried immediately, even for several requests', async () => {
     const made = world();
     made.answer = () => ({ status: 503 });
     for (let at = 0; at < 5; at += 1)
@@ -194,7 +194,7 @@ describe('a login that fails', () => {
 });
 
 describe('a token that a master refuses', () => {
-  it('is renewed, but not if it is new', async () => {
+  it('is renewed unless it was just issued', async () => {
     const { clock, headers, token, logins } = world();
     const refused = await clock.during(headers());
     await clock.advance(RENEW_APART_MS);

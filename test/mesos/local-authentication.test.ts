@@ -18,7 +18,7 @@ import { createByteStream, type MemoryHandler, type MemoryResponse } from '../si
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { createNetwork, createRecordedLog } from './network.ts';
 
-/** Credentials against the local master, whose refusals match recordings of Mesos. */
+/** Tests authentication against the local master, whose error responses match those recorded from a real Mesos. */
 
 const INFO = frameworkInfoOf({ ...CONFIG.framework, principal: 'etcd' });
 const M1 = 'http://m1:5050';
@@ -146,7 +146,7 @@ describe('a master that requires credentials', () => {
     });
   });
 
-  it('accepts a service account, also with a new token after the first became invalid', async () => {
+  it('accepts a service account, including after its token was renewed', async () => {
     const { clock, events, connection, tokens, network } = world((made) =>
       createIamHeaders({ transport: made.network.transport, clock: made.clock, account: account('etcd') }),
     );

@@ -9,7 +9,7 @@ import {
   type MemoryResponse,
 } from '../sim/memory-transport.ts';
 
-/** Servers in memory, by their origin such as `http://m1:5050`. Connections to other origins are refused. */
+/** In-memory servers, keyed by origin such as `http://m1:5050`. Connections to other origins are refused. */
 export interface Network {
   readonly transport: HttpTransport;
   /** All requests that reached a server, in order. */
@@ -38,7 +38,7 @@ export function createNetwork(): Network {
   };
 }
 
-/** The stream of a subscription, as the master writes it. */
+/** The master's end of a subscription stream. */
 export interface ServedStream extends ByteStream {
   send(...events: readonly object[]): void;
 }

@@ -57,7 +57,7 @@ const TASK = {
 };
 
 describe('the operator client', () => {
-  it('sends a POST request, and returns the answer with its unknown fields', async () => {
+  it('sends a POST request, and returns the response including its unknown fields', async () => {
     const world = start((network) =>
       network.serve(M1, json({ type: 'GET_AGENTS', get_agents: { agents: [AGENT] } })),
     );
@@ -97,7 +97,7 @@ describe('the operator client', () => {
   });
 
   it('reads the quotas of roles, and omits amounts that are not numbers', async () => {
-    // As Mesos 1.9 to 1.11 return them.
+    // A quota in the format that Mesos 1.9 to 1.11 return.
     const quota = {
       role: 'dev',
       guarantee: {},
@@ -113,7 +113,7 @@ describe('the operator client', () => {
     expect(world.network.requests.at(-1)).toMatchObject({ method: 'GET', url: `${M1}/roles` });
   });
 
-  it('accepts the answer of a master that has no data yet', async () => {
+  it('accepts a response from a master that has no data yet', async () => {
     const world = start((network) => network.serve(M1, json({ type: 'GET_AGENTS' })));
     expect(await world.client.getAgents(world.signal)).toEqual({ agents: [], recovered_agents: [] });
   });
@@ -154,7 +154,7 @@ describe('the operator client', () => {
     ]);
   });
 
-  it('rejects an answer with an unreadable agent, which would seem absent otherwise', async () => {
+  it('rejects a response with a malformed agent instead of dropping the agent', async () => {
     const volume = {
       name: 'disk',
       type: 'SCALAR',
@@ -175,7 +175,7 @@ describe('the operator client', () => {
     [400, 'bad-call'],
     [401, 'refused-unauthenticated'],
     [403, 'refused-forbidden'],
-  ])('rejects an answer with status %i with %s, and does not try another master', async (status, code) => {
+  ])('reports status %i as %s, and does not try another master', async (status, code) => {
     const world = start((network) => {
       network.serve(M1, () => ({ status, body: 'Agent not found' }));
       network.serve(M2, () => ({ status: 200 }));
@@ -227,7 +227,7 @@ describe('the operator client', () => {
     }
   });
 
-  it('reports the problem of an answer', async () => {
+  it('reports why a response is invalid', async () => {
     const answers: [MemoryHandler, object][] = [
       [() => ({ status: 200, body: '<html>' }), { code: 'not-mesos' }],
       [() => ({ status: 200, body: '[]' }), { code: 'not-mesos' }],

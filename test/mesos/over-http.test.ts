@@ -15,7 +15,7 @@ import {
   subscribedEvent,
 } from './network.ts';
 
-/** Tests the client with real sockets and real time. All details are tested in memory. */
+/** Tests the client with real sockets and a real clock. The in-memory tests cover the edge cases. */
 
 const cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {

@@ -96,17 +96,17 @@ describe('parseEvent', () => {
     [{ type: 'SUBSCRIBED', subscribed: {} }, 'subscribed.framework_id is missing'],
     [
       { type: 'SUBSCRIBED', subscribed: { framework_id: { value: 7 } } },
-      'subscribed.framework_id.value must be a string, is 7',
+      'subscribed.framework_id.value must be a string, but is 7',
     ],
   ])('rejects SUBSCRIBED without the framework’s ID: %j', (event, message) => {
     expect(problemOf(encode(event))).toContain(message);
   });
 
   it.each([
-    [{ type: 'RESCIND', rescind: { offer_id: 'O1' } }, 'rescind.offer_id must be an object, is "O1"'],
+    [{ type: 'RESCIND', rescind: { offer_id: 'O1' } }, 'rescind.offer_id must be an object, but is "O1"'],
     [{ type: 'UPDATE', update: { status: { state: 'TASK_LOST' } } }, 'update.status.task_id is missing'],
     [{ type: 'ERROR', error: {} }, 'error.message is missing'],
-  ])('returns a useless event as UNKNOWN, with the problem: %j', (event, message) => {
+  ])('returns a malformed event as UNKNOWN, with the problem: %j', (event, message) => {
     expect(parse(event)).toEqual({
       type: 'UNKNOWN',
       name: event.type,
@@ -182,7 +182,7 @@ describe('an offer with an unknown part', () => {
       { attributes: [{ name: 'rack', type: 'TEXT', text: { value: 'r1' } }] },
     ],
     ['an unreadable domain', { domain: { fault_domain: { region: {} } } }, { domain: {} }],
-  ])('is accepted without it: %s', (_what, odd, read) => {
+  ])('is accepted with that part dropped: %s', (_what, odd, read) => {
     expect(offered({ ...OFFER, ...odd })).toEqual({
       type: 'OFFERS',
       offers: { offers: [OFFER, { ...OFFER, ...read }] },
@@ -197,7 +197,7 @@ describe('an offer with an unknown part', () => {
 
   it.each([
     [
-      'if a volume cannot be read: without it the data would seem lost',
+      'if a volume is malformed, because dropping it would make the data appear lost',
       {
         resources: [
           { name: 'disk', type: 'SCALAR', scalar: { value: 9 }, reservations, disk: { persistence: {} } },

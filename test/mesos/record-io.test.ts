@@ -46,7 +46,7 @@ describe('the RecordIO decoder', () => {
     );
   });
 
-  it('returns any bytes, even if each arrives alone', () => {
+  it('decodes arbitrary data that arrives one byte at a time', () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 5 }), (records) => {
         const stream = Buffer.concat(records.map((record) => encodeRecord(record)));
@@ -118,7 +118,7 @@ describe('the RecordIO decoder', () => {
     const decoders = Array.from({ length: 200 }, () => createRecordDecoder(createBytesSink));
     const beforeBytes = process.memoryUsage().arrayBuffers;
     for (const decoder of decoders) decoder.push(encode(`${RECORD_BYTES_MAX}\nx`), () => {});
-    // 200 of the largest records would be 12.5 GiB.
+    // Preallocating 200 records of the maximum size would take 12.5 GiB.
     expect(process.memoryUsage().arrayBuffers - beforeBytes).toBeLessThan(64 * 1024 * 1024);
     expect(decoders.map((decoder) => decoder.pendingBytes)).toEqual(decoders.map(() => 10));
   });

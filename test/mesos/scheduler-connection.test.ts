@@ -38,7 +38,7 @@ interface World {
   readonly network: Network;
   readonly events: readonly ConnectionEvent[];
   readonly connection: SchedulerConnection;
-  /** The result of `run`; `null` while it runs. */
+  /** The result of `run`, or `null` while it is still running. */
   readonly end: () => { readonly error: unknown } | null;
   readonly stop: () => Promise<void>;
   readonly kinds: () => readonly string[];
@@ -90,7 +90,7 @@ function start(
   };
 }
 
-/** A master that accepts every SUBSCRIBE with a new stream, and every call. */
+/** A master that accepts all calls and opens a new stream for each SUBSCRIBE. */
 function createMaster(streamIdPrefix = 'stream'): {
   handler: MemoryHandler;
   streams: ServedStream[];
@@ -257,7 +257,7 @@ describe('subscribing', () => {
     expect(events.map((event) => event.kind)).toEqual(['subscribed']);
   });
 
-  it('rejects if the receiver of events throws, and does not treat this as a lost connection', async () => {
+  it('rejects if the event handler throws, and does not treat this as a lost connection', async () => {
     const master = createMaster();
     const world = start((network) => network.serve(M1, master.handler), {
       onEvent: () => {
@@ -289,7 +289,7 @@ describe('calls', () => {
     await world.stop();
   });
 
-  it('are rejected without a subscription: before the first, after a loss, after the end', async () => {
+  it('are rejected before subscribing, after a disconnect, and after stopping', async () => {
     const stream = createServedStream();
     const world = start((network) => network.serve(M1, () => streamAnswer(stream)));
     const suppress = (): Promise<void> => world.connection.call({ type: 'SUPPRESS' });
@@ -315,29 +315,26 @@ describe('calls', () => {
     [500, 'no-master'],
     [503, 'no-master'],
     [203, 'not-mesos'],
-  ])(
-    'answered with %i reject with %s and the text of the master, and the subscription stays',
-    async (status, code) => {
-      const master = createMaster();
-      const world = start((network) =>
-        network.serve(M1, (request) =>
-          request.headers['mesos-stream-id'] === undefined
-            ? master.handler(request)
-            : { status, body: 'because\n  so' },
-        ),
-      );
-      await world.clock.settle();
-      const call = world.connection.call({ type: 'SUPPRESS' });
-      await expect(call).rejects.toMatchObject({ code, message: expect.stringContaining('because so') });
-      expect(world.kinds()).toEqual(['subscribed']);
-      await world.stop();
-    },
-  );
+  ])('report status %i as %s with the master’s message, and keep the subscription', async (status, code) => {
+    const master = createMaster();
+    const world = start((network) =>
+      network.serve(M1, (request) =>
+        request.headers['mesos-stream-id'] === undefined
+          ? master.handler(request)
+          : { status, body: 'because\n  so' },
+      ),
+    );
+    await world.clock.settle();
+    const call = world.connection.call({ type: 'SUPPRESS' });
+    await expect(call).rejects.toMatchObject({ code, message: expect.stringContaining('because so') });
+    expect(world.kinds()).toEqual(['subscribed']);
+    await world.stop();
+  });
 
   it.each([
     [403, 'Framework is not subscribed'],
     [400, 'Framework cannot be found'],
-  ])('answered with %i %s show that the master lost the stream: we subscribe again', async (status, body) => {
+  ])('trigger a new subscription if the master responds with %i %s', async (status, body) => {
     const master = createMaster();
     const world = start((network) =>
       network.serve(M1, (request) =>
@@ -352,7 +349,7 @@ describe('calls', () => {
     await world.stop();
   });
 
-  it('have a deadline, and read at most 64 KiB of an error answer', async () => {
+  it('have a deadline, and read at most 64 KiB of an error response', async () => {
     const master = createMaster();
     const silent = createByteStream();
     const huge = createByteStream();
@@ -377,7 +374,7 @@ describe('calls', () => {
     await world.stop();
   });
 
-  it('are cancelled if no answer arrives, and when the connection stops', async () => {
+  it('are cancelled if no response arrives, and when the connection stops', async () => {
     const master = createMaster();
     const world = start((network) =>
       network.serve(M1, (request) =>
@@ -404,7 +401,7 @@ describe('calls', () => {
     [{ type: 'DECLINE', decline: { offer_ids: [{ value: 'O1' }] } }, 400, []],
     [{ type: 'REVIVE' }, 503, []],
   ])(
-    'that answer offers and are lost end the subscription, because only then Mesos takes the offers back',
+    'close the subscription if an ACCEPT or DECLINE is lost, so that Mesos rescinds the offers',
     async (call, status, kinds) => {
       const master = createMaster();
       const world = start((network) =>
@@ -420,7 +417,7 @@ describe('calls', () => {
     },
   );
 
-  it('that are redirected show that another master leads: we subscribe there immediately', async () => {
+  it('trigger an immediate subscription to the new leader if they are redirected', async () => {
     const old = createMaster();
     const next = createMaster('next');
     let leads = true;
@@ -447,7 +444,7 @@ describe('calls', () => {
     await world.stop();
   });
 
-  it('of type TEARDOWN end the connection, whether their answer or the end of the stream arrives first', async () => {
+  it('close the connection after TEARDOWN, whether the response or the end of the stream comes first', async () => {
     for (const streamFirst of [true, false]) {
       const master = createMaster();
       const world = start((network) =>
@@ -477,7 +474,7 @@ describe('a silent master', () => {
     [-3, 37_500],
     [100_000, 120_000],
   ])(
-    'that announced a heartbeat every %d s is lost after %d ms and a second check',
+    'with a heartbeat interval of %d s times out after %d ms and a second check',
     async (seconds, silenceMs) => {
       const stream = createServedStream();
       const world = start((network) => network.serve(M1, () => streamAnswer(stream)), {}, 'm1');
@@ -492,7 +489,7 @@ describe('a silent master', () => {
     },
   );
 
-  it('is not lost while it sends anything', async () => {
+  it('does not time out as long as any data arrives', async () => {
     const stream = createServedStream();
     const world = start((network) => network.serve(M1, () => streamAnswer(stream)), {}, 'm1');
     stream.send(subscribedEvent());
@@ -505,7 +502,7 @@ describe('a silent master', () => {
     await world.stop();
   });
 
-  it('is not lost if this process was stopped for a while and has heartbeats to read', async () => {
+  it('does not time out if this process was suspended and has unread heartbeats', async () => {
     const stream = createServedStream();
     const world = start((network) => network.serve(M1, () => streamAnswer(stream)), {}, 'm1');
     stream.send(subscribedEvent());
@@ -517,7 +514,7 @@ describe('a silent master', () => {
     await world.stop();
   });
 
-  it('is lost if it never sends SUBSCRIBED', async () => {
+  it('times out if it never sends SUBSCRIBED', async () => {
     const stream = createServedStream();
     const world = start((network) => network.serve(M1, () => streamAnswer(stream)), {}, 'm1');
     await world.clock.advance(FIRST_EVENT_MS + 250);
@@ -526,7 +523,7 @@ describe('a silent master', () => {
     await world.stop();
   });
 
-  it('is lost if it never answers, and the next one is tried', async () => {
+  it('times out if it never responds, and the next master is tried', async () => {
     const master = createMaster();
     const world = start((network) => {
       network.serve(M1, () => new Promise(() => {}));
@@ -540,7 +537,7 @@ describe('a silent master', () => {
     await world.stop();
   });
 
-  it('is lost if it never completes a record', async () => {
+  it('times out if it never completes a record', async () => {
     const stream = createServedStream();
     const world = start((network) => network.serve(M1, () => streamAnswer(stream)), {}, 'm1');
     stream.send(subscribedEvent());
@@ -557,7 +554,7 @@ describe('a silent master', () => {
 });
 
 describe('retrying', () => {
-  it('waits longer each time, up to a maximum, for a random part of the time', async () => {
+  it('uses capped exponential backoff with jitter', async () => {
     const random = { value: 0 };
     const world = start(() => {}, { random: { next: () => random.value } });
     const retries: number[] = [];
@@ -574,7 +571,7 @@ describe('retrying', () => {
     await world.stop();
   });
 
-  it('starts with short waits again after a subscription that lasted, but not after a short one', async () => {
+  it('resets the backoff only after a long-lived subscription', async () => {
     const master = createMaster();
     const world = start((network) => network.serve(M1, master.handler), {}, 'm1');
     const retryMsAfterHolding = async (heldMs: number): Promise<number> => {
@@ -598,7 +595,7 @@ describe('retrying', () => {
     await world.clock.settle();
     expect(lastError(world)).toMatchObject({ code: 'no-master' });
     expect(lastError(world).message).toContain(`no connection to ${M1}`);
-    expect(lastError(world).message).toContain(`${M2} answers 503: No leader elected`);
+    expect(lastError(world).message).toContain(`${M2} returned status 503: No leader elected`);
     await world.stop();
   });
 
@@ -738,7 +735,7 @@ describe('a rejected subscription', () => {
     await world.stop();
   });
 
-  it('is reported even if its text never ends or never arrives', async () => {
+  it('is reported even if the response body never ends or never arrives', async () => {
     const huge = createByteStream();
     for (let chunk = 0; chunk < 100; chunk += 1) huge.push('x'.repeat(1024));
     const silent = createByteStream();
@@ -766,7 +763,7 @@ describe('a rejected subscription', () => {
     expect(stream.left).toBe(true);
   });
 
-  it('because of a changed principal has a hint', async () => {
+  it('includes a hint if the principal has changed', async () => {
     const stream = createServedStream();
     const message = "Changing framework's principal is not allowed.";
     stream.send({ type: 'ERROR', error: { message } });
@@ -777,7 +774,7 @@ describe('a rejected subscription', () => {
     });
   });
 
-  it('by a master that cannot reach its authorizer is retried', async () => {
+  it('is retried if the master cannot reach its authorizer', async () => {
     const master = createMaster();
     const message = 'Authorization failure: could not create ObjectApprovers for a framework: timed out';
     let tries = 0;
@@ -808,7 +805,7 @@ describe('a rejected subscription', () => {
     await expect(world.connection.call({ type: 'REVIVE' })).rejects.toMatchObject({ code: 'not-subscribed' });
   });
 
-  it('with another event ERROR after SUBSCRIBED is reported, and we subscribe again', async () => {
+  it('is reported and retried if any other ERROR event follows SUBSCRIBED', async () => {
     const master = createMaster();
     const world = start((network) => network.serve(M1, master.handler));
     await world.clock.settle();
@@ -893,7 +890,7 @@ describe('credentials', () => {
     return { headers: Object.assign(headers, { renew }), asked: () => asked };
   }
 
-  it('that are refused are renewed, and the request is repeated', async () => {
+  it('are renewed when rejected, and the request is retried', async () => {
     const master = createMaster();
     const { headers, asked } = renewable();
     const world = start(
@@ -909,7 +906,7 @@ describe('credentials', () => {
     await world.stop();
   });
 
-  it('that are refused after their renewal end the first subscription', async () => {
+  it('fail the first subscription if they are still rejected after renewal', async () => {
     const { headers, asked } = renewable();
     const world = start((network) => network.serve(M1, () => ({ status: 401 })), { masterHeaders: headers });
     await world.clock.settle();
@@ -917,7 +914,7 @@ describe('credentials', () => {
     expect(asked()).toEqual(['old', 'new']);
   });
 
-  it('that were accepted before are retried for ten minutes', async () => {
+  it('are retried for ten minutes if they were accepted before', async () => {
     const master = createMaster();
     let isRefusing = false;
     const world = start((network) =>
@@ -940,7 +937,7 @@ describe('credentials', () => {
     expect(world.end()).toMatchObject({ error: { code: 'refused-unauthenticated' } });
   });
 
-  it('that are not available at the moment are requested again', async () => {
+  it('are requested again if they are temporarily unavailable', async () => {
     const master = createMaster();
     let isAway = true;
     const world = start((network) => network.serve(M1, master.handler), {

@@ -21,7 +21,7 @@ const partOf = (token: string, at: number): unknown =>
   JSON.parse(Buffer.from(token.split('.')[at] ?? '', 'base64url').toString('utf8'));
 
 describe('the credentials of a service account', () => {
-  it('are read as DC/OS writes them, and without the optional fields', () => {
+  it('are parsed in DC/OS format, with or without the optional fields', () => {
     expect(parseServiceAccount(JSON.stringify(CREDENTIALS))).toMatchObject({
       uid: 'etcd',
       loginUrl: 'https://leader.mesos/acs/api/v1/auth/login',
@@ -52,7 +52,7 @@ describe('the credentials of a service account', () => {
     ['a short key', JSON.stringify({ ...CREDENTIALS, private_key: weak }), 'at least 2048 bits'],
     ['a key of another kind', JSON.stringify({ ...CREDENTIALS, private_key: other }), 'not an RSA key'],
     ['too much', JSON.stringify({ ...CREDENTIALS, more: 'x'.repeat(70_000) }), 'more than 65536 characters'],
-  ])('are rejected with %s, and not shown', (_what, text, message) => {
+  ])('are rejected without being revealed: %s', (_what, text, message) => {
     let error: unknown;
     try {
       parseServiceAccount(text);
@@ -82,7 +82,7 @@ describe('the signed request for a login', () => {
     expect(verify('sha256', signed, key, Buffer.from(signature, 'base64url'))).toBe(true);
   });
 
-  it('contains its end, which other tokens may lack', () => {
+  it('has an expiry time, which other tokens may lack', () => {
     expect(tokenEndMs(token)).toBe(1_700_000_120_000);
     const payload = (value: unknown): string =>
       `h.${Buffer.from(JSON.stringify(value)).toString('base64url')}.s`;
