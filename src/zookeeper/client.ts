@@ -11,24 +11,23 @@ export interface ZooKeeperOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Of one ensemble; at least one. */
+  /** The servers of the ensemble. Must not be empty. */
   readonly servers: readonly ServerAddress[];
-  /** What is asked for, milliseconds; the servers have limits of their own (2 to 20 of their ticks). */
+  /** The requested session timeout. The servers clamp it to between 2 and 20 ticks. */
   readonly sessionTimeoutMs: number;
-  /** Default none. */
   readonly credentials?: DigestCredentials | null;
 }
 
-/** Milliseconds between two rounds in which no server worked. */
+/** Maximum delay before retrying after all servers have failed. */
 const PAUSE_MAX_MS = 1_000;
-/** A connection that lasted this long, milliseconds, has worked: others are lost as soon as they are made. */
+/** A connection that closes sooner than this counts as a failed attempt. */
 const STEADY_MS = 1_000;
-/** Milliseconds that the end of a session may take. */
+/** Timeout for closing the session. */
 const CLOSE_MS = 1_000;
 
 /**
- * Keeps a session with an ensemble: connects when the first is requested, goes on to the next server when a connection is
- * lost, and starts another session when a server says that the last one is over.
+ * Maintains a session with a ZooKeeper ensemble. The client connects on first use, fails over to the next server when
+ * the connection is lost, and starts a new session when the current session expires.
  */
 export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
   const { clock, log } = options;
@@ -36,18 +35,18 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
   let live: LiveSession | null = null;
   let lastError: ZooKeeperError | null = null;
   let running: Promise<void> | null = null;
-  /** Resolves at the next event that those who wait for a session look at. */
-  let news = Promise.withResolvers<void>();
-  const tell = (): void => {
-    news.resolve();
-    news = Promise.withResolvers<void>();
+  /** Wakes up pending `session()` calls when the connection state changes. */
+  let stateChanged = Promise.withResolvers<void>();
+  const notify = (): void => {
+    stateChanged.resolve();
+    stateChanged = Promise.withResolvers<void>();
   };
   const fail = (error: ZooKeeperError): void => {
     lastError = error;
-    tell();
+    notify();
   };
 
-  /** Uses the connection until it is lost. Resolves with how long that was, milliseconds. */
+  /** Uses the connection until it is lost. Resolves with the connection's lifetime in milliseconds. */
   const use = async (connection: Connection): Promise<number> => {
     const sinceMs = clock.monotonicMs();
     const resumed = live?.ticket.id === connection.ticket.id;
@@ -57,7 +56,7 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
     session.attach(connection);
     lastError = null;
     log.info('zookeeper connected', { server: connection.server, session: session.view.id, resumed });
-    tell();
+    notify();
     const reason = await orAborted(stop.signal, connection.lost);
     session.attach(null);
     log.warn('zookeeper connection lost', { server: connection.server, reason: reason.message });
@@ -65,7 +64,7 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
     return clock.monotonicMs() - sinceMs;
   };
 
-  /** Resolves with whether it has worked. Never rejects with a `ZooKeeperError`. */
+  /** Resolves with `true` if the server was usable. Never rejects with a `ZooKeeperError`. */
   const tryServer = async (address: ServerAddress): Promise<boolean> => {
     try {
       const ticket = live?.ticket ?? NO_TICKET;
@@ -75,11 +74,11 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
         stop.signal,
       );
       if (connection !== null) return (await use(connection)) >= STEADY_MS;
-      log.warn('zookeeper session over', { session: live?.view.id });
+      log.warn('zookeeper session expired', { session: live?.view.id });
       live?.end();
       live = null;
-      tell();
-      // The next try asks for a new one.
+      notify();
+      // The next attempt requests a new session.
       return ticket !== NO_TICKET;
     } catch (error) {
       if (stop.signal.aborted) return false;
@@ -91,9 +90,9 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
 
   const run = async (): Promise<void> => {
     await tryInTurn(options, stop.signal, tryServer, () =>
-      log.warn('zookeeper out of reach', { reason: lastError?.message }),
+      log.warn('zookeeper unreachable', { reason: lastError?.message }),
     );
-    // A connection may have been made while it was being closed.
+    // A connection may have been established while the client was closing.
     live?.end();
   };
 
@@ -106,11 +105,11 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
           if (stop.signal.aborted) throw closed();
           if (live?.isConnected() === true) return live.view;
           if (isCode(lastError, 'auth-failed')) throw lastError as ZooKeeperError;
-          await orAborted(AbortSignal.any([deadline.signal, stop.signal]), news.promise).catch(
+          await orAborted(AbortSignal.any([deadline.signal, stop.signal]), stateChanged.promise).catch(
             () => undefined,
           );
-          if (signal.aborted) throw new ZooKeeperError('aborted', 'waiting for ZooKeeper was given up');
-          if (deadline.passed) throw outOfReach(options.servers, waitMs, lastError);
+          if (signal.aborted) throw new ZooKeeperError('aborted', 'cancelled while waiting for ZooKeeper');
+          if (deadline.passed) throw unreachableError(options.servers, waitMs, lastError);
         }
       } finally {
         deadline.release();
@@ -120,25 +119,25 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
       if (stop.signal.aborted) return;
       const ending = live;
       const deadline = startDeadline(clock, CLOSE_MS, stop.signal);
-      await orAborted(deadline.signal, ending?.sayGoodBye() ?? Promise.resolve()).catch(() => undefined);
+      await orAborted(deadline.signal, ending?.requestClose() ?? Promise.resolve()).catch(() => undefined);
       deadline.release();
       stop.abort(closed());
       ending?.end();
-      tell();
+      notify();
       await running?.catch(() => undefined);
     },
   };
 }
 
 /**
- * Tries one server after the other until `signal` aborts, with a pause after each round in which none worked.
- * @param onOutOfReach called after the first such round in a row
+ * Tries the servers in rotation until `signal` aborts. Sleeps after each round in which all servers failed.
+ * @param onUnreachable called once per outage, after the first failed round
  */
 async function tryInTurn(
   options: ZooKeeperOptions,
   signal: AbortSignal,
   tryServer: (address: ServerAddress) => Promise<boolean>,
-  onOutOfReach: () => void,
+  onUnreachable: () => void,
 ): Promise<void> {
   const servers = shuffled(options.servers, options.random);
   let failures = 0;
@@ -146,29 +145,33 @@ async function tryInTurn(
     const hasWorked = await tryServer(servers[at % servers.length] as ServerAddress);
     failures = hasWorked ? 0 : failures + 1;
     if (failures === 0 || failures % servers.length > 0) continue;
-    if (failures === servers.length) onOutOfReach();
+    if (failures === servers.length) onUnreachable();
     const pauseMs = Math.min(PAUSE_MAX_MS, options.sessionTimeoutMs / 8);
     await options.clock.sleep(pauseMs * (0.5 + options.random.next() / 2), signal);
   }
 }
 
-/** So that clients spread over the ensemble. */
+/** Shuffling the server list spreads clients across the ensemble. */
 function shuffled<T>(items: readonly T[], random: Random): readonly T[] {
   const left = [...items];
   return items.map(() => left.splice(Math.floor(random.next() * left.length), 1)[0] as T);
 }
 
-function outOfReach(
+function unreachableError(
   servers: readonly ServerAddress[],
   waitMs: number,
   cause: ZooKeeperError | null,
 ): ZooKeeperError {
   const names = servers.map(({ host, port }) => `${host}:${port}`).join(',');
   const why = cause === null ? '' : `: ${cause.message}`;
-  return new ZooKeeperError('not-connected', `no ZooKeeper of ${names} within ${waitMs / 1000} s${why}`, {
-    ...(cause === null ? {} : { cause }),
-    hint: 'Check the addresses, and that a majority of the ensemble runs.',
-  });
+  return new ZooKeeperError(
+    'not-connected',
+    `could not reach ZooKeeper at ${names} within ${waitMs / 1000} s${why}`,
+    {
+      ...(cause === null ? {} : { cause }),
+      hint: 'Check the addresses, and that a majority of the ensemble is running.',
+    },
+  );
 }
 
 function closed(): ZooKeeperError {

@@ -19,7 +19,7 @@ import {
 import type { DigestCredentials } from './port.ts';
 import { createWatches } from './watches.ts';
 
-/** The seam to TCP. */
+/** Opens TCP connections. Tests can substitute their own implementation. */
 export interface Sockets {
   /** Resolves when connected. Rejects when that fails or `signal` aborts. */
   connect(address: ServerAddress, signal: AbortSignal): Promise<Socket>;
@@ -29,11 +29,11 @@ export interface ServerAddress {
   readonly port: number;
 }
 export interface Socket {
-  /** Read once. Ends when the other side is done; throws when the connection breaks or is closed. */
+  /** Can be iterated only once. Finishes at EOF, and throws if the connection breaks or is closed locally. */
   readonly incoming: AsyncIterable<Uint8Array>;
-  /** Takes the bytes over at once; who writes bounds what is on its way. */
+  /** Buffers the bytes without backpressure, so the caller must limit the amount of data in flight. */
   write(bytes: Uint8Array): void;
-  /** At once and for good. Safe to repeat. */
+  /** Closes the socket immediately. Idempotent. */
   close(): void;
 }
 
@@ -42,29 +42,28 @@ export interface ConnectionOptions {
   readonly clock: Clock;
   readonly address: ServerAddress;
   readonly ticket: SessionTicket;
-  /** Asked for. */
+  /** The requested session timeout. */
   readonly timeoutMs: number;
   readonly credentials: DigestCredentials | null;
 }
 
-/** Milliseconds for all that comes before the session can be used. */
+/** Bounds for the connection timeout, which includes the handshake and authentication. */
 const ATTEMPT_MS_MIN = 500;
 const ATTEMPT_MS_MAX = 5_000;
 
-/** Requests that may wait for their answers. */
+/** Maximum number of requests in flight. */
 const PENDING_MAX = 1_000;
-/** Bytes of them. */
+/** Maximum total size of the requests in flight. */
 const PENDING_BYTES_MAX = 16 * 1024 * 1024;
-/** Bytes of one: what a server takes by default (`jute.maxbuffer`). */
+/** Maximum size of one request. Matches the server's default `jute.maxbuffer`. */
 const REQUEST_BYTES_MAX = 1024 * 1024 - 1;
 /**
- * Parts of the session timeout. One of {@link HEARTBEAT_PART} passes between two heartbeats; after one of
- * {@link SILENCE_PART} without an answer another server is tried, which leaves time to be let in there; one of
- * {@link LOOK_PART} passes between two looks at that.
+ * The session timeout is divided by these values to get the heartbeat interval, the response timeout and the polling
+ * interval. The response timeout leaves enough time to resume the session on another server.
  */
-const HEARTBEAT_PART = 8;
-const SILENCE_PART = 4;
-const LOOK_PART = 16;
+const HEARTBEAT_DIVISOR = 8;
+const RESPONSE_TIMEOUT_DIVISOR = 4;
+const POLL_DIVISOR = 16;
 
 interface Pending {
   readonly xid: number;
@@ -74,8 +73,8 @@ interface Pending {
 }
 
 /**
- * Connects and shakes hands. `null`: the server says that the session is over.
- * Rejects with a {@link ZooKeeperError}: `not-connected`, `auth-failed`, `malformed`, `aborted`.
+ * Connects and performs the handshake. Returns `null` if the server reports that the session has expired.
+ * @throws ZooKeeperError `not-connected`, `auth-failed`, `malformed`, `aborted`
  */
 export async function openConnection(
   options: ConnectionOptions,
@@ -93,7 +92,7 @@ export async function openConnection(
     socket.write(connectFrame(options.ticket, options.timeoutMs));
     const first = await orAborted(deadline.signal, frames.next());
     if (first.done === true) {
-      throw new ZooKeeperError('not-connected', `${server} closes the connection before it has answered`);
+      throw new ZooKeeperError('not-connected', `${server} closed the connection during the handshake`);
     }
     const granted = readConnectAnswer(first.value);
     if (granted === null) {
@@ -107,9 +106,9 @@ export async function openConnection(
     return connection;
   } catch (error) {
     socket?.close();
-    if (signal.aborted) throw new ZooKeeperError('aborted', `connecting to ${server} was given up`);
+    if (signal.aborted) throw new ZooKeeperError('aborted', `cancelled while connecting to ${server}`);
     if (deadline.passed) {
-      const message = `${server} has not answered within ${attemptMs} ms`;
+      const message = `${server} did not respond within ${attemptMs} ms`;
       throw new ZooKeeperError('not-connected', message);
     }
     if (error instanceof ZooKeeperError) throw error;
@@ -119,7 +118,7 @@ export async function openConnection(
   }
 }
 
-/** Comes before any other request: without it we would make nodes that anybody may change. */
+/** Must run before any other request, so that we never create nodes that anyone can modify. */
 async function authenticate(
   connection: Connection,
   credentials: DigestCredentials,
@@ -130,7 +129,7 @@ async function authenticate(
   } catch (error) {
     const reason = new ZooKeeperError('auth-failed', `${connection.server} does not accept the credentials`, {
       cause: error,
-      hint: 'Check the user and the password in the file of --zk-auth-file.',
+      hint: 'Check the user name and password in --zk-auth-file.',
     });
     connection.drop(reason);
     throw error instanceof ZooKeeperError && error.code === 'auth-failed' ? reason : error;
@@ -140,7 +139,7 @@ async function authenticate(
 interface Granted {
   readonly server: string;
   readonly socket: Socket;
-  /** Those after the handshake. */
+  /** The frames that follow the handshake. */
   readonly frames: AsyncIterable<Uint8Array>;
   readonly clock: Clock;
   readonly ticket: SessionTicket;
@@ -148,11 +147,11 @@ interface Granted {
   readonly provenMs: number;
 }
 
-/** One TCP connection that carries a session, from the handshake until it is lost. */
+/** A single TCP connection to a ZooKeeper server, with a completed handshake. */
 export class Connection {
   readonly server: string;
   readonly ticket: SessionTicket;
-  /** What the server granted, milliseconds. */
+  /** The session timeout that the server granted. */
   readonly timeoutMs: number;
   readonly watches = createWatches();
   readonly #socket: Socket;
@@ -179,12 +178,12 @@ export class Connection {
     return !this.#over.signal.aborted;
   }
 
-  /** When, by the monotonic clock, the newest request was sent that reached the ensemble's leader. */
+  /** The monotonic send time of the latest request that is known to have reached the ZooKeeper leader. */
   provenMs(): number {
     return this.#provenMs;
   }
 
-  /** Resolves with the reason once it is lost. */
+  /** Resolves with the reason when the connection is lost. */
   get lost(): Promise<ZooKeeperError> {
     return this.#lost.promise;
   }
@@ -200,16 +199,16 @@ export class Connection {
     this.#lost.resolve(reason);
   }
 
-  /** @param onAnswer runs before anything that was received later is looked at; `null` for success */
+  /** @param onResponse called with the error (`null` on success) before any later frame is processed */
   async request<T>(
-    asked: Request<T>,
-    onAnswer: (error: ZooKeeperError | null) => void = () => undefined,
+    request: Request<T>,
+    onResponse: (error: ZooKeeperError | null) => void = () => undefined,
   ): Promise<T> {
-    const xid = asked.type === AUTHENTICATE_TYPE ? XID_AUTHENTICATE : this.#nextXid;
+    const xid = request.type === AUTHENTICATE_TYPE ? XID_AUTHENTICATE : this.#nextXid;
     if (xid === this.#nextXid) this.#nextXid = xid === XID_MAX ? 1 : xid + 1;
-    const frame = requestFrame(xid, asked);
+    const frame = requestFrame(xid, request);
     const sizeBytes = frame.byteLength;
-    this.#assertRoom(asked.path, sizeBytes);
+    this.#assertRoom(request.path, sizeBytes);
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const sentMs = this.#clock.monotonicMs();
     this.#pendingBytes += sizeBytes;
@@ -217,16 +216,16 @@ export class Connection {
       xid,
       sentMs,
       sizeBytes,
-      settle: (error, answer) => {
-        const outcome = error ?? outcomeOf(asked, answer);
+      settle: (error, response) => {
+        const outcome = error ?? outcomeOf(request, response);
         if (outcome instanceof ZooKeeperError) {
-          onAnswer(outcome);
+          onResponse(outcome);
           reject(outcome);
           if (outcome.code === 'malformed') this.drop(outcome);
           return;
         }
-        if (asked === (syncRequest as Request<unknown>)) this.#provenMs = Math.max(this.#provenMs, sentMs);
-        onAnswer(null);
+        if (request === (syncRequest as Request<unknown>)) this.#provenMs = Math.max(this.#provenMs, sentMs);
+        onResponse(null);
         resolve(outcome.value);
       },
     });
@@ -241,8 +240,8 @@ export class Connection {
     const waiting = this.#pending.length;
     const isTooLarge = sizeBytes > REQUEST_BYTES_MAX;
     if (!isTooLarge && waiting < PENDING_MAX && this.#pendingBytes + sizeBytes <= PENDING_BYTES_MAX) return;
-    const what = isTooLarge ? `${sizeBytes} bytes` : `${waiting} requests wait for their answers`;
-    throw new ZooKeeperError('too-much', `${path}: ${what}: more than is sent at once`);
+    const what = isTooLarge ? `${sizeBytes} bytes` : `${waiting} requests pending`;
+    throw new ZooKeeperError('too-much', `${path}: the request exceeds the client’s limits (${what})`);
   }
 
   async #listen(frames: AsyncIterable<Uint8Array>): Promise<void> {
@@ -261,33 +260,33 @@ export class Connection {
   }
 
   #receive(frame: Uint8Array): void {
-    const answer = readAnswer(frame);
-    if (answer.xid === XID_EVENT) {
-      const event = readWatchEvent(answer);
+    const response = readAnswer(frame);
+    if (response.xid === XID_EVENT) {
+      const event = readWatchEvent(response);
       if (event !== null) this.watches.fire(event);
       return;
     }
     const next = this.#pending.shift();
-    if (next === undefined || next.xid !== answer.xid) {
-      throw new ZooKeeperError('malformed', `${this.server} answers what was not asked for`);
+    if (next === undefined || next.xid !== response.xid) {
+      throw new ZooKeeperError('malformed', `${this.server} sent a response with an unexpected request ID`);
     }
     this.#pendingBytes -= next.sizeBytes;
-    next.settle(null, answer);
+    next.settle(null, response);
   }
 
-  /** Sends heartbeats, and drops a connection whose server does not answer. */
+  /** Sends heartbeats, and drops the connection if the server stops responding. */
   async #keepAlive(): Promise<void> {
     let heartbeatMs = this.#clock.monotonicMs();
     while (this.isOpen()) {
-      await this.#clock.sleep(Math.ceil(this.timeoutMs / LOOK_PART), this.#over.signal);
+      await this.#clock.sleep(Math.ceil(this.timeoutMs / POLL_DIVISOR), this.#over.signal);
       const nowMs = this.#clock.monotonicMs();
       const [oldest] = this.#pending;
-      if (oldest !== undefined && nowMs - oldest.sentMs > this.timeoutMs / SILENCE_PART) {
-        const message = `${this.server} has not answered for ${Math.round(nowMs - oldest.sentMs)} ms`;
+      if (oldest !== undefined && nowMs - oldest.sentMs > this.timeoutMs / RESPONSE_TIMEOUT_DIVISOR) {
+        const message = `${this.server} has not responded for ${Math.round(nowMs - oldest.sentMs)} ms`;
         this.drop(new ZooKeeperError('connection-lost', message));
-      } else if (nowMs - heartbeatMs >= this.timeoutMs / HEARTBEAT_PART && this.isOpen()) {
+      } else if (nowMs - heartbeatMs >= this.timeoutMs / HEARTBEAT_DIVISOR && this.isOpen()) {
         heartbeatMs = nowMs;
-        // Its failure shows in the connection.
+        // The error can be ignored because a lost connection is reported through `lost`.
         this.request(syncRequest).catch(() => undefined);
       }
     }
@@ -295,17 +294,18 @@ export class Connection {
 }
 
 const AUTHENTICATE_TYPE = authenticateRequest({ user: '', password: '' }).type;
-/** Numbers of requests are positive: the others have meanings of their own. */
+/** Request IDs must be positive, because other values are reserved by the protocol. */
 const XID_MAX = 2 ** 31 - 1;
 
 function outcomeOf<T>(
-  asked: Request<T>,
-  answer: ReturnType<typeof readAnswer> | null,
+  request: Request<T>,
+  response: ReturnType<typeof readAnswer> | null,
 ): { readonly value: T } | ZooKeeperError {
-  if (answer === null) return new ZooKeeperError('connection-lost', `${asked.path}: no answer has come`);
-  if (answer.error !== 0) return errorOfNumber(answer.error, asked.path);
+  if (response === null)
+    return new ZooKeeperError('connection-lost', `${request.path}: no response received`);
+  if (response.error !== 0) return errorOfNumber(response.error, request.path);
   try {
-    return { value: asked.read(answer.reader) };
+    return { value: request.read(response.reader) };
   } catch (error) {
     if (error instanceof ZooKeeperError) return error;
     throw error;

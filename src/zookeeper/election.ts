@@ -12,27 +12,27 @@ export interface ElectionOptions {
   readonly clock: Clock;
   readonly ids: Ids;
   readonly log: Logger;
-  /** Base URL of our API, for those who ask a standby. */
+  /** The base URL of this scheduler's API. Standbys forward requests there while this scheduler is active. */
   readonly url: string;
 }
 
 /**
- * We stop leading this part of the session timeout before the servers may let another lead. It covers the time that a
- * follower needs to report to its leader that we are alive (half a tick, of which a session has two at least) and the time
- * between two of our heartbeats.
+ * The active scheduler steps down early, with a safety margin of one third of the session timeout. This margin covers
+ * one heartbeat interval, plus the half tick that a ZooKeeper follower needs to relay a heartbeat to its leader. A
+ * session timeout is at least two ticks.
  */
-const MARGIN_PART = 3;
-/** Milliseconds between two tries while the connection changes. */
+const MARGIN_DIVISOR = 3;
+/** Delay between retries while the client reconnects. */
 const RETRY_MS = 200;
-/** Tries to remove our node, as long as the session lives. */
+/** Maximum number of attempts to remove our election node. */
 const WITHDRAWALS_MAX = 50;
 
-/** The content of a candidate's node. */
 const candidateSchema = z.object({ url: z.string().max(2_000) });
 
 /**
- * An election by ephemeral sequential nodes: the lowest leads, each other one watches its predecessor and the leader. The
- * name of a node has the id of its candidate, so a node is found again if the answer to its creation was lost.
+ * Elects the active scheduler using ephemeral sequential nodes. The candidate with the lowest node wins, and every
+ * other candidate watches its predecessor and the winner. Node names include the candidate ID, so a candidate can find
+ * its node even if the response to the create request was lost.
  */
 export function createElection(options: ElectionOptions): Leadership {
   const { zooKeeper, clock, log } = options;
@@ -47,10 +47,10 @@ export function createElection(options: ElectionOptions): Leadership {
           const term = startTerm(candidate, session, path);
           if (term !== null) return term;
         } catch (error) {
-          // It must not be elected later. The end of the session removes the node in any case.
+          // Withdraw so that a cancelled candidate is not elected later. Closing the session also removes the node.
           if (signal.aborted && session !== null) void withdraw(candidate, session);
           if (!isTransient(error)) throw error;
-          log.debug('leadership waits for zookeeper', { reason: error.message });
+          log.debug('election is waiting for zookeeper', { reason: error.message });
         }
         await clock.sleep(RETRY_MS, signal);
       }
@@ -64,7 +64,7 @@ interface Candidate extends ElectionOptions {
   leaderUrl: string | null;
 }
 
-/** Stands in the election until our node is the lowest, and resolves with its path. */
+/** Joins the election and waits until our node has the lowest sequence number. Returns the node's path. */
 async function becomeFirst(
   candidate: Candidate,
   session: ZooKeeperSession,
@@ -72,18 +72,18 @@ async function becomeFirst(
 ): Promise<string> {
   const folder = candidate.nodes.election;
   for (;;) {
-    if (signal.aborted) throw new ZooKeeperError('aborted', 'waiting for leadership was given up');
+    if (signal.aborted) throw new ZooKeeperError('aborted', 'cancelled while waiting to be elected');
     const names = await namesInOrder(session, folder);
     const mine = await ownName(candidate, session, names);
     if (mine === null) {
       await enter(candidate, session);
       continue;
     }
-    const place = names.indexOf(mine);
+    const position = names.indexOf(mine);
     const [first = mine] = names;
-    if (place === 0) return childPath(folder, mine);
+    if (position === 0) return childPath(folder, mine);
     await noteLeader(candidate, session, childPath(folder, first));
-    const ahead = new Set([first, names[place - 1] as string]);
+    const ahead = new Set([first, names[position - 1] as string]);
     const watched = await Promise.all(
       [...ahead].map(async (name) => await session.watchStat(childPath(folder, name))),
     );
@@ -103,7 +103,7 @@ async function namesInOrder(session: ZooKeeperSession, folder: string): Promise<
   }
 }
 
-/** Our node of this session. Removes those of earlier sessions, which would only delay the election. */
+/** Finds our node for this session. Removes our nodes from earlier sessions, which would delay the election. */
 async function ownName(
   { id, nodes }: Candidate,
   session: ZooKeeperSession,
@@ -114,7 +114,7 @@ async function ownName(
     const path = childPath(nodes.election, name);
     const stat = await session.stat(path);
     if (stat?.owner === session.id && own === null) own = name;
-    else if (stat !== null) await removeIfThere(session, path);
+    else if (stat !== null) await removeIfExists(session, path);
   }
   return own;
 }
@@ -129,7 +129,7 @@ async function enter({ id, url, nodes }: Candidate, session: ZooKeeperSession): 
   });
 }
 
-/** If the node cannot be read, what was known before remains. */
+/** Records the active scheduler's URL. Keeps the previous URL if the node is missing or malformed. */
 async function noteLeader(candidate: Candidate, session: ZooKeeperSession, path: string): Promise<void> {
   try {
     const { data } = await session.get(path);
@@ -140,16 +140,16 @@ async function noteLeader(candidate: Candidate, session: ZooKeeperSession, path:
   }
 }
 
-/** `null`: the session may have expired. */
+/** Returns `null` if the session may already have expired. */
 function startTerm(candidate: Candidate, session: ZooKeeperSession, path: string): LeadershipTerm | null {
   const { clock, log } = candidate;
   const over = new AbortController();
-  const limitMs = (): number => session.certainUntilMs() - session.timeoutMs / MARGIN_PART;
+  const limitMs = (): number => session.certainUntilMs() - session.timeoutMs / MARGIN_DIVISOR;
   const end = (reason: string): void => {
     if (over.signal.aborted) return;
     candidate.leaderUrl = null;
-    log.warn('leadership over', { node: path, reason });
-    over.abort(new ZooKeeperError('session-ended', `this scheduler does not lead any more: ${reason}`));
+    log.warn('leadership ended', { node: path, reason });
+    over.abort(new ZooKeeperError('session-ended', `this scheduler is no longer active: ${reason}`));
   };
   const holds = (): boolean => {
     if (clock.monotonicMs() >= limitMs()) end('the session may have expired');
@@ -164,11 +164,11 @@ function startTerm(candidate: Candidate, session: ZooKeeperSession, path: string
     while (!over.signal.aborted) {
       try {
         const { stat, changed } = await session.watchStat(path);
-        if (stat?.owner !== session.id) end('its node is gone');
+        if (stat?.owner !== session.id) end('its election node is gone');
         await orAborted(over.signal, changed).catch(() => undefined);
       } catch {
         if (session.ended.aborted) end('the session has ended');
-        // While ZooKeeper does not answer, the clock decides.
+        // While ZooKeeper is unreachable, `watchClock` ends the term before the session can expire.
         await clock.sleep(RETRY_MS, over.signal);
       }
     }
@@ -178,26 +178,26 @@ function startTerm(candidate: Candidate, session: ZooKeeperSession, path: string
     signal: over.signal,
   });
   candidate.leaderUrl = candidate.url;
-  log.info('leadership taken', { node: path, session: session.id });
+  log.info('leadership acquired', { node: path, session: session.id });
   void watchClock();
   void watchNode();
   return {
     over: over.signal,
     holds,
     resign: async () => {
-      end('it was given up');
+      end('it resigned');
       await withdraw(candidate, session);
     },
   };
 }
 
-/** Removes our node from the election; the end of the session does that too. Never rejects. */
+/** Removes our election node without waiting for the session to close. Never rejects. */
 async function withdraw({ id, nodes, clock }: Candidate, session: ZooKeeperSession): Promise<void> {
   for (let tries = 0; tries < WITHDRAWALS_MAX && !session.ended.aborted; tries += 1) {
     try {
       const names = await namesInOrder(session, nodes.election);
       for (const name of names.filter((each) => each.startsWith(id))) {
-        await removeIfThere(session, childPath(nodes.election, name));
+        await removeIfExists(session, childPath(nodes.election, name));
       }
       return;
     } catch {
@@ -206,7 +206,7 @@ async function withdraw({ id, nodes, clock }: Candidate, session: ZooKeeperSessi
   }
 }
 
-async function removeIfThere(session: ZooKeeperSession, path: string): Promise<void> {
+async function removeIfExists(session: ZooKeeperSession, path: string): Promise<void> {
   try {
     await session.remove(path, null);
   } catch (error) {

@@ -3,9 +3,9 @@ import type { FrameworkNodes } from './nodes.ts';
 import type { ZooKeeper } from './port.ts';
 import { ensureNode } from './tree.ts';
 
-/** The node with the cluster's endpoints, for clients that read ZooKeeper. */
+/** The node that publishes the cluster's endpoints to clients that use ZooKeeper for discovery. */
 export interface EndpointsNode {
-  /** Replaces its content. Rejects with a `ZooKeeperError`. */
+  /** Replaces the node's content. Rejects with a `ZooKeeperError`. */
   write(text: string): Promise<void>;
 }
 

@@ -1,32 +1,32 @@
 import { CodedError } from '../base/errors.ts';
 
-/** What talking to ZooKeeper can end in. */
+/** A failed ZooKeeper request or connection attempt. */
 export class ZooKeeperError extends CodedError<
-  /** Nothing was sent: no server is connected. */
+  /** The request was not sent because no server is connected. */
   | 'not-connected'
-  /** The answer is lost: what was asked for may have been done. */
+  /** The response was lost, so the request may or may not have been applied. */
   | 'connection-lost'
-  /** The session is over, and with it its ephemeral nodes; nothing was done. */
+  /** The session has expired or was closed, and its ephemeral nodes are gone. The request was not applied. */
   | 'session-ended'
   | 'no-node'
   | 'node-exists'
   | 'bad-version'
   | 'not-empty'
-  /** The node's ACL does not let us. */
+  /** The node's ACL denies access. */
   | 'no-auth'
-  /** The credentials are not accepted. */
+  /** The server rejected the credentials. */
   | 'auth-failed'
-  /** Too much is on its way already, or in one request. */
+  /** The request is too large, or too many requests are in flight. */
   | 'too-much'
-  /** What was received is no answer of a ZooKeeper. */
+  /** The received data is not a valid ZooKeeper response. */
   | 'malformed'
-  /** The server refuses for another reason; the message has its number. */
+  /** Any other server error. The message includes the numeric error code. */
   | 'refused'
   | 'aborted'
   | 'closed'
 > {}
 
-/** The connection or the session was lost: read again, then repeat what is still needed. */
+/** Whether the error is temporary. Re-read the state before retrying, because the request may have been applied. */
 export function isTransient(error: unknown): error is ZooKeeperError {
   return (
     error instanceof ZooKeeperError &&
@@ -34,16 +34,14 @@ export function isTransient(error: unknown): error is ZooKeeperError {
   );
 }
 
-/** It is that error of ZooKeeper's. */
 export function isCode(error: unknown, ...codes: readonly ZooKeeperError['code'][]): boolean {
   return error instanceof ZooKeeperError && codes.includes(error.code);
 }
 
-/** The error for a number that a server answers with (`KeeperException.Code`), about `path`. */
+/** Converts a server error code (`KeeperException.Code`) to an error for `path`. */
 export function errorOfNumber(number: number, path: string): ZooKeeperError {
   const code = CODES.get(number);
-  if (code === undefined)
-    return new ZooKeeperError('refused', `${path}: ZooKeeper answers with error ${number}`);
+  if (code === undefined) return new ZooKeeperError('refused', `${path}: ZooKeeper returned error ${number}`);
   return new ZooKeeperError(code, `${path}: ${MESSAGES[code] ?? code}`);
 }
 
@@ -56,18 +54,18 @@ const CODES: ReadonlyMap<number, ZooKeeperError['code']> = new Map([
   [-111, 'not-empty'],
   [-112, 'session-ended'],
   [-115, 'auth-failed'],
-  // The session has moved to another server while this one was asked: nothing was done here.
+  // The session has moved to another server, so the request was not applied.
   [-118, 'not-connected'],
-  // Throttled, or a leader that is not ready.
+  // The request was throttled, or the leader is not ready.
   [-127, 'too-much'],
 ]);
 
 const MESSAGES: Partial<Record<ZooKeeperError['code'], string>> = {
   'no-node': 'there is no such node',
-  'node-exists': 'the node exists already',
-  'bad-version': 'the node has another version',
+  'node-exists': 'the node already exists',
+  'bad-version': 'the node’s version does not match',
   'not-empty': 'the node has children',
-  'no-auth': 'the node’s ACL does not let us',
-  'session-ended': 'the session is over',
-  'auth-failed': 'the credentials are not accepted',
+  'no-auth': 'the node’s ACL denies access',
+  'session-ended': 'the session has expired',
+  'auth-failed': 'the credentials were rejected',
 };

@@ -1,13 +1,13 @@
 import { ZooKeeperError } from './errors.ts';
 
-/** Writes ZooKeeper's wire format: numbers big-endian, texts and bytes behind their length. */
+/** Writes ZooKeeper's wire format. Numbers are big-endian, and strings and byte arrays are length-prefixed. */
 export interface JuteWriter {
   int(value: number): JuteWriter;
   long(value: bigint): JuteWriter;
   bool(value: boolean): JuteWriter;
   bytes(value: Uint8Array): JuteWriter;
   text(value: string): JuteWriter;
-  /** What was written, behind its own length: a frame. */
+  /** Returns everything written so far as a length-prefixed frame. */
   frame(): Uint8Array;
 }
 
@@ -43,7 +43,7 @@ export function createJuteWriter(): JuteWriter {
   return writer;
 }
 
-/** Reads ZooKeeper's wire format. Every method throws a {@link ZooKeeperError} `malformed` where the bytes end too early. */
+/** Reads ZooKeeper's wire format. Every method throws the {@link ZooKeeperError} `malformed` on truncated input. */
 export interface JuteReader {
   readonly left: number;
   int(): number;
@@ -59,7 +59,7 @@ export function createJuteReader(frame: Uint8Array): JuteReader {
   let at = 0;
   const take = (size: number): number => {
     if (size < 0 || at + size > buffer.length)
-      throw malformed(`${size} bytes are promised, ${buffer.length - at} left`);
+      throw malformed(`expected ${size} bytes, but ${buffer.length - at} remain`);
     at += size;
     return at - size;
   };
@@ -72,25 +72,26 @@ export function createJuteReader(frame: Uint8Array): JuteReader {
     bool: () => buffer[take(1)] !== 0,
     bytes: () => {
       const size = reader.int();
-      // -1 is how ZooKeeper writes "none".
+      // ZooKeeper encodes null as length -1.
       const start = take(size === -1 ? 0 : size);
       return Uint8Array.from(buffer.subarray(start, at));
     },
     text: () => Buffer.from(reader.bytes()).toString('utf8'),
     list: (item) => {
       const count = reader.int();
-      // Every item has at least four bytes, so an impossible count allocates nothing.
-      if (count > reader.left / 4) throw malformed(`a list of ${count} items in ${reader.left} bytes`);
+      // Every item takes at least four bytes. Reject an impossible count before allocating the array.
+      if (count > reader.left / 4)
+        throw malformed(`a list of ${count} items cannot fit in ${reader.left} bytes`);
       return Array.from({ length: Math.max(count, 0) }, () => item(reader));
     },
   };
   return reader;
 }
 
-/** Bytes of one answer; a server sends at most `jute.maxbuffer`, 1 MiB by default, and lists of names more. */
+/** Maximum response size. Servers limit node data to 1 MiB by default, but child lists can be larger. */
 export const FRAME_BYTES_MAX = 8 * 1024 * 1024;
 
-/** The frames in a stream of bytes. @throws ZooKeeperError `malformed` */
+/** Splits a byte stream into frames. @throws ZooKeeperError `malformed` */
 export async function* readFrames(incoming: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let chunks: Uint8Array[] = [];
   let held = 0;
@@ -98,13 +99,13 @@ export async function* readFrames(incoming: AsyncIterable<Uint8Array>): AsyncGen
   for await (const chunk of incoming) {
     chunks.push(chunk);
     held += chunk.byteLength;
-    // Joined only when a frame is complete, so that a long answer in many pieces is copied once.
+    // Wait for a complete frame before concatenating the chunks, so that a large response is copied only once.
     while (held >= needed) {
       const joined = Buffer.concat(chunks);
       const size = joined.readInt32BE(0);
       if (size < 0 || size > FRAME_BYTES_MAX) {
-        throw new ZooKeeperError('malformed', `an answer of ${size} bytes is announced`, {
-          hint: 'Check that the address is that of a ZooKeeper’s client port.',
+        throw new ZooKeeperError('malformed', `a response declares an invalid length of ${size} bytes`, {
+          hint: 'Check that the address points to a ZooKeeper client port.',
         });
       }
       needed = 4 + size;
@@ -119,5 +120,5 @@ export async function* readFrames(incoming: AsyncIterable<Uint8Array>): AsyncGen
 }
 
 function malformed(why: string): ZooKeeperError {
-  return new ZooKeeperError('malformed', `an answer of ZooKeeper cannot be read: ${why}`);
+  return new ZooKeeperError('malformed', `cannot parse a ZooKeeper response: ${why}`);
 }

@@ -11,20 +11,20 @@ import {
 } from './port.ts';
 
 /**
- * ZooKeeper's protocol, from `zookeeper.jute` of Apache ZooKeeper: a handshake, then requests that are answered in their
- * order, and events of watches in between.
+ * The ZooKeeper protocol, as defined in Apache ZooKeeper's `zookeeper.jute`. After the handshake, the server responds
+ * to requests in order. Watch events can arrive between responses.
  */
 
-/** A request, and how its answer is read. */
+/** Serializes a request and parses its response. */
 export interface Request<T> {
   readonly type: number;
-  /** For messages. */
+  /** Used in error messages. */
   readonly path: string;
   write(writer: JuteWriter): void;
   read(reader: JuteReader): T;
 }
 
-/** The numbers of requests (`ZooDefs.OpCode`). */
+/** Request opcodes (`ZooDefs.OpCode`). */
 const OP = {
   create: 1,
   remove: 2,
@@ -39,12 +39,12 @@ const OP = {
   multi: 14,
   authenticate: 100,
   close: -11,
-  /** In the answer to a multi: this part failed. */
+  /** Marks a failed operation in a multi response. */
   error: -1,
 } as const;
 const EPHEMERAL = 1;
 const SEQUENTIAL = 2;
-/** A version that every node has. */
+/** Matches any node version. */
 const ANY_VERSION = -1;
 
 // --- the handshake -------------------------------------------------------------------------------------------
@@ -53,12 +53,12 @@ export interface SessionTicket {
   readonly id: bigint;
   readonly password: Uint8Array;
 }
-/** Asks for a new session. */
+/** Connecting with this ticket requests a new session. */
 export const NO_TICKET: SessionTicket = { id: 0n, password: new Uint8Array(16) };
 
 export function connectFrame(ticket: SessionTicket, timeoutMs: number): Uint8Array {
-  // The last transaction seen is always 0: servers that were wiped would otherwise reject us forever instead of saying
-  // that the session is over. It is to prevent reads of older state, which the sync before every read does.
+  // Always send 0 as `lastZxidSeen`. Otherwise a server that lost its data would reject us forever instead of expiring
+  // the session. The field guards against stale reads, which we prevent by syncing before every read.
   return createJuteWriter()
     .int(0)
     .long(0n)
@@ -69,7 +69,7 @@ export function connectFrame(ticket: SessionTicket, timeoutMs: number): Uint8Arr
     .frame();
 }
 
-/** `null`: the session is over. */
+/** Returns `null` if the session has expired. */
 export function readConnectAnswer(frame: Uint8Array): { ticket: SessionTicket; timeoutMs: number } | null {
   const reader = createJuteReader(frame);
   reader.int();
@@ -79,7 +79,7 @@ export function readConnectAnswer(frame: Uint8Array): { ticket: SessionTicket; t
   return timeoutMs <= 0 ? null : { ticket: { id, password }, timeoutMs };
 }
 
-// --- requests and answers --------------------------------------------------------------------------------------
+// --- requests and responses ------------------------------------------------------------------------------------
 
 export const XID_EVENT = -1;
 export const XID_AUTHENTICATE = -4;
@@ -92,9 +92,9 @@ export function requestFrame(xid: number, request: Request<unknown>): Uint8Array
 
 export interface Answer {
   readonly xid: number;
-  /** 0, or the number of an error. */
+  /** The error code, or 0 on success. */
   readonly error: number;
-  /** Stands behind the header. */
+  /** A reader positioned just after the response header. */
   readonly reader: JuteReader;
 }
 export function readAnswer(frame: Uint8Array): Answer {
@@ -104,12 +104,12 @@ export function readAnswer(frame: Uint8Array): Answer {
   return { xid, error: reader.int(), reader };
 }
 
-/** What happened at a path (`Watcher.Event.EventType`). */
+/** A change to a watched node (`Watcher.Event.EventType`). */
 export interface WatchEvent {
   readonly path: string;
   readonly kind: 'created' | 'removed' | 'changed' | 'children';
 }
-/** `null` for an event of a later ZooKeeper. */
+/** Returns `null` for unknown event types, which a newer ZooKeeper may send. */
 export function readWatchEvent({ reader }: Answer): WatchEvent | null {
   const type = reader.int();
   reader.int();
@@ -136,7 +136,7 @@ export const closeRequest: Request<void> = {
   read: () => undefined,
 };
 
-/** Answered once the leader has been reached: what is read afterwards has all that was written before. */
+/** Makes the server catch up with the ZooKeeper leader, so that later reads see all earlier writes. */
 export const syncRequest: Request<void> = {
   type: OP.sync,
   path: '/',
@@ -214,7 +214,7 @@ export const multiRequest = (changes: readonly Change[]): Request<void> => ({
     for (const change of changes) writeChange(writer, change);
     writer.int(-1).bool(true).int(-1);
   },
-  read: (reader) => readMultiAnswer(reader, changes),
+  read: (reader) => readMultiResponse(reader, changes),
 });
 
 function writeChange(writer: JuteWriter, change: Change): void {
@@ -235,15 +235,15 @@ function writeChange(writer: JuteWriter, change: Change): void {
   }
 }
 
-/** @throws ZooKeeperError the error of the part that failed */
-function readMultiAnswer(reader: JuteReader, changes: readonly Change[]): void {
+/** @throws ZooKeeperError the error of the operation that failed */
+function readMultiResponse(reader: JuteReader, changes: readonly Change[]): void {
   for (let at = 0; ; at += 1) {
     const type = reader.int();
     const done = reader.bool();
     reader.int();
     if (done) return;
     if (at >= changes.length)
-      throw new ZooKeeperError('malformed', 'ZooKeeper answers more than was asked for');
+      throw new ZooKeeperError('malformed', 'ZooKeeper returned too many results for a multi request');
     switch (type) {
       case OP.create:
         reader.text();
@@ -256,12 +256,12 @@ function readMultiAnswer(reader: JuteReader, changes: readonly Change[]): void {
         break;
       case OP.error: {
         const number = reader.int();
-        // The parts before the one that failed have 0, those after it "inconsistent" (-2).
+        // Skip code 0 (operations before the failure) and code -2 (operations after the failure).
         if (number !== 0 && number !== -2) throw errorOfNumber(number, changes[at]?.path ?? '');
         break;
       }
       default:
-        throw new ZooKeeperError('malformed', `ZooKeeper answers a part of kind ${type}`);
+        throw new ZooKeeperError('malformed', `ZooKeeper returned a multi result of unknown type ${type}`);
     }
   }
 }
@@ -290,7 +290,7 @@ function readStat(reader: JuteReader): NodeStat {
   return { version, created: hex(created), owner: owner === 0n ? null : hex(owner) };
 }
 
-/** As ZooKeeper's own tools write ids of sessions and transactions. */
+/** Formats a session or transaction ID the way ZooKeeper's own tools do. */
 export function hex(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16);
 }

@@ -1,27 +1,27 @@
 import { CREATOR_ACL, OPEN_ACL, type Permission } from './port.ts';
 
-/** The nodes of one framework. All of them are below {@link base}. */
+/** The paths of one framework's nodes, all under {@link base}. */
 export interface FrameworkNodes {
   readonly base: string;
   /** The cluster record. */
   readonly record: string;
-  /** The logs, a node for each kind. */
+  /** The parent node of the logs, with one child per kind of log. */
   readonly logs: string;
   /** The key that signs orders. */
   readonly orderKey: string;
-  /** The election among schedulers. */
+  /** The parent node for the scheduler election. */
   readonly election: string;
-  /** Where clients and peers find the cluster, for whoever reads ZooKeeper. */
+  /** Publishes the cluster's client and peer URLs for discovery through ZooKeeper. */
   readonly endpoints: string;
-  /** The session of whoever uses them has credentials: then they are closed to all others. */
+  /** Whether the scheduler has ZooKeeper credentials. If so, other users cannot access these nodes. */
   readonly isProtected: boolean;
-  /** Of each of them. */
+  /** The ACL for all of these nodes. */
   readonly acl: readonly Permission[];
 }
 
 /**
- * @param path of the `zk://` address; `/` for the root
- * @param foldedName the framework's, one word whatever folders it has
+ * @param path the path from the `zk://` address, or `/` for the root
+ * @param foldedName the framework name, flattened to a single path component
  */
 export function frameworkNodes(path: string, foldedName: string, isProtected = false): FrameworkNodes {
   const base = childPath(path, foldedName);
@@ -42,14 +42,14 @@ export function childPath(parent: string, name: string): string {
   return parent === '/' ? `/${name}` : `${parent}/${name}`;
 }
 
-/** `null` for the root, which has none. */
+/** Returns `null` for the root. */
 export function parentPath(path: string): string | null {
   if (path === '/') return null;
   const end = path.lastIndexOf('/');
   return end === 0 ? '/' : path.slice(0, end);
 }
 
-/** The number at the end of a sequential node's name, as text of ten digits that sorts. */
+/** Returns a sequential node's ten-digit suffix, which sorts correctly as a string. */
 export function sequenceOf(name: string): string {
   return name.slice(-SEQUENCE_DIGITS);
 }

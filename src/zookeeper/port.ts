@@ -1,64 +1,64 @@
 /**
- * The seam to ZooKeeper: sessions, one after the other, and their requests. Real (`client.ts` over sockets) and simulated
- * (`test/sim/memory-zookeeper.ts`), with one contract suite.
+ * A ZooKeeper client that holds one session at a time. The real implementation (`client.ts`) and the simulated one
+ * (`test/sim/memory-zookeeper.ts`) pass the same contract tests.
  */
 export interface ZooKeeper {
   /**
-   * The session, once a server is connected: the previous one as long as the servers keep it, else a new one.
-   * Rejects with a `ZooKeeperError`: `not-connected` when none is within `waitMs` (default
-   * {@link SESSION_WAIT_MS}), `auth-failed`, `aborted`, `closed`.
+   * Waits for a connection and returns the current session, or a new session if the previous one has expired. Rejects
+   * with the `ZooKeeperError` `not-connected` after `waitMs` (default {@link SESSION_WAIT_MS}). Other possible codes
+   * are `auth-failed`, `aborted` and `closed`.
    */
   session(options?: SessionOptions): Promise<ZooKeeperSession>;
-  /** Ends the session, so that its ephemeral nodes go at once. Resolves in a second at most. */
+  /** Closes the session, which deletes its ephemeral nodes immediately. Resolves within one second. */
   close(): Promise<void>;
 }
 export interface SessionOptions {
   readonly signal?: AbortSignal;
   readonly waitMs?: number;
 }
-/** How long to wait for a connection where nothing else is said, milliseconds. */
+/** How long to wait for a connection by default. */
 export const SESSION_WAIT_MS = 10_000;
 
 /**
- * One session. Every call is answered, or its connection is given up, within half the session timeout, and
- * rejects with a `ZooKeeperError`. Reads see all writes that were finished before they were asked for.
+ * A ZooKeeper session. Every call resolves, or rejects with a `ZooKeeperError`, within half the session timeout. A read
+ * sees all writes that completed before the read was issued.
  */
 export interface ZooKeeperSession {
-  /** In hexadecimal, as in {@link NodeStat.owner}. */
+  /** The session ID in hexadecimal, as in {@link NodeStat.owner}. */
   readonly id: string;
-  /** What was granted, milliseconds. */
+  /** The session timeout that the server granted. */
   readonly timeoutMs: number;
-  /** Aborts when it is over for certain: a server said so, or it was closed. Calls reject from then on. */
+  /** Aborts when the session is closed or a server reports it as expired. All later calls reject. */
   readonly ended: AbortSignal;
   /**
-   * Until when the servers hold it for certain, by our own monotonic clock: its timeout after the sending of the
-   * newest request that reached the leader of the ensemble.
+   * Returns the monotonic time until which the session is guaranteed to be valid. The session timeout is counted from
+   * the send time of the latest request that reached the ZooKeeper leader.
    */
   certainUntilMs(): number;
   get(path: string): Promise<NodeContent>;
-  /** As {@link get}, and says when there is something else to see. */
+  /** Like {@link get}, but also watches the node for changes. */
   watch(path: string): Promise<Watched<NodeContent>>;
-  /** `null` where there is no such node. */
+  /** Returns `null` if the node does not exist. */
   stat(path: string): Promise<NodeStat | null>;
-  /** As {@link stat}, and says when the node was made, changed or removed. */
+  /** Like {@link stat}, but also watches for the node to be created, changed or removed. */
   watchStat(path: string): Promise<Watched<{ readonly stat: NodeStat | null }>>;
-  /** Names without their parent's path, in no order. */
+  /** Returns the children's names (not full paths), in no particular order. */
   children(path: string): Promise<readonly string[]>;
   watchChildren(path: string): Promise<Watched<{ readonly names: readonly string[] }>>;
-  /** The path of the new node: that of `path` and, if sequential, a number of ten digits. */
+  /** Returns the path of the new node, which has a ten-digit suffix if the node is sequential. */
   create(path: string, data: Uint8Array, options?: CreateOptions): Promise<string>;
-  /** @param version `null` for whichever there is */
+  /** @param version the expected version, or `null` to match any version */
   set(path: string, data: Uint8Array, version: number | null): Promise<NodeStat>;
   remove(path: string, version: number | null): Promise<void>;
   acl(path: string): Promise<readonly Permission[]>;
   setAcl(path: string, acl: readonly Permission[]): Promise<void>;
-  /** All of them or none. Rejects with what the first that fails would have rejected with. */
+  /** Applies the changes atomically. Rejects with the error of the first change that fails. */
   multi(changes: readonly Change[]): Promise<void>;
 }
 
 /**
- * A value, and a promise that resolves when it may have changed: after a change, and when the connection or the session is
- * lost. Read it again then.
+ * A value with a `changed` promise that tells the caller to re-read it. The promise resolves when the value changes, or
+ * when the connection or session is lost.
  */
 export type Watched<T> = T & { readonly changed: Promise<void> };
 
@@ -67,17 +67,17 @@ export interface NodeContent {
   readonly stat: NodeStat;
 }
 export interface NodeStat {
-  /** Counts the changes of the data, from 0. */
+  /** Starts at 0 and is incremented whenever the node's data changes. */
   readonly version: number;
-  /** The transaction that made the node, in hexadecimal: another one for each node that ever had the path. */
+  /** The hexadecimal ID of the transaction that created the node. It changes if the node is recreated. */
   readonly created: string;
-  /** The session whose end removes the node; `null` for a node that stays. */
+  /** The session that owns this ephemeral node, or `null` for a persistent node. */
   readonly owner: string | null;
 }
 export interface CreateOptions {
-  /** Goes with the session. Default: stays. */
+  /** Whether the node is deleted when the session ends. Defaults to `false`. */
   readonly ephemeral?: boolean;
-  /** A number that only grows is added to the name. Default: the name is as given. */
+  /** Whether an increasing sequence number is appended to the name. Defaults to `false`. */
   readonly sequential?: boolean;
   /** Default {@link OPEN_ACL}. */
   readonly acl?: readonly Permission[];
@@ -96,23 +96,22 @@ export type Change =
       readonly version: number | null;
     }
   | { readonly kind: 'remove'; readonly path: string; readonly version: number | null }
-  /** The node is there, in that version if one is given. */
+  /** Asserts that the node exists and, unless `version` is `null`, has that version. */
   | { readonly kind: 'check'; readonly path: string; readonly version: number | null };
 
-/** An entry of an ACL, as ZooKeeper has it. */
 export interface Permission {
-  /** The sum of read 1, write 2, create 4, delete 8, admin 16. */
+  /** A bit mask: read = 1, write = 2, create = 4, delete = 8, admin = 16. */
   readonly perms: number;
   readonly scheme: string;
   readonly id: string;
 }
 export const ALL_PERMS = 31;
-/** Everybody may do everything. */
+/** Grants full access to everyone. */
 export const OPEN_ACL: readonly Permission[] = [{ perms: ALL_PERMS, scheme: 'world', id: 'anyone' }];
-/** Who makes the node, by the credentials of its session, may do everything, and nobody else anything. */
+/** Grants full access to the user who creates the node, and no access to anyone else. */
 export const CREATOR_ACL: readonly Permission[] = [{ perms: ALL_PERMS, scheme: 'auth', id: '' }];
 
-/** Who we are, by ZooKeeper's digest scheme. */
+/** Credentials for ZooKeeper's digest authentication scheme. */
 export interface DigestCredentials {
   readonly user: string;
   readonly password: string;

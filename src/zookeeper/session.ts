@@ -18,15 +18,15 @@ import {
 } from './messages.ts';
 import type { ZooKeeperSession } from './port.ts';
 
-/** A session, and its connection at the moment. */
+/** A session and its current connection. */
 export interface LiveSession {
   readonly ticket: SessionTicket;
   readonly view: ZooKeeperSession;
   isConnected(): boolean;
-  /** `null`: it has none. */
+  /** Sets the current connection. Pass `null` after a disconnect. */
   attach(connection: Connection | null): void;
-  sayGoodBye(): Promise<void>;
-  /** It is over. */
+  requestClose(): Promise<void>;
+  /** Marks the session as ended and drops its connection. */
   end(): void;
 }
 
@@ -34,16 +34,16 @@ export function createLiveSession(first: Connection): LiveSession {
   const { ticket } = first;
   const ended = new AbortController();
   let connection: Connection | null = first;
-  /** A server that was restarted may grant another. */
+  /** A restarted server may grant a different timeout. */
   let timeoutMs = first.timeoutMs;
   let provenMs = Number.NEGATIVE_INFINITY;
   const noteProof = (): void => {
     provenMs = Math.max(provenMs, connection?.provenMs() ?? provenMs);
   };
   const calls = createCalls(() => {
-    if (ended.signal.aborted) throw new ZooKeeperError('session-ended', 'the ZooKeeper session is over');
+    if (ended.signal.aborted) throw new ZooKeeperError('session-ended', 'the ZooKeeper session has ended');
     if (connection !== null) return connection;
-    throw new ZooKeeperError('not-connected', 'no ZooKeeper is connected at present');
+    throw new ZooKeeperError('not-connected', 'not connected to ZooKeeper');
   });
 
   return {
@@ -54,14 +54,14 @@ export function createLiveSession(first: Connection): LiveSession {
       connection = next;
       timeoutMs = next?.timeoutMs ?? timeoutMs;
     },
-    sayGoodBye: async () => {
+    requestClose: async () => {
       await connection?.request(closeRequest);
     },
     end: () => {
       if (ended.signal.aborted) return;
       connection?.drop(new ZooKeeperError('connection-lost', 'the session was closed'));
       connection = null;
-      ended.abort(new ZooKeeperError('session-ended', 'the ZooKeeper session is over'));
+      ended.abort(new ZooKeeperError('session-ended', 'the ZooKeeper session has ended'));
     },
     view: {
       ...calls,
@@ -80,14 +80,14 @@ export function createLiveSession(first: Connection): LiveSession {
 
 type Calls = Omit<ZooKeeperSession, 'id' | 'timeoutMs' | 'ended' | 'certainUntilMs'>;
 
-/** @param carrier returns the connection to use; throws where there is none */
-function createCalls(carrier: () => Connection): Calls {
-  const write = async <T>(request: Request<T>): Promise<T> => await carrier().request(request);
-  const read = async <T>(request: Request<T>): Promise<T> => await readOn(carrier(), request);
+/** @param connection returns the current connection, or throws while disconnected */
+function createCalls(connection: () => Connection): Calls {
+  const write = async <T>(request: Request<T>): Promise<T> => await connection().request(request);
+  const read = async <T>(request: Request<T>): Promise<T> => await readOn(connection(), request);
   return {
     get: (path) => read(getRequest(path, false)),
     watch: async (path) => {
-      const { outcome, changed } = await watchOn(carrier(), getRequest(path, true), 'data');
+      const { outcome, changed } = await watchOn(connection(), getRequest(path, true), 'data');
       if (outcome instanceof ZooKeeperError) throw outcome;
       return { ...outcome, changed };
     },
@@ -100,14 +100,14 @@ function createCalls(carrier: () => Connection): Calls {
       }
     },
     watchStat: async (path) => {
-      // The watch of a node that is not there waits for it.
+      // The watch is set even if the node does not exist, and fires when the node is created.
       const isSet = (error: ZooKeeperError | null): boolean => error === null || error.code === 'no-node';
-      const { outcome, changed } = await watchOn(carrier(), statRequest(path, true), 'data', isSet);
+      const { outcome, changed } = await watchOn(connection(), statRequest(path, true), 'data', isSet);
       return { stat: outcome instanceof ZooKeeperError ? null : outcome, changed };
     },
     children: (path) => read(childrenRequest(path, false)),
     watchChildren: async (path) => {
-      const { outcome, changed } = await watchOn(carrier(), childrenRequest(path, true), 'children');
+      const { outcome, changed } = await watchOn(connection(), childrenRequest(path, true), 'children');
       if (outcome instanceof ZooKeeperError) throw outcome;
       return { names: outcome, changed };
     },
@@ -120,22 +120,22 @@ function createCalls(carrier: () => Connection): Calls {
   };
 }
 
-/** After a sync on the same connection: so it sees everything that was written before the call. */
+/** Sends a sync before the read, on the same connection, so that the read sees all earlier writes. */
 async function readOn<T>(
   connection: Connection,
   request: Request<T>,
-  onAnswer: (error: ZooKeeperError | null) => void = () => undefined,
+  onResponse: (error: ZooKeeperError | null) => void = () => undefined,
 ): Promise<T> {
   const synced = connection.request(syncRequest);
-  const answer = connection.request(request, onAnswer);
-  // Waits for both, so that neither rejection is unhandled.
-  const [first, second] = await Promise.allSettled([synced, answer]);
+  const response = connection.request(request, onResponse);
+  // Await both promises so that neither rejection goes unhandled.
+  const [first, second] = await Promise.allSettled([synced, response]);
   if (first.status === 'rejected') throw first.reason as ZooKeeperError;
   if (second.status === 'rejected') throw second.reason as ZooKeeperError;
   return second.value;
 }
 
-/** The read's outcome and the promise of the watch that it has set; rejects where it has set none. */
+/** Performs a read that sets a watch, and returns the outcome and the watch. Rejects if no watch was set. */
 async function watchOn<T>(
   connection: Connection,
   request: Request<T>,

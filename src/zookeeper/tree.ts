@@ -2,12 +2,12 @@ import { isCode, ZooKeeperError } from './errors.ts';
 import { childPath, type FrameworkNodes, parentPath } from './nodes.ts';
 import { ALL_PERMS, CREATOR_ACL, OPEN_ACL, type Permission, type ZooKeeperSession } from './port.ts';
 
-/** Nodes that are read at most: a framework never has more than some seven hundred. */
+/** Maximum number of nodes to traverse. A framework never has more than about 700. */
 const NODES_MAX = 5_000;
 
 /**
- * Makes the node and those above it where they are missing. `base` and the nodes below it get `acl`. Those above are open
- * to everybody, since several frameworks with credentials of their own may have their nodes there.
+ * Creates the node and any missing ancestors. `base` and its descendants get `acl`. The ancestors of `base` get an open
+ * ACL, because frameworks with different credentials may share them.
  */
 export async function ensureNode(
   session: ZooKeeperSession,
@@ -25,21 +25,21 @@ export async function ensureNode(
   }
 }
 
-/** Removes the node and all below it. Safe to repeat, and while others do so. */
+/** Removes the node and all its descendants. Safe to call repeatedly or concurrently. */
 export async function removeTree(session: ZooKeeperSession, path: string): Promise<void> {
   for (const node of await nodesBelow(session, path)) {
     try {
       await session.remove(node, null);
     } catch (error) {
-      // Not empty: somebody has added a node meanwhile.
+      // `not-empty` means that another client has added a child in the meantime.
       if (!isCode(error, 'no-node', 'not-empty')) throw error;
     }
   }
 }
 
 /**
- * Removes a framework's nodes apart from its record and logs, and then its own node, unless that has other nodes: a standby
- * scheduler enters the election again at once. Safe to repeat.
+ * Removes a framework's nodes, except for the cluster record and the logs. The base node is removed only if it is
+ * empty, because a standby scheduler may already have rejoined the election. Idempotent.
  */
 export async function forgetFramework(session: ZooKeeperSession, nodes: FrameworkNodes): Promise<void> {
   for (const path of [nodes.endpoints, nodes.orderKey, nodes.election]) await removeTree(session, path);
@@ -51,15 +51,15 @@ export async function forgetFramework(session: ZooKeeperSession, nodes: Framewor
 }
 
 /**
- * Closes `path` and the nodes below it to all who do not have our credentials. Returns the nodes that were open to others.
- * Rejects with a `ZooKeeperError` `no-auth` if they are not ours to close.
+ * Restricts `path` and its descendants to our credentials. Returns the nodes that were accessible to others. Rejects
+ * with the `ZooKeeperError` `no-auth` if we lack permission to change their ACLs.
  */
 export async function tightenTree(session: ZooKeeperSession, path: string): Promise<readonly string[]> {
   const open: string[] = [];
-  // A node before those below it: so nobody can add nodes that are not read.
+  // Restrict each node before listing its children, so that nobody can add a child that we would miss.
   await nodesBelow(session, path, async (node) => {
     const acl = await session.acl(node);
-    // The only entry, with the scheme "digest", is our own: we can read it, and "auth" is stored as the creator's digest.
+    // ZooKeeper stores `CREATOR_ACL` as a single digest entry. The entry must be ours because we were able to read it.
     if (acl.length === 1 && acl[0]?.scheme === 'digest' && acl[0].perms === ALL_PERMS) return;
     await session.setAcl(node, CREATOR_ACL);
     open.push(node);
@@ -67,7 +67,7 @@ export async function tightenTree(session: ZooKeeperSession, path: string): Prom
   return open;
 }
 
-/** The node and all below it, children before their parents; none where it is absent. */
+/** Lists the node and all its descendants, children before their parents. Missing nodes are not an error. */
 async function nodesBelow(
   session: ZooKeeperSession,
   path: string,
@@ -85,7 +85,7 @@ async function nodesBelow(
     }
     if (found.length > NODES_MAX) {
       throw new ZooKeeperError('too-much', `${path}: there are more than ${NODES_MAX} nodes below it`, {
-        hint: 'Give the framework a path of its own.',
+        hint: 'Use a dedicated ZooKeeper path for this framework.',
       });
     }
   }

@@ -1,11 +1,11 @@
 import type { WatchEvent } from './messages.ts';
 
 /**
- * The watches of one connection. All that wait for the same node share one promise, so repeated calls cost nothing. When
- * the connection ends all resolve, and whoever waits looks again on the next connection.
+ * The watches of one connection. Callers that watch the same node share one promise, so repeated calls cost nothing.
+ * All watches fire when the connection closes, so that callers re-read their nodes after reconnecting.
  */
 export interface Watches {
-  /** Of a node's data, or of its existence. */
+  /** Resolves when the node is created, changed or removed. */
   data(path: string): Promise<void>;
   children(path: string): Promise<void>;
   fire(event: WatchEvent): void;
