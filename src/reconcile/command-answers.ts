@@ -4,19 +4,16 @@ import type { Observation, Spec } from './observation.ts';
 import { type Pass, startPass } from './pass.ts';
 
 export interface CommandAnswer {
-  /**
-   * `already`: it is so, or nothing waits for the command. `refused`: nothing was changed, and the message says why.
-   */
+  /** `already` means that there was nothing to do. `refused` means that the command was rejected. */
   readonly outcome: 'done' | 'already' | 'refused';
-  /** For people. */
   readonly message: string;
-  /** `refused`: what the same command with `force` would cost, or what to do instead. */
+  /** Suggests an alternative to a rejected command, or explains the risk of using `force`. */
   readonly hint?: string;
-  /** The disruption that was opened, or that does it already. It is over when it is not in the record any more. */
+  /** The ID of the disruption that executes the command. The command is complete once the disruption is cleared. */
   readonly disruption?: string;
 }
 
-/** What a command is judged by. */
+/** The configuration and observed state against which a command is validated. */
 export interface CommandContext {
   readonly spec: Spec;
   readonly seen: Observation;
@@ -27,20 +24,19 @@ export interface AppliedCommand {
   readonly answer: CommandAnswer;
 }
 
-/**
- * Applies a command to the record, as far as what is observed allows. The record only changes if the answer is `done`.
- */
+/** Runs a command handler on a copy of the cluster record. Changes are kept only if the outcome is `done`. */
 export function answerCommand(
   record: ClusterRecord,
   { spec, seen }: CommandContext,
-  judge: (pass: Pass, membership: Membership | null) => CommandAnswer,
+  handler: (pass: Pass, membership: Membership | null) => CommandAnswer,
 ): AppliedCommand {
   const pass = startPass(spec, record, seen);
-  const answer = judge(pass, membershipOf(pass));
+  const answer = handler(pass, membershipOf(pass));
   return { record: answer.outcome === 'done' ? pass.record : record, answer };
 }
 
-export const WAIT_HINT = 'etcd-mesos status shows what is under way; ask again when it is over.';
+export const WAIT_HINT =
+  'Run etcd-mesos status to see which operation is in progress, and retry when it has finished.';
 
 export function done(message: string, disruption?: string): CommandAnswer {
   return { outcome: 'done', message, ...(disruption === undefined ? {} : { disruption }) };

@@ -11,7 +11,7 @@ import {
   type UninstallRequest,
 } from './commands/uninstall-commands.ts';
 
-/** What an operator asks of a scheduler. It takes effect through the record, so that it outlives the scheduler. */
+/** An operator command. Its effect is stored in the cluster record so that it survives a scheduler restart. */
 export type OperatorCommand =
   | ({ readonly kind: 'uninstall' } & UninstallRequest)
   | { readonly kind: 'cancel-uninstall'; readonly by: string }
@@ -22,7 +22,7 @@ export type OperatorCommand =
   | ScaleCommand
   | PlanCommand;
 
-/** Applies a command to the record. Pure. The answer counts when the record is stored. */
+/** Applies a command without side effects. The response is valid only after the returned record is stored. */
 export function applyCommand(
   record: ClusterRecord,
   command: OperatorCommand,
@@ -32,10 +32,10 @@ export function applyCommand(
   if (command.kind === 'uninstall') return requestUninstall(record, command, wallMs);
   if (command.kind === 'cancel-uninstall') return cancelUninstall(record, command.by, wallMs);
   if (isUninstalling(record)) {
-    // The plan that uninstalls the service continues by itself.
+    // An uninstall is never paused, so `continue` has nothing to do.
     const isContinued = command.kind === 'plan' && command.verb === 'continue';
     return isContinued
-      ? { record, answer: already('nothing of the plan is held') }
+      ? { record, answer: already('the plan is not paused') }
       : refuseWhileUninstalling(record);
   }
   switch (command.kind) {

@@ -33,8 +33,8 @@ import { maintainSpace } from './space/space.ts';
 import { rollOut } from './updates/rollout.ts';
 
 /**
- * Decides what to do next, and why, from what is asked for, recorded and observed. Pure: the same three values give the
- * same decision, so it may be repeated after a crash at any point.
+ * Decides the next actions from the configuration, the cluster record and the observed state. This is a pure function,
+ * so it can safely be run again after a crash at any point.
  */
 export function decide(spec: Spec, record: ClusterRecord, seen: Observation): Decision {
   const pass = startPass(spec, record, seen);
@@ -42,15 +42,16 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   recordEvidence(pass);
   if (isUninstalling(pass.record)) return decideUninstall(pass);
   const forming = pass.record.epoch.phase !== 'formed';
-  // An old copy of the record may say that the cluster is still to be formed while it runs: then nothing begins.
-  const overtaken = forming && unknownMembers(pass).length > 0;
-  if (forming && !overtaken) formOrAdopt(pass);
+  // Do not bootstrap while unknown members are running, because the record may be an old copy from before bootstrap.
+  const isRecordStale = forming && unknownMembers(pass).length > 0;
+  if (forming && !isRecordStale) formOrAdopt(pass);
   const membership = membershipOf(pass);
   const objection = objectionByAuthentication(pass);
-  // Changes that etcd would refuse are neither begun nor continued.
+  // Do not start or continue changes that etcd would reject because authentication is enabled.
   const changeable = objection === null ? membership : null;
-  if (objection !== null) block(pass, 'needs-user', null, `${objection}; until then no member is changed`);
-  if (!overtaken) applySize(pass, changeable);
+  if (objection !== null)
+    block(pass, 'needs-user', null, `${objection}; membership changes are suspended until then`);
+  if (!isRecordStale) applySize(pass, changeable);
   if (!forming) {
     moveFromMaintenance(pass, changeable);
     maintainSpace(pass, changeable);
@@ -63,7 +64,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   }
   continueDisruption(pass, membership);
   if (!forming) rollOut(pass, membership);
-  if (!overtaken) keepMembersRunning(pass, membership);
+  if (!isRecordStale) keepMembersRunning(pass, membership);
   updateNameTasks(pass, membership);
   removeUnknown(pass, membership);
   explainRequest(pass, membership);
@@ -103,8 +104,8 @@ function formOrAdopt(pass: Pass): void {
 }
 
 /**
- * A missing task counts only when the master was asked about it, and only that task has to be answered: a new master
- * says nothing about agents that have not registered with it yet, for ten minutes.
+ * Whether the master has reported the state of the tasks that this request affects. Unrelated tasks are ignored,
+ * because a new master can take ten minutes to report tasks on agents that have not re-registered.
  */
 function isReconciled(pass: Pass, want: Want): boolean {
   const { unanswered, agentsGone } = pass.seen.mesos;
@@ -127,36 +128,46 @@ function isReconciled(pass: Pass, want: Want): boolean {
   }
 }
 
-const NO_QUORUM = 'no member completes a linearizable read: the membership is left as it is';
+const NO_QUORUM = 'membership changes are suspended because no member can complete a linearizable read';
 
 /**
- * A new leader gives orders only when a majority of the supervisors that hold data has its generation. The others get
- * it as soon as they answer: until then they would still obey an older leader.
+ * Holds back orders until a majority of the supervisors with data have accepted this scheduler's generation. The
+ * remaining supervisors are fenced as soon as they respond, so that they stop obeying the previous scheduler.
  */
 function permittedActions(pass: Pass): Action[] {
   const { generation } = pass.record;
-  // A supervisor that was given up, or has been away for long, may never answer again.
+  // Ignore supervisors on abandoned or long-unreachable seats, because they may never respond.
   const holders = pass.record.seats.filter((seat) => seat.data?.started === true && isAwaited(pass, seat));
   const unfenced = holders.filter((seat) => (freshStatus(pass, seat)?.fence.generation ?? 0) < generation);
   if (holders.length === 0 || holders.length - unfenced.length >= quorumOf(holders.length)) {
     for (const seat of unfenced) {
-      const isSpokenTo = pass.actions.some((action) => action.kind === 'order' && action.seat.id === seat.id);
-      if (!isSpokenTo) fence(pass, seat);
+      const hasOrder = pass.actions.some((action) => action.kind === 'order' && action.seat.id === seat.id);
+      if (!hasOrder) fence(pass, seat);
     }
     return withOneClusterChange(pass.actions);
   }
   pass.actions.splice(0, pass.actions.length, ...pass.actions.filter((action) => action.kind !== 'order'));
   for (const seat of unfenced) fence(pass, seat);
-  block(pass, 'taking-over', null, 'waits for a majority of the supervisors to take the new generation');
+  block(
+    pass,
+    'taking-over',
+    null,
+    'waiting for a majority of the supervisors to accept this scheduler as the active one',
+  );
   return pass.actions;
 }
 
 function fence(pass: Pass, seat: DraftSeat): void {
   if (freshStatus(pass, seat) === null) return;
-  order(pass, seat, { kind: 'fence', args: {} }, `generation ${pass.record.generation} leads now`);
+  order(
+    pass,
+    seat,
+    { kind: 'fence', args: {} },
+    `scheduler generation ${pass.record.generation} is now active`,
+  );
 }
 
-/** S2 is checked once more on the finished decision: it has at most one order that changes the cluster. */
+/** Drops every cluster-changing order after the first, as a final safeguard for invariant S2. */
 function withOneClusterChange(actions: readonly Action[]): Action[] {
   let taken = false;
   return actions.filter((action) => {

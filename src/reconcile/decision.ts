@@ -4,34 +4,29 @@ import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { VoterSet } from './quorum.ts';
 
-/** What a task runs, and with which options. */
+/** The tarball and etcd options that a task runs with. */
 export type Pinned = Seat['pinned'];
 
-/**
- * What needs an offer. The framework matches it with the offers that it holds; the result is stored before it is used.
- */
+/** A request that needs a Mesos offer. The framework finds a matching offer and stores the result before acting. */
 export type Want =
   /** A new seat for a slot. */
   | { readonly kind: 'place'; readonly slot: string; readonly run: Pinned; readonly reason: string }
-  /** A new task on a seat whose reservation and volume are to be offered. */
+  /** A new task on an existing seat. Requires an offer with the seat's reservation and volume. */
   | {
       readonly kind: 'relaunch';
       readonly seat: string;
       readonly task: string;
       readonly run: Pinned;
-      /** What the seat gets from now on, if its agent has room; absent: what it has. */
+      /** The seat's new resources, applied if the agent has capacity. Omit to keep the current resources. */
       readonly resources?: Seat['resources'];
       readonly reason: string;
     }
-  /** A name task on the share that a seat keeps for it. */
+  /** A name task, which runs on resources that the seat has set aside for it. */
   | { readonly kind: 'name'; readonly seat: string; readonly task: string; readonly reason: string }
-  /** Destroy the volume and give the reservation back. */
+  /** Destroy the volume and release the reservation. */
   | { readonly kind: 'release'; readonly seat: string; readonly reason: string };
 
-/**
- * What is done when the record is stored. Each action may be repeated or lost: the next pass decides again from what it
- * observes.
- */
+/** An action to run after the record is stored. It may be lost or repeated, because every pass decides again. */
 export type Action =
   | {
       readonly kind: 'order';
@@ -49,49 +44,49 @@ export type Action =
       readonly reason: string;
     };
 
-/** Why something is not done: shown to operators, never acted on. */
+/** Explains to operators why work is blocked. The scheduler never acts on this information. */
 export interface Blocked {
-  /** Stable, kebab-case: `waits-for-offers`, `quorum-lost` … */
+  /** A stable kebab-case identifier, such as `waits-for-offers` or `no-quorum`. */
   readonly code: string;
   readonly slot: string | null;
   readonly message: string;
 }
 
 export interface Decision {
-  /** Stored before anything below is done. */
+  /** Must be stored before any of the `wants` or `actions` are executed. */
   readonly record: ClusterRecord;
   readonly wants: readonly Want[];
-  /** At most one order that changes the cluster. There may be several kills and starts. */
+  /** Contains at most one order that changes the cluster, but may kill or start several members. */
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   readonly health: ClusterHealth;
   /** The members of all seats in {@link record}. */
   readonly members: readonly MemberState[];
-  /** The member list that the decision is based on; `null`: no quorum lists the members. */
+  /** The member list that the decision is based on, or `null` if no quorum has confirmed one. */
   readonly listed: MemberList | null;
-  /** Why a verified full backup has to be made before anything continues; `null`: none is needed. */
+  /** The reason why a verified full backup is needed before continuing, or `null` if none is needed. */
   readonly fullWanted: string | null;
-  /** The service was uninstalled, and nothing of it is left that can be reached: its framework may be removed. */
+  /** Whether the uninstall has released all reachable resources, so that the framework can be torn down. */
   readonly givenUp: boolean;
-  /** The next pass is due after this time even if nothing happens. */
+  /** Maximum delay until the next pass. */
   readonly wakeMs: number;
 }
 
-/** The member on a seat. Whatever shows members, or chooses one, uses this and has no rules of its own. */
+/** The state of a seat's member. All code that displays or selects members must use this state. */
 export interface MemberState {
   /** The seat's ID. */
   readonly seat: string;
-  /** `null`: etcd has not given it one yet. */
+  /** `null` if etcd has not assigned an ID yet. */
   readonly memberId: string | null;
-  /** `none`: the member list does not have it, or is not known. */
+  /** `none` if the member is not in the member list, or if the member list is unknown. */
   readonly role: 'voter' | 'learner' | 'none';
-  /** It knows a leader, its data is sound, and the scheduler is not stopping or defragmenting it. */
+  /** Whether the member has a leader, has intact data, and is not being stopped or defragmented. */
   readonly healthy: boolean;
-  /** The newest status from its supervisor; `null`: there is none, or it is too old to act on. */
+  /** The supervisor's latest status, or `null` if the status is missing or stale. */
   readonly status: MemberStatus | null;
 }
 
-/** The members as a quorum lists them. */
+/** The member list, as confirmed by a quorum. */
 export interface MemberList {
   readonly members: readonly EtcdMember[];
   readonly set: VoterSet;
@@ -100,8 +95,8 @@ export interface MemberList {
 
 export interface ClusterHealth {
   /**
-   * `forming`: the first epoch has not formed yet. `unknown`: no member answers. `needs-user`: members serve and hide
-   * their status, because etcd's authentication is on. Those that confirmed a quorum count as healthy then.
+   * `forming` means that the cluster is still bootstrapping, and `unknown` that no member responds. `needs-user` means
+   * that etcd authentication blocks status requests. In that state, members that confirm a quorum count as healthy.
    */
   readonly state: 'forming' | 'healthy' | 'degraded' | 'quorum-lost' | 'needs-user' | 'unknown';
   readonly voters: number;

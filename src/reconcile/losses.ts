@@ -2,41 +2,42 @@ import type { Seat } from '../protocol/record/seat.ts';
 import type { DraftSeat } from './pass.ts';
 
 /*
- * Only this file gives seats up and takes them back: for all other code `lost` is read-only. One table says what
- * follows from each cause, so a new cause has to answer every question. `members/find-loss.ts` decides whether an
- * absent or damaged member's seat is lost.
+ * Only this file abandons and reinstates seats. All other code treats `lost` as read-only. Every cause of loss must
+ * define its consequences in the table below. `members/find-loss.ts` decides when a seat is lost.
  */
 
 export type Loss = NonNullable<Seat['lost']>;
 
-/** Gives a seat up, so that its slot gets another one. Replaces an earlier cause. */
+/** Abandons a seat so that its slot gets a new one. Overwrites any earlier cause. */
 export function giveUp(seat: DraftSeat, loss: Loss): void {
   const writable: { lost: Loss | null } = seat;
   writable.lost = loss;
 }
 
-/** The seat holds the member of its slot again. */
+/** Reinstates an abandoned seat. */
 export function takeBack(seat: DraftSeat): void {
   const writable: { lost: Loss | null } = seat;
   writable.lost = null;
 }
 
 interface Consequences {
-  /** Its member serves, and votes until its successor does or until it is removed. We gave the seat up by choice. */
+  /** The seat was abandoned voluntarily, so its member keeps serving until it is replaced or removed. */
   readonly mayServe: boolean;
-  /** Its member may be started again on its data, if the cluster needs it. */
+  /** The member may be restarted with its existing data if the cluster needs it. */
   readonly mayStartAgain: boolean;
   /**
-   * When the seat is taken back, unless its member is being replaced already. `return`: its task runs again, or its
-   * volume is offered. `sound-data`: its supervisor finds the data sound. `cancelled`: the reason is not valid any
-   * more. `null`: never, except that an agent may be found again while a cluster is adopted.
+   * The event that reinstates the seat, unless its member is already being replaced.
+   * - `return`: the task is running again, or the volume is offered.
+   * - `sound-data`: the supervisor reports that the data is intact.
+   * - `cancelled`: the reason for abandoning the seat no longer applies.
+   * - `null`: the seat is never reinstated, unless its agent reappears during adoption.
    */
   readonly takenBackOn: 'return' | 'sound-data' | 'cancelled' | null;
-  /** Later evidence replaces this cause, because the seat may have been lost for good meanwhile. */
+  /** The cause can be overwritten later, for example if the seat turns out to be permanently lost. */
   readonly isProvisional: boolean;
-  /** Its volume has data of another cluster, which only an operator may destroy (S8). */
+  /** The volume contains another cluster's data, which only an operator may destroy (S8). */
   readonly keepsVolume: boolean;
-  /** No task ran there, so its agent is the last choice for the next seat. */
+  /** Tasks failed to run on this agent, so other agents are preferred for the next seat. */
   readonly shunsAgent: boolean;
 }
 
@@ -65,20 +66,19 @@ const CONSEQUENCES: Readonly<Record<Loss['cause'], Consequences>> = {
 };
 
 /**
- * Messages of the cause `data` for losses that a quorum or etcd itself has proven. They are final, whatever the
- * supervisor finds later. Only the message shows that, because earlier releases know no other cause than `data`.
+ * Messages for data losses that a quorum or etcd has confirmed, which makes them permanent. Do not reword these texts.
+ * Stored losses are recognized by their message, because older releases support only the cause `data`.
  */
 export const PROVEN = {
   removed: 'etcd says that this member was removed from its cluster',
   unlisted: 'the cluster does not list its member any more',
   notAdopted: 'the cluster that was adopted does not list it',
-  /** Followed by what etcd said. */
+  /** A message prefix. The details reported by etcd are appended. */
   cut: 'its log lacks what its member had reported',
-  /** Followed by how many voters hold something else. */
+  /** A message prefix. The number of voters in the majority is appended. */
   differs: 'its data differs from that of',
 } as const;
 
-/** What follows from the loss of a seat; `null`: it is not lost. */
 export function consequencesOf({ lost }: Pick<Seat, 'lost'>): Consequences | null {
   if (lost === null) return null;
   const isProven =

@@ -2,46 +2,45 @@ import type { EtcdOptions } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
 
-/** What operators ask for, as far as the core needs it. It does not change while a scheduler runs. */
+/** The configuration that the reconciler needs. It does not change while the scheduler is running. */
 export interface Spec {
-  /** How many members there are to be; `null`: nobody said, and the cluster keeps its size. */
+  /** The desired number of members, or `null` to keep the current size. */
   readonly size: number | null;
-  /** `--bootstrap=new`: if nothing of a cluster is left to adopt, an empty one is formed. Default no. */
+  /** Whether to create an empty cluster if there is nothing left to adopt (`--bootstrap=new`). Default false. */
   readonly beginsAnew?: boolean;
-  /** Members that are all prepared within this time start together; after it a quorum of them starts. Default 5 s. */
+  /** How long to wait for all members to be prepared before bootstrapping with only a quorum. Default 5 s. */
   readonly bootstrapWindowMs: number;
   /** How long a member's task may be unreachable before it is replaced. Default 20 min. */
   readonly unreachableTimeoutMs: number;
-  /** How long a seat whose task has ended may stay without an offer of its volume. Default 15 min. */
+  /** How long to wait for Mesos to offer a volume after its task has terminated. Default 15 min. */
   readonly volumeTimeoutMs: number;
-  /** How long a launch may take until its supervisor answers. Default 5 min. */
+  /** How long to wait for a newly launched supervisor to respond. Default 5 min. */
   readonly launchTimeoutMs: number;
-  /** Between SIGTERM and SIGKILL. Default 10 s. */
+  /** Delay between SIGTERM and SIGKILL. Default 10 s. */
   readonly killGraceMs: number;
-  /** How long old revisions are kept; 0: until somebody compacts them. Default 0. */
+  /** How long old revisions are kept. The default, 0, disables periodic compaction. */
   readonly autoCompactionRetentionMs: number;
-  /** This many of the newest revisions are never compacted without an operator. Default 10000. */
+  /** Number of recent revisions to keep when compacting after a NOSPACE alarm. Default 10000. */
   readonly compactKeepRevisions: number;
-  /** What members are to run, in the form of the record: see `ArtifactPin`. */
+  /** The tarball that members should run, encoded as in the cluster record. See `ArtifactPin`. */
   readonly artifact: string;
-  /** Tarballs that this scheduler can serve, including the present one: URIs by SHA-256, in lower-case hex. */
+  /** URIs of all tarballs that this scheduler can serve, keyed by SHA-256 in lower-case hex. */
   readonly kept: ReadonlyMap<string, string>;
   readonly etcd: EtcdOptions;
-  /** What a member gets. */
+  /** The resources for each member. */
   readonly resources: Seat['resources'];
-  /** How changes reach running members. */
   readonly updateStrategy: UpdateStrategy;
-  /** How long an updated member may take until it serves again. Default 10 min. */
+  /** How long to wait for an updated member to become healthy again. Default 10 min. */
   readonly updateStepTimeoutMs: number;
 }
 
 /**
- * `serial`: other options of etcd and other resources immediately, another artifact after a command. `canary`: all
- * changes after a command, and after the first member another one.
+ * With `serial`, changes to etcd options and resources roll out automatically, but a new tarball requires a command.
+ * With `canary`, every change requires one command to update the first member and a second command to continue.
  */
 export type UpdateStrategy = 'serial' | 'canary';
 
-/** What the master has reported of a task in the present subscription. */
+/** A task's state, as reported by the master during the current subscription. */
 export type TaskEvidence =
   | {
       readonly kind: 'alive';
@@ -49,7 +48,7 @@ export type TaskEvidence =
       readonly agentId: string | null;
       readonly healthy: boolean | null;
     }
-  /** TASK_UNREACHABLE: the task is away for now, and may return while it runs. */
+  /** The task is in state TASK_UNREACHABLE. It may still be running and may become reachable again. */
   | { readonly kind: 'unreachable'; readonly state: string; readonly agentId: string | null }
   | { readonly kind: 'over'; readonly end: TaskEnd; readonly agentId: string | null };
 
@@ -59,71 +58,66 @@ export interface Stray {
   readonly slot: string;
 }
 
-/** A reservation of a seat in the record that is offered now. */
+/** A known seat whose reservation is currently being offered. */
 export interface OfferedSeat {
-  /** `false`: its disk is offered, and the volume is not on it any more. */
+  /** `false` if the offered disk no longer contains the volume. */
   readonly volume: boolean;
-  /** cpus, memory, disk and all three ports are there. */
+  /** Whether the offer includes the CPUs, memory, disk and all three ports. */
   readonly complete: boolean;
 }
 
 /** The newest status of a supervisor. */
 export interface MemberView {
-  /** The newest answer of the present task; `null` before the first. */
+  /** The latest response from the current task, or `null` if it has not responded yet. */
   readonly status: MemberStatus | null;
-  /** Milliseconds since that answer arrived; Infinity without one. */
+  /** Milliseconds since the latest response, or `Infinity` if there has been none. */
   readonly ageMs: number;
-  /** Milliseconds for which every request has failed; 0: the last one was answered. */
+  /** How long requests have been failing continuously, or 0 if the last request succeeded. */
   readonly failingMs: number;
-  /**
-   * Milliseconds between the first and the newest of consecutive answers that say that it serves no clients; otherwise
-   * 0.
-   */
+  /** How long the supervisor has continuously reported that etcd is not serving clients, or 0 if etcd is serving. */
   readonly notServingMs: number;
 }
 
-/** Everything that is observed, as one value that never changes. */
+/** An immutable snapshot of the observed state. */
 export interface Observation {
   readonly wallMs: number;
   /** Monotonic milliseconds since the previous observation, at most {@link ELAPSED_MS_MAX}. */
   readonly elapsedMs: number;
-  /** A new UUID. The IDs of this pass are derived from it. */
+  /** A new UUID, from which all IDs created in this pass are derived. */
   readonly freshId: string;
   readonly mesos: {
     /** The event stream is connected. */
     readonly subscribed: boolean;
-    /** Tasks in the record that the master has not reported in this subscription: nothing is concluded about them. */
+    /** Recorded tasks whose state is unknown because the master has not reported them in this subscription. */
     readonly unanswered: ReadonlySet<string>;
-    /** By task ID: every task that the master has reported, also those that are not in the record. */
+    /** Every task that the master has reported, keyed by task ID. Includes tasks that are not in the record. */
     readonly tasks: ReadonlyMap<string, TaskEvidence>;
-    /** By seat ID. */
+    /** Keyed by seat ID. */
     readonly offered: ReadonlyMap<string, OfferedSeat>;
-    /**
-     * Agents whose disks are lost: they were marked gone, or another agent ID has their address, without the volume.
-     */
+    /** Agents that were marked gone, or whose address now belongs to a new agent that lacks the volume. */
     readonly agentsGone: ReadonlySet<string>;
-    /** Agents whose maintenance is near or has begun: when it begins, in milliseconds since 1970. */
+    /** The start time (Unix milliseconds) of upcoming or ongoing maintenance, keyed by agent ID. */
     readonly maintenance: ReadonlyMap<string, number>;
-    /** Offered seats with our labels that are not in the record. */
+    /** Offered reservations that have this framework's labels but are not in the cluster record. */
     readonly strays: readonly Stray[];
   };
-  /** By seat ID. */
+  /** Keyed by seat ID. */
   readonly members: ReadonlyMap<string, MemberView>;
-  /** `null`: no archive is configured. */
+  /** `null` if no archive is configured. */
   readonly archive: ArchiveSight | null;
-  /** The newest revision that is older than the history to be kept; `null`: none is known, or all history is kept. */
+  /** The newest revision outside the retention period, or `null` if it is unknown or all history is kept. */
   readonly expiredRevision: string | null;
 }
 
-/** What is known of the cluster's archive. */
+/** The observed state of the cluster's archive. */
 export interface ArchiveSight {
-  /** Everything up to this revision is in the archive; nothing later is compacted. `0`: unknown. */
+  /** The last archived revision, or `0` if unknown. Later revisions must not be compacted. */
   readonly archivedRevision: string;
-  /** When the newest full backup that was verified was complete; `null`: none is known. */
+  /** The completion time of the latest verified full backup, or `null` if none is known. */
   readonly verifiedFullAtMs: number | null;
 }
 
-/** No timer advances by more than this in one pass, however long it took: what was not observed is no evidence. */
+/** Timers advance by at most this much per pass, so that a stalled scheduler does not trigger timeouts. */
 export const ELAPSED_MS_MAX = 5_000;
-/** A status older than this says nothing about the present. */
+/** A status older than this is considered stale. */
 export const FRESH_MS = 3_000;

@@ -7,10 +7,7 @@ import type { Action, Blocked, Decision, Want } from './decision.ts';
 import { FRESH_MS, type MemberView, type Observation, type Spec, type TaskEvidence } from './observation.ts';
 import type { Objection } from './quorum.ts';
 
-/**
- * One run of `decide`: its input, and what it has concluded so far. The steps write to `record`, which is a copy.
- * Nothing else outlives the run than what `decide` returns.
- */
+/** The input and accumulated results of one call to `decide`. Each step modifies `record`, which is a private copy. */
 export interface Pass {
   readonly spec: Spec;
   readonly seen: Observation;
@@ -18,7 +15,6 @@ export interface Pass {
   readonly wants: Want[];
   readonly actions: Action[];
   readonly blocked: Blocked[];
-  /** See {@link Decision}. */
   fullWanted: Decision['fullWanted'];
   /** The next pass is due after this many milliseconds. */
   wakeMs: number;
@@ -34,9 +30,9 @@ export type Draft<T> = T extends readonly (infer U)[]
 /** Only `giveUp` and `takeBack` in losses.ts change `lost`. */
 export type DraftSeat = Draft<Omit<Seat, 'lost'>> & { readonly lost: Seat['lost'] };
 
-/** The time between two passes if nothing is waited for. */
+/** The interval between passes while the scheduler is idle. */
 const IDLE_WAKE_MS = 5_000;
-/** The same while something is in progress. Events start a pass earlier; this is for changes that cause no event. */
+/** The interval between passes while work is in progress. Polling catches changes that trigger no event. */
 export const BUSY_WAKE_MS = 250;
 
 export function startPass(spec: Spec, record: ClusterRecord, seen: Observation): Pass {
@@ -60,10 +56,7 @@ export function block(pass: Pass, code: string, slot: string | null, message: st
   pass.blocked.push({ code, slot, message });
 }
 
-/**
- * Adds an order to a seat's supervisor, for the present epoch. If the supervisor is of an older build that does not
- * know the order, that is reported instead.
- */
+/** Queues an order for the seat's supervisor, or reports that the supervisor is too old to support the order. */
 export function order(pass: Pass, seat: DraftSeat, body: OrderBody, reason: string): void {
   const objection = objectionToOrder(pass, seat, body.kind);
   if (objection !== null) {
@@ -75,22 +68,22 @@ export function order(pass: Pass, seat: DraftSeat, body: OrderBody, reason: stri
   wakeWithin(pass, BUSY_WAKE_MS);
 }
 
-/** Why a supervisor does not know orders of that kind; `null`: it does, or that is not known yet. */
+/** Returns an error message if the supervisor is known to be too old for this kind of order, or `null` otherwise. */
 export function objectionToOrder(pass: Pass, seat: DraftSeat, kind: OrderKind): Objection {
   const status = freshStatus(pass, seat);
   if (status === null || status.protocol >= protocolOf(kind)) return null;
-  const rollOut = 'roll this release out to it first (etcd-mesos pod restart, or an update)';
-  return `the supervisor of ${seat.slot} is of an older build (${status.build}) that does not know the order ${kind}: ${rollOut}`;
+  const rollOut = 'upgrade the supervisor to this release first (etcd-mesos pod restart, or an update)';
+  return `the supervisor of ${seat.slot} (build ${status.build}) is too old to support ${kind} requests; ${rollOut}`;
 }
 
 export function viewOf(pass: Pass, seat: DraftSeat): MemberView | undefined {
   return pass.seen.members.get(seat.id);
 }
 
-/** The status of the seat's present task, if it is recent enough to act on. */
+/** Returns the status of the seat's current task, or `null` if the status is missing or stale. */
 export function freshStatus(pass: Pass, seat: DraftSeat): MemberStatus | null {
   const view = viewOf(pass, seat);
-  // A request failed after the last answer, so the process may just have died.
+  // Also discard the status if a later request failed, because the process may have just died.
   if (view === undefined || view.status === null || view.ageMs > FRESH_MS || view.failingMs > 0) return null;
   if (view.status.task !== seat.task || view.status.cluster !== pass.record.cluster) return null;
   return view.status;
@@ -108,37 +101,36 @@ export function seatsOf(pass: Pass, slot: string): DraftSeat[] {
   return pass.record.seats.filter((seat) => seat.slot === slot);
 }
 
-/** Its task has been away for longer than `--unreachable-timeout` or `--volume-timeout`. */
+/** Whether the seat has been unavailable for longer than `--unreachable-timeout` or `--volume-timeout`. */
 export function isAwayTooLong({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): boolean {
   const isOver = taskEnd?.standing === 'ended' || taskEnd?.standing === 'never-ran';
   return absentMs >= (isOver ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs);
 }
 
-/** Its supervisor answers, or is expected to: the seat was not given up, and has not been away for too long. */
+/** Whether the supervisor is responding, or may still respond because its seat is not abandoned or timed out. */
 export function isAwaited(pass: Pass, seat: DraftSeat): boolean {
   return freshStatus(pass, seat) !== null || (seat.lost === null && !isAwayTooLong(pass, seat));
 }
 
-/** The longest pause between two launches of a member that its cluster needs, and of one that it does not. */
+/** Maximum relaunch backoff. The shorter limit applies while the cluster has no quorum. */
 const NEEDED_RELAUNCH_MS_MAX = 60_000;
 const SPARE_RELAUNCH_MS_MAX = 600_000;
 
-/** Milliseconds until an ended task is launched again; 0: now. */
+/** Returns the remaining delay before a terminated task is relaunched, or 0 to relaunch it now. */
 export function relaunchWaitMs(pass: Pass, seat: DraftSeat, hasQuorum: boolean): number {
   if (seat.taskEnd === null) return 0;
   const longestMs = hasQuorum ? SPARE_RELAUNCH_MS_MAX : NEEDED_RELAUNCH_MS_MAX;
   const delayMs = relaunchDelayMs(seat.quickEnds, longestMs);
   const waitedMs = pass.seen.wallMs - seat.taskEnd.atMs;
-  // Wall time only spaces the launches: after a jump back the wait at most begins again.
+  // Wall-clock time is good enough here, because a backward jump at worst restarts the delay.
   return waitedMs >= 0 && waitedMs < delayMs ? delayMs - waitedMs : 0;
 }
 
-/** The first two launches follow at once, then 1 s doubling to the longest. */
+/** The first failed launch is retried immediately. After that, the delay starts at 1 s and doubles each time. */
 function relaunchDelayMs(quickEnds: number, longestMs: number): number {
   return backoffMs(quickEnds - 1, 1000, longestMs);
 }
 
-/** The slots that a cluster of this size has. */
 export function slotsOf(size: number): string[] {
   return Array.from({ length: size }, (_, index) => `etcd-${index}`);
 }
@@ -147,7 +139,7 @@ export function slotIndexOf(slot: string): number {
   return Number(slot.replace(/^etcd-/, ''));
 }
 
-/** The slot is beyond the size that is wanted. */
+/** Whether the slot is not needed at the desired cluster size. */
 export function isSurplus({ record }: Pass, slot: string): boolean {
   return slotIndexOf(slot) >= record.size;
 }

@@ -1,9 +1,9 @@
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 
-/** How the record changes when Mesos accepts a seat, launches a task on it again or releases it. Pure. */
+/** Pure functions that update the cluster record when a seat is created, relaunched or released. */
 
-/** A new seat, without the fields that begin empty. */
+/** A new seat, without the fields that `seatPlaced` initializes. */
 export type PlacedSeat = Omit<
   Seat,
   'nameTask' | 'taskEnd' | 'launches' | 'launchedAtMs' | 'quickEnds' | 'data' | 'absentMs' | 'lost' | 'paused'
@@ -26,7 +26,7 @@ export function seatPlaced(record: ClusterRecord, placed: PlacedSeat, atMs: numb
   return { ...record, seats: [...record.seats, seat] };
 }
 
-/** Gives a seat its next task, on the same reservation, volume and ports. */
+/** Records a new task for the seat. The reservation, volume and ports stay the same. */
 export function seatRelaunched(
   record: ClusterRecord,
   seatId: string,
@@ -38,7 +38,7 @@ export function seatRelaunched(
   }: {
     readonly task: string;
     readonly run: Seat['pinned'];
-    /** Absent: what it has. */
+    /** Omit to keep the current resources. */
     readonly resources?: Seat['resources'] | undefined;
     readonly atMs: number;
   },
@@ -62,7 +62,6 @@ export function seatRelaunched(
   };
 }
 
-/** Gives a seat its next name task. */
 export function nameLaunched(
   record: ClusterRecord,
   seatId: string,
@@ -76,7 +75,7 @@ export function nameLaunched(
   };
 }
 
-/** Removes a leaving seat from the record: nothing is reserved for it any more, or its agent is gone. */
+/** Removes a retired seat from the record after its reservation is released or its agent is gone. */
 export function seatReleased(record: ClusterRecord, seatId: string): ClusterRecord {
   const leaving = record.leaving.filter((entry) => entry.seat.id !== seatId);
   return leaving.length === record.leaving.length ? record : { ...record, leaving };

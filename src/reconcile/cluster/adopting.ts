@@ -15,9 +15,9 @@ import { quorumOf } from '../quorum.ts';
 import { tokenOf } from './formation.ts';
 
 /**
- * Adopts a cluster whose record was lost while none of it ran. Its seats are known by their labels, and their
- * supervisors are launched to read the volumes. Nothing is prepared and no seat is added meanwhile. etcd is only
- * started on data that it left, once it is certain to which cluster that data belongs.
+ * Adopts a cluster whose record was lost while no member was running. The seats are identified by their reservation
+ * labels, and supervisors are launched to read the volumes. No seat is prepared or added during adoption. etcd is
+ * started only on existing data, and only after the scheduler knows which cluster the data belongs to.
  */
 export function adopt(pass: Pass): void {
   wakeWithin(pass, BUSY_WAKE_MS);
@@ -25,54 +25,52 @@ export function adopt(pass: Pass): void {
   const held = readings.filter((reading) => reading.kind === 'held');
   if (held.length === 0) {
     const unread = readings.filter((reading) => reading.kind === 'unread');
-    beginNewBirth(pass, readings, unread);
+    startNewAttempt(pass, readings, unread);
     return;
   }
-  const birth = birthOf(held);
-  if (typeof birth === 'string') {
-    block(pass, 'adoption-contradiction', null, `${birth}; nothing is started until an operator decides`);
+  const origin = commonOriginOf(held);
+  if (typeof origin === 'string') {
+    block(pass, 'adoption-contradiction', null, `${origin}; an operator must resolve this conflict first`);
     return;
   }
-  if (!isEnough(pass, readings, birth)) return;
-  if (birth.clusterId === null) learnClusterId(pass, held, birth);
-  else finishAdoption(pass, readings, { ...birth, clusterId: birth.clusterId });
+  if (!isEnough(pass, readings, origin)) return;
+  if (origin.clusterId === null) learnClusterId(pass, held, origin);
+  else finishAdoption(pass, readings, { ...origin, clusterId: origin.clusterId });
 }
 
-/** What is known of one seat. */
+/** The result of reading a seat's volume. */
 type Reading =
-  /** etcd was started on it. */
+  /** etcd has been started on this volume before. */
   | {
       readonly kind: 'held';
       readonly seat: DraftSeat;
       readonly status: MemberStatus;
       readonly identity: Identity;
     }
-  /** etcd was never started on it; it may be prepared. */
+  /** etcd has never been started on this volume, although a data directory may have been prepared. */
   | { readonly kind: 'blank'; readonly seat: DraftSeat; readonly identity: Identity | null }
-  /** Its member knows that the cluster removed it: nothing is ever started or prepared there again (S4). */
+  /** The member was removed from the cluster, so this seat is never started or prepared again (S4). */
   | { readonly kind: 'removed'; readonly seat: DraftSeat; readonly problem: string }
-  /** Its supervisor has read it and says that it cannot be used. */
+  /** The supervisor reports that the data on the volume is unusable. */
   | { readonly kind: 'broken'; readonly seat: DraftSeat; readonly problem: string }
-  /** Nobody has read it yet. */
+  /** The volume has not been read yet. */
   | { readonly kind: 'unread'; readonly seat: DraftSeat; readonly problem: string };
 type Held = Extract<Reading, { kind: 'held' }>;
 type Identity = NonNullable<MemberStatus['identity']>;
 
 function readSeat(pass: Pass, seat: DraftSeat): Reading {
   const status = seat.taskEnd === null ? freshStatus(pass, seat) : null;
-  if (status === null) return { kind: 'unread', seat, problem: 'its supervisor does not answer yet' };
+  if (status === null) return { kind: 'unread', seat, problem: 'the supervisor has not responded yet' };
   const { identity, dataProblem, phase, problem } = status;
   if (phase === 'removed') return { kind: 'removed', seat, problem: 'the cluster removed its member' };
   if (dataProblem !== null) return { kind: 'broken', seat, problem: problem ?? dataProblem };
-  if (phase === 'failed') return { kind: 'unread', seat, problem: problem ?? 'its supervisor cannot go on' };
+  if (phase === 'failed') return { kind: 'unread', seat, problem: problem ?? 'the supervisor has failed' };
   if (identity?.started === true) return { kind: 'held', seat, status, identity };
   return { kind: 'blank', seat, identity };
 }
 
-/**
- * No volume that was read holds data: the cluster was never formed, unless a volume that is not read yet holds some.
- */
-function beginNewBirth(pass: Pass, readings: readonly Reading[], unread: readonly Reading[]): void {
+/** Starts a new bootstrap attempt once all volumes have been read and none of them contains data. */
+function startNewAttempt(pass: Pass, readings: readonly Reading[], unread: readonly Reading[]): void {
   const broken = readings.filter((reading) => reading.kind === 'broken' || reading.kind === 'removed');
   if (unread.length > 0 || (readings.length === 0 && pass.spec.beginsAnew !== true)) {
     reportUnread(pass, unread);
@@ -84,7 +82,7 @@ function beginNewBirth(pass: Pass, readings: readonly Reading[], unread: readonl
       pass,
       'adoption-contradiction',
       null,
-      `no volume tells which cluster it is of, and not all can be read: ${what}`,
+      `cannot identify the cluster because no volume contains usable data: ${what}`,
     );
     return;
   }
@@ -104,23 +102,23 @@ function beginNewBirth(pass: Pass, readings: readonly Reading[], unread: readonl
   }
 }
 
-interface Birth {
+interface ClusterOrigin {
   readonly number: number;
   readonly attempt: number;
   readonly token: string;
   readonly clusterId: string | null;
 }
 
-/** The birth that all started members share; otherwise what they contradict each other about. */
-function birthOf(held: readonly Held[]): Birth | string {
+/** Returns the cluster identity that all started members share, or an error message if they disagree. */
+function commonOriginOf(held: readonly Held[]): ClusterOrigin | string {
   const [first] = held;
-  const found = (what: string, of: (identity: Identity) => string | null): string | null => {
-    const told = held.flatMap(({ seat, identity }) => {
-      const value = of(identity);
+  const found = (what: string, select: (identity: Identity) => string | null): string | null => {
+    const values = held.flatMap(({ seat, identity }) => {
+      const value = select(identity);
       return value === null ? [] : [{ value, where: `${value} on ${nameOfSeat(seat)}` }];
     });
-    if (new Set(told.map(({ value }) => value)).size <= 1) return null;
-    return `the volumes hold members of different ${what}: ${told.map(({ where }) => where).join(', ')}`;
+    if (new Set(values.map(({ value }) => value)).size <= 1) return null;
+    return `the volumes hold members of different ${what}: ${values.map(({ where }) => where).join(', ')}`;
   };
   const contradiction =
     found('etcd clusters', ({ clusterId }) => clusterId) ??
@@ -134,12 +132,12 @@ function birthOf(held: readonly Held[]): Birth | string {
 }
 
 /**
- * The data of a quorum of the slots proves the cluster. Seats that are not read by then get a moment, and then count as
- * members that are down. With fewer, the cluster cannot be restored yet. The exception is that no other slot has a
- * member, as after a change of the size: then those that are there are started, because only a quorum completes a
- * linearizable read.
+ * Whether enough volumes have been read to adopt the cluster. This normally requires data from a quorum of the slots.
+ * Seats that are still unread after a grace period are treated as members that are down. Fewer volumes can be enough if
+ * all other slots are empty, for example after a resize. In that case the members are started, and a successful
+ * linearizable read proves that they form a quorum.
  */
-function isEnough(pass: Pass, readings: readonly Reading[], birth: Birth): boolean {
+function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigin): boolean {
   const { epoch, seats, size, sizeOption } = pass.record;
   const held = readings.filter((reading) => reading.kind === 'held');
   const unread = readings.filter((reading) => reading.kind === 'unread');
@@ -148,12 +146,12 @@ function isEnough(pass: Pass, readings: readonly Reading[], birth: Birth): boole
   if (slots < quorumOf(all)) {
     if (unread.length > 0) reportUnread(pass, unread);
     else if (slots + emptySlots(readings) >= all) {
-      if (areQuorum(pass, birth)) return true;
-      startHeld(pass, held, birth);
+      if (areQuorum(pass, origin)) return true;
+      startHeld(pass, held, origin);
     }
     const where = held.map(({ seat }) => nameOfSeat(seat)).join(', ');
-    const message = `members of ${slots} of ${all} slots were found (${where}), a quorum is ${quorumOf(all)}`;
-    block(pass, 'adoption-incomplete', null, `${message}; waits for the agents that hold the others`);
+    const message = `found ${slots} of ${all} members (${where}), but a quorum needs ${quorumOf(all)}`;
+    block(pass, 'adoption-incomplete', null, `${message}; waiting for the agents of the remaining members`);
     return false;
   }
   if (unread.length > 0 && epoch.waitedMs < pass.spec.bootstrapWindowMs) {
@@ -170,51 +168,49 @@ function reportUnread(pass: Pass, unread: readonly Reading[]): void {
   );
   const message =
     what.length === 0
-      ? 'every agent that held one is gone for good. It goes on when one is back; a scheduler started with ' +
-        '--bootstrap=new begins an empty cluster instead'
+      ? 'all agents that had a volume are gone. Adoption continues if an agent returns. To create an empty ' +
+        'cluster instead, start the scheduler with --bootstrap=new'
       : `not read yet: ${what.join('; ')}`;
-  block(pass, 'adopting', null, `what the volumes hold decides; ${message}`);
+  block(pass, 'adopting', null, `the volumes must be read before the cluster can be adopted; ${message}`);
 }
 
-/**
- * Members that were started and never reported their cluster are started again on their data, so that they report it.
- */
-function learnClusterId(pass: Pass, held: readonly Held[], birth: Birth): void {
-  block(pass, 'adopting', null, 'no volume tells its etcd cluster: its members are started to tell');
-  startHeld(pass, held, birth);
+/** Restarts the members to learn the cluster ID, which is not recorded on any volume. */
+function learnClusterId(pass: Pass, held: readonly Held[], origin: ClusterOrigin): void {
+  block(pass, 'adopting', null, 'starting the members to learn the etcd cluster ID, which no volume records');
+  startHeld(pass, held, origin);
 }
 
-/** Slots with only seats that never held a member, or members that know that they were removed. */
+/** Counts the slots whose seats are all blank or belong to removed members. */
 function emptySlots(readings: readonly Reading[]): number {
   const bySlot = Map.groupBy(readings, ({ seat }) => seat.slot);
   const isEmpty = ({ kind }: Reading): boolean => kind === 'removed' || kind === 'blank';
   return [...bySlot.values()].filter((ofSlot) => ofSlot.every(isEmpty)).length;
 }
 
-function areQuorum(pass: Pass, { clusterId }: Birth): boolean {
+function areQuorum(pass: Pass, { clusterId }: ClusterOrigin): boolean {
   return witnessesOf(pass).some(
     ({ probe }) => probe.confirmedMembers !== null && (clusterId === null || probe.clusterId === clusterId),
   );
 }
 
-/** Lets `keepMembersRunning` start etcd on the data it left there. */
-function startHeld(pass: Pass, held: readonly Held[], birth: Birth): void {
+/** Records each seat's existing data, so that `keepMembersRunning` starts etcd there. */
+function startHeld(pass: Pass, held: readonly Held[], origin: ClusterOrigin): void {
   if (held.every(({ seat }) => seat.data !== null)) return;
   const { epoch } = pass.record;
-  [epoch.number, epoch.attempt, epoch.token] = [birth.number, birth.attempt, birth.token];
+  [epoch.number, epoch.attempt, epoch.token] = [origin.number, origin.attempt, origin.token];
   raiseGeneration(pass);
   for (const { seat, identity, status } of held) {
-    seat.data = { ...dataOf(birth), memberId: identity.memberId, floor: status.floor };
+    seat.data = { ...dataOf(origin), memberId: identity.memberId, floor: status.floor };
   }
 }
 
 function finishAdoption(
   pass: Pass,
   readings: readonly Reading[],
-  birth: Birth & { clusterId: string },
+  origin: ClusterOrigin & { clusterId: string },
 ): void {
   const { record } = pass;
-  const { number, attempt, token, clusterId } = birth;
+  const { number, attempt, token, clusterId } = origin;
   Object.assign(record.epoch, {
     number,
     attempt,
@@ -230,23 +226,23 @@ function finishAdoption(
     const reading = known.get(seat.id);
     if (reading?.kind === 'held') {
       const { identity, status } = reading;
-      seat.data = { ...dataOf(birth), memberId: identity.memberId, floor: status.floor };
+      seat.data = { ...dataOf(origin), memberId: identity.memberId, floor: status.floor };
     } else if (reading?.kind === 'blank') {
       const { identity } = reading;
-      const mine = identity !== null && identity.epoch === number && identity.attempt === attempt;
-      seat.data = mine ? { ...dataOf(birth), started: false } : null;
+      const isCurrentAttempt = identity !== null && identity.epoch === number && identity.attempt === attempt;
+      seat.data = isCurrentAttempt ? { ...dataOf(origin), started: false } : null;
     } else {
-      // A seat that is lost or was not read may hold a member: it is never prepared again (S5).
-      seat.data = dataOf(birth);
+      // A lost or unread seat may contain a member's data, so it must never be prepared again (S5).
+      seat.data = dataOf(origin);
     }
   }
 }
 
-function dataOf({ number, attempt }: Birth): NonNullable<DraftSeat['data']> {
+function dataOf({ number, attempt }: ClusterOrigin): NonNullable<DraftSeat['data']> {
   return { epoch: number, attempt, started: true, memberId: null, floor: null };
 }
 
-/** The generation has to be above every one on the volumes, or their supervisors refuse our orders. */
+/** Raises the generation above any generation stored on the volumes, so that supervisors accept our orders. */
 function raiseGeneration(pass: Pass): void {
   const { record } = pass;
   const seen = record.seats.map((seat) => freshStatus(pass, seat)?.fence.generation ?? 0);

@@ -19,30 +19,31 @@ import {
 import { type Objection, objectionToDisruption } from '../quorum.ts';
 
 /*
- * What we do to a member that serves (S9): to one at a time, and only while the others are a quorum. The next step
- * follows from what is observed; the record only says what is wanted and whether it has begun.
+ * A disruption is a planned stop, restart or defragmentation of a member. Only one member is disrupted at a time, and
+ * only while the other members form a quorum (S9). The cluster record stores the goal and whether work has started. The
+ * next step is derived from the observed state.
  */
 
-/** S9: may the member of this seat be stopped for a while? `null`: it may. */
+/** Returns why the seat's member must not be stopped temporarily, or `null` if stopping it is safe (S9). */
 export function objectionToDisturb(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   return obstacleToDisturb(pass, seat) ?? riskOfDisturbing(pass, membership, seat);
 }
 
-/** What prevents it whatever an operator says: something else is in progress, or there is no member. */
+/** Checks the conditions that `--force` cannot override, such as another change being in progress. */
 export function obstacleToDisturb({ record }: Pass, seat: DraftSeat): Objection {
   const { epoch, intent, disruption } = record;
   if (epoch.phase !== 'formed') return 'the cluster has not formed yet';
-  if (intent !== null) return `the member of ${intent.slot} is being changed: ${intent.reason}`;
-  if (disruption !== null) return `${describeDisruption(disruption)} is under way`;
+  if (intent !== null) return `a membership change for ${intent.slot} is in progress: ${intent.reason}`;
+  if (disruption !== null) return `${describeDisruption(disruption)} is in progress`;
   if (seat.lost !== null) return `${seat.slot} is being replaced: ${seat.lost.message}`;
-  return seat.data?.started === true ? null : `${seat.slot} holds no member yet`;
+  return seat.data?.started === true ? null : `${seat.slot} has no member yet`;
 }
 
-/** The risk that an operator may accept: the others are no quorum without it, or might not be. */
+/** Checks whether stopping the member could break quorum. An operator can override this with `--force`. */
 export function riskOfDisturbing(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   if (cannotStart(pass, seat)) return null;
   if (membership === null) {
-    return `${whyMembersUnknown(pass)}: whether the others are a quorum is not known`;
+    return `${whyMembersUnknown(pass)}; cannot verify that the other members form a quorum`;
   }
   const paused = pass.record.seats.find((other) => other.id !== seat.id && other.paused !== null);
   if (paused !== undefined) return `${paused.slot} is paused`;
@@ -54,7 +55,7 @@ export function riskOfDisturbing(pass: Pass, membership: Membership | null, seat
   return member === undefined ? null : objectionToDisruption(membership.set, member.id);
 }
 
-/** Opens a disruption on a seat to which there is no objection. It takes effect in the pass after this was stored. */
+/** Records a disruption, which starts in the next pass. The caller must have checked that it is allowed. */
 export function openDisruption(
   pass: Pass,
   seat: DraftSeat,
@@ -73,7 +74,7 @@ export function openDisruption(
   };
 }
 
-/** For people: `the restart of etcd-1`. */
+/** Returns a description for messages, such as `the restart of etcd-1`. */
 export function describeDisruption({ kind, slot }: Pick<Disruption, 'kind' | 'slot'>): string {
   return `the ${NOUNS[kind]} ${slot}`;
 }
@@ -83,16 +84,15 @@ const NOUNS: Readonly<Record<Disruption['kind'], string>> = {
   update: 'update of',
   pause: 'pause of',
   defragment: 'defragmentation of',
-  'move-leader': 'handover of leadership by',
+  'move-leader': 'leadership transfer from',
 };
 
-/** Takes the next step of the open disruption, or closes it. */
+/** Advances the disruption in progress, and clears it when it is complete. */
 export function continueDisruption(pass: Pass, membership: Membership | null): void {
   const { disruption } = pass.record;
   if (disruption === null) return;
   const seat = seatById(pass, disruption.seat);
-  // What has begun is finished by `keepMembersRunning`, which launches ended tasks again. What has not begun is
-  // dropped.
+  // Dropping the disruption is safe because `keepMembersRunning` relaunches any task that was already killed.
   if (seat === undefined || seat.lost !== null || pass.record.epoch.phase !== 'formed') {
     pass.record.disruption = null;
     return;
@@ -103,7 +103,7 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
   } else if (disruption.kind === 'pause') {
     if (seat.paused === null) stopMember(pass, membership, disruption, seat);
     else if (isDown(pass, seat)) pass.record.disruption = null;
-    else if (isTooLate(pass, disruption)) {
+    else if (hasTimedOut(pass, disruption)) {
       seat.paused = null;
       pass.record.disruption = null;
     }
@@ -113,7 +113,7 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
   } else if (isBack(pass, membership, seat)) pass.record.disruption = null;
 }
 
-/** S9 is checked each time before the etcd of a paused member is stopped. */
+/** Returns why a paused member's etcd must not be stopped now (S9). Checked before every stop order. */
 export function objectionToStop(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   const { disruption } = pass.record;
   if (disruption?.seat === seat.id && disruption.forced) return null;
@@ -122,16 +122,13 @@ export function objectionToStop(pass: Pass, membership: Membership | null, seat:
   return member === undefined ? null : objectionToDisruption(membership.set, member.id);
 }
 
-/** Its supervisor reports that its etcd does not run, or its task has ended. */
+/** Whether the task has terminated or the supervisor reports that etcd is not running. */
 export function isDown(pass: Pass, seat: DraftSeat): boolean {
   const phase = freshStatus(pass, seat)?.phase;
   return seat.taskEnd !== null || (phase !== undefined && phase !== 'running' && phase !== 'backing-off');
 }
 
-/**
- * Closed when the database was rewritten and the member serves again. If its task ended meanwhile, that is launched
- * again.
- */
+/** Defragments the member, and clears the disruption once the member is serving again. */
 function defragment(
   pass: Pass,
   membership: Membership | null,
@@ -142,14 +139,14 @@ function defragment(
   else if (isServingAgain(pass, membership, seat)) pass.record.disruption = null;
 }
 
-/** Its new task runs a member that is level with the leader. */
+/** Whether the seat has a new task and its member has caught up with the leader. */
 function isBack(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   if (seat.taskEnd !== null || seat.task === pass.record.disruption?.task) return false;
   return isServingAgain(pass, membership, seat);
 }
 
 function isServingAgain(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
-  // Without a quorum no member serves. It is enough that this one runs, so that the next one can be updated.
+  // Without a quorum no member can become healthy, so it is enough that etcd is running.
   if (membership === null) return freshStatus(pass, seat)?.phase === 'running';
   const member = memberOf(membership, seat);
   if (member === undefined) return freshStatus(pass, seat) !== null;
@@ -163,28 +160,23 @@ function stopMember(
   seat: DraftSeat,
 ): void {
   const what = describeDisruption(disruption);
-  // The order sets a limit to what it is busy with.
+  // Do not time out while the supervisor is executing an order, because the order has its own timeout.
   const isBusy = (freshStatus(pass, seat)?.busy ?? null) !== null;
-  if (!isBusy && evidenceOf(pass, seat.task)?.kind === 'alive' && isTooLate(pass, disruption)) {
+  if (!isBusy && evidenceOf(pass, seat.task)?.kind === 'alive' && hasTimedOut(pass, disruption)) {
     pass.record.disruption = null;
-    block(
-      pass,
-      'disruption-given-up',
-      seat.slot,
-      `${what} could not be done in ${GIVE_UP_MS / 60_000} minutes`,
-    );
+    block(pass, 'disruption-given-up', seat.slot, `${what} timed out after ${GIVE_UP_MS / 60_000} minutes`);
     return;
   }
   const objection = objectionNow(pass, membership, disruption, seat);
   if (objection !== null) {
-    block(pass, 'disruption-waits', seat.slot, `${what} waits: ${objection}`);
+    block(pass, 'disruption-waits', seat.slot, `${what} is delayed: ${objection}`);
     return;
   }
   if (!disruption.begun && waitsForHandover(pass, membership, disruption, seat)) return;
   disruption.begun = true;
   const { by, reason } = disruption;
   if (disruption.kind === 'pause') {
-    // `keepMembersRunning` keeps it stopped from now on.
+    // From now on, `keepMembersRunning` keeps etcd stopped.
     seat.paused = { by, atMs: pass.seen.wallMs };
   } else if (disruption.kind === 'defragment') {
     const limitMs = defragmentLimitMs(freshStatus(pass, seat)?.probe?.dbSizeBytes ?? 0);
@@ -197,7 +189,7 @@ function stopMember(
   }
 }
 
-/** Closed when another member leads, or when the handover did not succeed in time. */
+/** Transfers leadership, and clears the disruption when the leader changes or the transfer times out. */
 function moveLeader(
   pass: Pass,
   membership: Membership | null,
@@ -219,22 +211,20 @@ function moveLeader(
   handOver(pass, membership, heir, `${reason}, by ${by}`);
 }
 
-/** It reads and writes the whole database: a slow disk takes a second for each 20 MB. */
+/** Defragmentation rewrites the entire database. The timeout allows for a slow disk at 20 MB/s. */
 function defragmentLimitMs(dbSizeBytes: number): number {
   return Math.min(DEFRAGMENT_MS_MAX, 60_000 + Math.ceil(dbSizeBytes / 20_000));
 }
 
-/** What could not begin in this time, or a task that does not end, is given up: by then nobody expects it. */
+/** Cancel a disruption that is delayed for this long, because operators no longer expect it to happen. */
 const GIVE_UP_MS = 600_000;
 
-/**
- * By wall time. If the clock jumps, it is given up too early, or waits longer for something that is safe at any time.
- */
-function isTooLate({ seen }: Pass, { openedAtMs }: Draft<Disruption>): boolean {
+/** Uses wall-clock time. A clock jump only makes the timeout shorter or longer, which is safe. */
+function hasTimedOut({ seen }: Pass, { openedAtMs }: Draft<Disruption>): boolean {
   return seen.wallMs - openedAtMs >= GIVE_UP_MS;
 }
 
-/** Checked again before each step, as the cluster may have changed since the disruption was opened. */
+/** Repeats the safety checks before each step, because the cluster may have changed in the meantime. */
 function objectionNow(
   pass: Pass,
   membership: Membership | null,
@@ -242,16 +232,17 @@ function objectionNow(
   seat: DraftSeat,
 ): Objection {
   const { intent } = pass.record;
-  if (!begun && intent !== null) return `the member of ${intent.slot} is being changed: ${intent.reason}`;
+  if (!begun && intent !== null)
+    return `a membership change for ${intent.slot} is in progress: ${intent.reason}`;
   if (!begun && kind === 'defragment') {
-    // The member may be receiving its database from the leader.
-    const isLevel = membership !== null && isLevelWithLeader(membership, seat);
-    if (!isLevel) return `${seat.slot} is not level with the leader`;
+    // Do not defragment a lagging member, because it may be receiving a snapshot from the leader.
+    const isCaughtUp = membership !== null && isLevelWithLeader(membership, seat);
+    if (!isCaughtUp) return `${seat.slot} has not caught up with the leader`;
   }
   return forced ? null : riskOfDisturbing(pass, membership, seat);
 }
 
-/** A leader hands over first. If it does not, it is stopped while it leads: etcd then hands over by itself. */
+/** Transfers leadership before the leader is stopped. If this times out, etcd transfers leadership on shutdown. */
 function waitsForHandover(
   pass: Pass,
   membership: Membership | null,
@@ -267,5 +258,5 @@ function waitsForHandover(
   return true;
 }
 
-/** An order takes at most 10 s, so there is time for one and perhaps a second one. */
+/** Timeout for a leadership transfer. An order takes at most 10 s, so this leaves time to start a retry. */
 export const HANDOVER_MS_MAX = 15_000;

@@ -16,8 +16,8 @@ import {
 import { quorumOf } from '../quorum.ts';
 
 /**
- * Forms the cluster of an epoch (S5). `preparing`: until the members that start together are prepared; `go`: stored
- * before the first of them is started; `formed`: when a quorum of them reports one cluster.
+ * Bootstraps the cluster for an epoch (S5). The phase is `preparing` until the founding members are prepared. Phase
+ * `go` is stored before any member starts. The phase becomes `formed` when a quorum reports the cluster ID.
  */
 export function form(pass: Pass): void {
   retireLostSeats(pass);
@@ -25,7 +25,7 @@ export function form(pass: Pass): void {
   else awaitFormation(pass);
 }
 
-/** Before anything was started a lost seat costs nothing: the slot gets another. */
+/** Retires lost seats on which etcd was never started. They contain no data, so they can simply be replaced. */
 function retireLostSeats(pass: Pass): void {
   for (const seat of [...pass.record.seats]) {
     if (seat.lost !== null && seat.data?.started !== true) retire(pass, seat, seat.lost.message);
@@ -36,7 +36,7 @@ function prepareMembers(pass: Pass): void {
   const { epoch, size } = pass.record;
   const refusal = retireDefectiveSeats(pass);
   if (refusal !== null) {
-    block(pass, 'etcd-refused', null, `no cluster is started: ${refusal}`);
+    block(pass, 'etcd-refused', null, `cannot start the cluster: ${refusal}`);
     return;
   }
   const ready: DraftSeat[] = [];
@@ -60,8 +60,8 @@ function prepareMembers(pass: Pass): void {
 }
 
 /**
- * No cluster is started with an etcd that has a serious defect. Seats whose task brings one are replaced when the
- * options name another etcd. Until then this returns why they are not started.
+ * Prevents bootstrapping with an etcd version that has a serious known bug. Affected seats are replaced if the options
+ * specify a different tarball. Otherwise, returns the reason why the version is rejected.
  */
 function retireDefectiveSeats(pass: Pass): string | null {
   let found: string | null = null;
@@ -74,7 +74,7 @@ function retireDefectiveSeats(pass: Pass): string | null {
   return found;
 }
 
-/** Whether its supervisor has made an empty data directory for the present attempt. */
+/** Whether the seat's supervisor has created an empty data directory for the current bootstrap attempt. */
 export function isPrepared(pass: Pass, seat: DraftSeat): boolean {
   const { number, attempt } = pass.record.epoch;
   const status = freshStatus(pass, seat);
@@ -83,7 +83,7 @@ export function isPrepared(pass: Pass, seat: DraftSeat): boolean {
   return !identity.started && identity.epoch === number && identity.attempt === attempt;
 }
 
-/** Orders an empty data directory for the present attempt. Safe to repeat until etcd is started. */
+/** Orders the supervisor to create an empty data directory. Safe to repeat until etcd is started. */
 export function orderPrepare(pass: Pass, seat: DraftSeat, what: string): void {
   const { number, attempt, token } = pass.record.epoch;
   if (seat.data === null || seat.data.epoch !== number || seat.data.attempt !== attempt) {
@@ -105,11 +105,11 @@ function awaitFormation(pass: Pass): void {
     );
     return;
   }
-  block(pass, 'forming', null, `waits for a quorum of ${epoch.members.length} started members`);
+  block(pass, 'forming', null, `waiting for the ${epoch.members.length} started members to form a quorum`);
   wakeWithin(pass, BUSY_WAKE_MS);
 }
 
-/** Nothing was published or acknowledged yet, so a failed attempt can be deleted and the next one begins. */
+/** Discards a failed bootstrap attempt and retries. This is safe because no client has used the cluster yet. */
 function startNextAttempt(pass: Pass, reason: string): void {
   const { epoch, cluster } = pass.record;
   epoch.attempt += 1;
@@ -129,18 +129,16 @@ export function tokenOf(cluster: string, epoch: number, attempt: number, freshId
   return `${cluster}-${epoch}-${attempt}-${freshId.slice(0, 8)}`;
 }
 
-/**
- * The cluster has formed when one of its members reports its ID after a linearizable read, and so speaks for a quorum.
- */
+/** Marks the cluster as formed once a founding member completes a linearizable read, which proves a quorum. */
 function recordFormed(pass: Pass): boolean {
   const { epoch } = pass.record;
-  const spokesman = witnessesOf(pass).find((witness) => {
+  const confirmed = witnessesOf(pass).find((witness) => {
     const { data } = witness.seat;
     const founder = epoch.members.some((member) => member.seat === witness.seat.id);
     return founder && data?.attempt === epoch.attempt && witness.probe.confirmedMembers !== null;
   });
-  if (spokesman === undefined) return false;
-  const { clusterId } = spokesman.probe;
+  if (confirmed === undefined) return false;
+  const { clusterId } = confirmed.probe;
   const membership = readMembership(pass, clusterId);
   if (membership === null) return false;
   epoch.phase = 'formed';

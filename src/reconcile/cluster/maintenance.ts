@@ -6,15 +6,15 @@ import type { Objection } from '../quorum.ts';
 import { describeDisruption } from './disruption.ts';
 
 /**
- * Moves members away from agents whose maintenance is announced. The seat is given up, and the member votes until its
- * successor on another agent is ready. One member moves at a time, and only while all members serve. Until its removal
- * begins it can stay after all.
+ * Moves members off agents that have maintenance scheduled. The seat is abandoned, but the member remains a voter until
+ * its replacement on another agent is ready. Members move one at a time, and only while all members are healthy. A move
+ * can be cancelled until the old member's removal starts.
  */
 export function moveFromMaintenance(pass: Pass, membership: Membership | null): void {
   for (const seat of pass.record.seats) {
     if (seat.lost?.cause === 'maintenance' && mayStay(pass, membership, seat)) takeBack(seat);
   }
-  // Moving a member that serves is an early recovery.
+  // Maintenance moves are part of the recovery plan, so pausing that plan also pauses them.
   if (isPaused(pass.record, 'recovery')) return;
   if (membership === null || objectionToMove(pass, membership) !== null) return;
   const next = candidates(pass, membership)[0];
@@ -25,9 +25,7 @@ export function moveFromMaintenance(pass: Pass, membership: Membership | null): 
   giveUp(seat, { cause: 'maintenance', message });
 }
 
-/**
- * The maintenance was cancelled, something worse has to be repaired first, or its task ended and may be launched there.
- */
+/** Whether to cancel the move: the maintenance was called off, another repair is urgent, or the task has exited. */
 function mayStay(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { intent, seats } = pass.record;
   if (intent?.committed === true && intent.remove?.seat === seat.id) return false;
@@ -40,21 +38,21 @@ function mayStay(pass: Pass, membership: Membership | null, seat: DraftSeat): bo
 }
 
 /**
- * Why no member that serves may be moved now. One is moved only while every wanted voter serves and no other change is
- * open.
+ * Returns why a healthy member cannot be moved now, or `null` if it can. A move requires that the cluster is at full
+ * size, all voters are healthy, and no other change is in progress.
  */
 export function objectionToMove(pass: Pass, { set }: Membership): Objection {
   const { intent, disruption, seats, size } = pass.record;
-  if (intent !== null) return `the member of ${intent.slot} is being changed: ${intent.reason}`;
-  if (disruption !== null) return `${describeDisruption(disruption)} is under way`;
+  if (intent !== null) return `a membership change for ${intent.slot} is in progress: ${intent.reason}`;
+  if (disruption !== null) return `${describeDisruption(disruption)} is in progress`;
   const lost = seats.find((seat) => seat.lost !== null);
   if (lost !== undefined) return `${lost.slot} is being replaced: ${lost.lost?.message ?? ''}`;
   const healthy = [...set.voters].filter((id) => set.healthy.has(id)).length;
   if (set.voters.size >= size && healthy === set.voters.size) return null;
-  return `${healthy} of ${Math.max(size, set.voters.size)} voters are healthy, and all have to be`;
+  return `all voters must be healthy, but only ${healthy} of ${Math.max(size, set.voters.size)} are`;
 }
 
-/** The members to move, by the start of the maintenance. The leader is last, because moving it costs an election. */
+/** The members to move, earliest maintenance first. On a tie the leader goes last, to avoid extra elections. */
 function candidates(pass: Pass, membership: Membership): { seat: DraftSeat; startMs: number }[] {
   const found = pass.record.seats.flatMap((seat) => {
     const startMs = pass.seen.mesos.maintenance.get(seat.agentId);

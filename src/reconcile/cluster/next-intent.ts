@@ -7,14 +7,11 @@ import { isReplacementPaused } from '../paused-plans.ts';
 import { isPrepared } from './formation.ts';
 import { removalOfSurplusVoter, surplusVoters } from './scaling.ts';
 
-/* Which change of the member list comes next. */
-
-/** What a change does, and why. */
 type Change = Pick<Draft<Intent>, 'slot' | 'reason' | 'remove' | 'add'>;
 
 /**
- * First what has begun, then what is lost, then what is missing, then what is surplus; `null`: nothing is to be
- * changed.
+ * Returns the next membership change, or `null` if none is needed. In order of priority, the scheduler finishes pending
+ * changes, replaces lost members, fills empty slots and removes surplus members.
  */
 export function nextIntent(pass: Pass, membership: Membership): Draft<Intent> | null {
   const change =
@@ -32,8 +29,8 @@ export function nextIntent(pass: Pass, membership: Membership): Draft<Intent> | 
 }
 
 /**
- * A learner without an intent whose seat is sound: it was added late, or the member list is from before its promotion,
- * as another member still reports it. Removing it would be wrong in the second case, and continuing is right in both.
+ * Resumes promoting a learner that has a usable seat but no intent. Either the learner was added late, or the member
+ * list is stale and the learner is already a voter. Promoting is safe in both cases, whereas removing is not.
  */
 function promotionOfLearner(pass: Pass, membership: Membership): Change | undefined {
   const seat = pass.record.seats.find(
@@ -46,7 +43,7 @@ function promotionOfLearner(pass: Pass, membership: Membership): Change | undefi
   const leaving = old?.member ?? membersWithoutSeat(pass, membership).find(({ name }) => name === slot);
   return {
     slot,
-    reason: 'a learner on its way',
+    reason: 'a learner is still joining',
     remove: leaving === undefined ? null : { memberId: leaving.id, seat: old?.seat.id ?? null },
     add: { ...additionOf(seat), memberId: member.id },
   };
@@ -56,18 +53,18 @@ function removalOfUnknownMember(pass: Pass, membership: Membership): Change | un
   const unknown = membership.members.find((member) => isUnexplained(pass, membership, member));
   if (unknown === undefined) return undefined;
   const slots = slotsOf(pass.record.size);
-  const mine = pass.record.seats.find((seat) => unknown.peerUrls.includes(peerUrlOf(seat)));
-  // One that never started has no name.
-  const slot = mine?.slot ?? slots.find((name) => name === unknown.name) ?? slots[0] ?? 'etcd-0';
+  const matchingSeat = pass.record.seats.find((seat) => unknown.peerUrls.includes(peerUrlOf(seat)));
+  // A member that has never started has no name.
+  const slot = matchingSeat?.slot ?? slots.find((name) => name === unknown.name) ?? slots[0] ?? 'etcd-0';
   return {
     slot,
-    reason: 'a member that nothing explains',
-    remove: { memberId: unknown.id, seat: mine?.id ?? null },
+    reason: 'the member list contains an unexpected member',
+    remove: { memberId: unknown.id, seat: matchingSeat?.id ?? null },
     add: null,
   };
 }
 
-/** A learner without an intent, or a member that never started and has no seat of ours. */
+/** Whether the member is a learner without an intent, or has never started and has no seat. */
 function isUnexplained(pass: Pass, membership: Membership, member: EtcdMember): boolean {
   const { id, name } = member;
   if (member.isLearner) return true;
@@ -75,14 +72,14 @@ function isUnexplained(pass: Pass, membership: Membership, member: EtcdMember): 
   if (hasSeat || surplusVoters(pass, membership).some((one) => one.member.id === id)) return false;
   if (name === '') return true;
   if (membersWithoutSeat(pass, membership).includes(member)) {
-    block(pass, 'member-without-place', name, `member ${id} is listed and has no seat`);
+    block(pass, 'member-without-place', name, `member ${id} is in the member list but has no reservation`);
   } else {
-    block(pass, 'foreign-member', null, `member ${name} (${id}) is in the cluster, but none of ours`);
+    block(pass, 'foreign-member', null, `member ${name} (${id}) is not managed by this framework`);
   }
   return false;
 }
 
-/** Voters that do not serve go before others whose seat is lost. */
+/** Replaces a voter whose seat was abandoned. Unhealthy voters are replaced first. */
 function replacementOfLostVoter(pass: Pass, membership: Membership): Change | undefined {
   const dead = deadVoters(pass, membership);
   for (const { seat, member } of dead.length > 0 ? dead : lostVoters(pass, membership)) {
@@ -94,11 +91,11 @@ function replacementOfLostVoter(pass: Pass, membership: Membership): Change | un
     }
     const successor = successorOf(pass, membership, slot);
     if (successor === undefined) {
-      block(pass, 'waits-for-successor', slot, `${reason}: waits for a seat for its successor`);
+      block(pass, 'waits-for-successor', slot, `${reason}; waiting for a replacement to be prepared`);
       continue;
     }
     if (isReplacementPaused(pass, slot)) {
-      block(pass, 'recovery-paused', slot, `${reason}: not replaced while the plan recovery is paused`);
+      block(pass, 'recovery-paused', slot, `${reason}; not replaced because the recovery plan is paused`);
       continue;
     }
     return { slot, reason, remove, add: dead.length > 1 ? null : additionOf(successor) };
@@ -115,7 +112,12 @@ function replacementOfMemberWithoutSeat(pass: Pass, membership: Membership): Cha
     const successor = successorOf(pass, membership, slot);
     if (successor === undefined || isReplacementPaused(pass, slot)) continue;
     const add = members.length > 1 ? null : additionOf(successor);
-    return { slot, reason: 'its seat was not found', remove: { memberId: id, seat: null }, add };
+    return {
+      slot,
+      reason: 'no reservation was found',
+      remove: { memberId: id, seat: null },
+      add,
+    };
   }
   return undefined;
 }
@@ -137,7 +139,7 @@ function additionOf(seat: DraftSeat): NonNullable<Change['add']> {
   return { seat: seat.id, peerUrl: peerUrlOf(seat), memberId: null };
 }
 
-/** S1: a voter is removed only when the reservation, the volume and the idle supervisor of its successor are there. */
+/** Finds a prepared replacement seat with a running supervisor, which is required before removing a voter (S1). */
 function successorOf(pass: Pass, membership: Membership, slot: string): DraftSeat | undefined {
   return seatsOf(pass, slot).find(
     (seat) =>
@@ -153,7 +155,7 @@ interface LostVoter {
   readonly member: EtcdMember;
 }
 
-/** Members that still vote though their seats are given up, of slots that are to have a member. */
+/** Returns the voters whose seats were abandoned, excluding slots that a scale-down removes. */
 function lostVoters(pass: Pass, membership: Membership): LostVoter[] {
   return pass.record.seats.flatMap((seat) => {
     if (seat.lost === null || seat.data?.started !== true || isSurplus(pass, seat.slot)) return [];
@@ -162,12 +164,12 @@ function lostVoters(pass: Pass, membership: Membership): LostVoter[] {
   });
 }
 
-/** Those of them that do not serve any more: while one is listed, etcd refuses to add a member. */
+/** Returns the unhealthy voters on abandoned seats. etcd rejects new members until these voters are removed. */
 export function deadVoters(pass: Pass, membership: Membership): LostVoter[] {
   return lostVoters(pass, membership).filter(({ member }) => !membership.set.healthy.has(member.id));
 }
 
-/** Members that an adopted cluster lists and whose seats were gone before the record was made. */
+/** Returns the members of an adopted cluster whose seats had disappeared before the adoption. */
 export function membersWithoutSeat(pass: Pass, membership: Membership): EtcdMember[] {
   if (pass.record.epoch.source.kind !== 'adopted') return [];
   const slots = slotsOf(pass.record.size);

@@ -19,9 +19,11 @@ import { isPrepared } from './formation.ts';
 import { deadVoters } from './next-intent.ts';
 import { mayStillBeAdded, waitsForName } from './scaling.ts';
 
-/* The open change of the member list. Its next step follows from the list; the intent only says what is wanted. */
+/*
+ * Executes the membership change in progress. The intent stores the goal, and etcd's member list shows the progress.
+ */
 
-/** Whom the open intent removes and adds, as far as they are listed. */
+/** The members that the intent removes and adds. Each is `undefined` if it is not in the member list. */
 interface Parties {
   readonly removing: EtcdMember | undefined;
   readonly adding: EtcdMember | undefined;
@@ -31,7 +33,7 @@ interface Parties {
 function partiesOf(pass: Pass, { members }: Membership, { remove, add }: Draft<Intent>): Parties {
   return {
     removing: members.find(({ id }) => id === remove?.memberId),
-    // S2: a member that was added before is recognised by its peer URL.
+    // Also match by peer URL, in case the member was added but its ID has not been recorded yet (S2).
     adding:
       add === null
         ? undefined
@@ -40,7 +42,7 @@ function partiesOf(pass: Pass, { members }: Membership, { remove, add }: Draft<I
   };
 }
 
-/** Closes the intent if it is done, or can do nothing. */
+/** Clears the intent if it is complete or can no longer make progress. */
 export function closeIntent(pass: Pass, membership: Membership): void {
   const { intent } = pass.record;
   if (intent !== null && isDone(pass, membership, intent)) pass.record.intent = null;
@@ -50,12 +52,12 @@ function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): bool
   const { removing, adding, addSeat } = partiesOf(pass, membership, intent);
   if (intent.add === null) return removing === undefined;
   if (addSeat === undefined || addSeat.lost !== null) {
-    // The intent of a lost learner ends when the learner is off the list: `continueIntent` removes it.
+    // Keep the intent until `continueIntent` has removed the lost learner from the member list.
     if (mayStillBeAdded(pass, membership, intent)) return false;
     return adding === undefined || !adding.isLearner;
   }
   if (adding !== undefined) return !adding.isLearner && removing === undefined;
-  // etcd refuses to add a member while another dead voter is listed: that one has to go first.
+  // etcd rejects new members while a dead voter is in the member list, so that voter must be removed first.
   const isBlocked = deadVoters(pass, membership).some(({ member }) => member.id !== removing?.id);
   if (removing === undefined || membership.set.healthy.has(removing.id)) {
     if (isBlocked) return true;
@@ -65,7 +67,6 @@ function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): bool
   return !intent.committed && old !== undefined && old.lost === null;
 }
 
-/** Takes the next step. */
 export function continueIntent(pass: Pass, membership: Membership, intent: Draft<Intent>): void {
   const { removing, adding, addSeat } = partiesOf(pass, membership, intent);
   wakeWithin(pass, BUSY_WAKE_MS);
@@ -74,10 +75,10 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
     return;
   }
   if (adding === undefined || addSeat === undefined) {
-    // A voter that serves votes until its successor is ready, whatever its seat was given up for.
+    // Keep a healthy voter until its replacement is ready, regardless of why its seat was abandoned.
     const isServing = membership.set.healthy.has(intent.remove?.memberId ?? '');
     if (removing !== undefined && (intent.add === null || !isServing)) {
-      // S1: the successor may have gone since the intent was opened.
+      // The replacement may have failed since the intent was created, so check it again (S1).
       if (addSeat !== undefined && !isPrepared(pass, addSeat)) waitForSuccessor(pass, intent);
       else remove(pass, membership, intent, removing, intent.reason);
     } else if (addSeat !== undefined) add(pass, membership, intent, addSeat);
@@ -91,7 +92,7 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
   }
 }
 
-/** Starts a learner that is listed, waits until it is level with the leader, and promotes it. */
+/** Starts a newly added learner, waits for it to catch up with the leader, and promotes it. */
 function bringUpLearner(
   pass: Pass,
   membership: Membership,
@@ -104,25 +105,25 @@ function bringUpLearner(
     startLearner(pass, membership, addSeat, adding);
     return;
   }
-  // S1: its task may have ended, and the voter that it replaces may return before it.
+  // The learner's task may have terminated. Keep the old voter, which might recover first (S1).
   if (status === null) return;
   const isDead = removing !== undefined && !membership.set.healthy.has(removing.id);
-  const isLevel = isLevelWithLeader(membership, addSeat);
-  if (!isLevel && !isDead) return;
-  // The old voter goes first, so that there are never more voters than wanted.
+  const isCaughtUp = isLevelWithLeader(membership, addSeat);
+  if (!isCaughtUp && !isDead) return;
+  // Remove the old voter before promoting the learner, so that the voter count never exceeds the cluster size.
   if (removing !== undefined && objectionToRemoval(membership.set, removing.id) === null) {
     remove(pass, membership, intent, removing, intent.reason);
     return;
   }
-  if (!isLevel) return;
-  // An only voter cannot go first, nor one that is needed while another is dead: then both vote for a moment.
+  if (!isCaughtUp) return;
+  // If the old voter is the only voter or is needed for quorum, promote first and briefly run with an extra voter.
   const { voters, healthy } = membership.set;
-  const silent = [...voters].filter((id) => id !== removing?.id && !healthy.has(id));
-  const isWorthWaiting = silent.some((id) => mayServeSoon(pass, membership, id));
+  const unhealthy = [...voters].filter((id) => id !== removing?.id && !healthy.has(id));
+  const isWorthWaiting = unhealthy.some((id) => mayServeSoon(pass, membership, id));
   if (!isDead && removing !== undefined && isWorthWaiting) return;
   const objection = objectionToPromotion(membership.set, adding.id);
   if (objection !== null) {
-    block(pass, 'unsafe', intent.slot, `not promoted: ${objection}`);
+    block(pass, 'unsafe', intent.slot, `cannot promote the learner: ${objection}`);
     return;
   }
   const args = { memberId: adding.id, voters: votersOf(membership) };
@@ -130,7 +131,7 @@ function bringUpLearner(
   order(pass, membership.speaker.seat, { kind: 'member-promote', args }, reason);
 }
 
-/** The list changed between the order to join and the start: etcd refuses the one that it was given. */
+/** Whether etcd failed to start because the member list changed after the join order was sent. */
 function hasOutdatedList({ phase, etcd, floor }: MemberStatus): boolean {
   const line = etcd?.lastExit?.line ?? '';
   return phase === 'backing-off' && floor === null && line.includes('error validating peerURLs');
@@ -140,7 +141,7 @@ function startLearner(pass: Pass, membership: Membership, seat: DraftSeat, learn
   const { token, clusterId } = pass.record.epoch;
   if (seat.data === null) return;
   seat.data.started = true;
-  // etcd compares the URLs alone. An old member of the slot may still have the slot's name.
+  // Use placeholder names, because the old member may still have this slot's name. etcd compares only the URLs.
   const others = membership.members
     .filter(({ id }) => id !== learner.id)
     .flatMap(({ id, peerUrls }) => peerUrls.map((peerUrl) => ({ name: `member-${id}`, peerUrl })));
@@ -149,7 +150,7 @@ function startLearner(pass: Pass, membership: Membership, seat: DraftSeat, learn
   order(pass, seat, { kind: 'start', args }, `${seat.slot} joins as a learner`);
 }
 
-/** A leader that could not hand over for this long is removed while it leads. */
+/** If leadership cannot be transferred within this time, the leader is removed anyway. */
 const HANDOVER_MS_MAX = 600_000;
 
 function remove(
@@ -161,12 +162,12 @@ function remove(
 ): void {
   const objection = objectionToRemoval(membership.set, member.id);
   if (objection !== null) {
-    block(pass, 'unsafe', intent.slot, `member ${member.id} is not removed: ${objection}`);
+    block(pass, 'unsafe', intent.slot, `cannot remove member ${member.id}: ${objection}`);
     return;
   }
   if (waitsForName(pass, membership, intent)) return;
-  const isPatient = pass.seen.wallMs - intent.openedAtMs <= HANDOVER_MS_MAX;
-  const heir = isPatient ? heirOf(pass, membership, member.id) : undefined;
+  const isWithinTimeout = pass.seen.wallMs - intent.openedAtMs <= HANDOVER_MS_MAX;
+  const heir = isWithinTimeout ? heirOf(pass, membership, member.id) : undefined;
   if (heir !== undefined) {
     handOver(pass, membership, heir, `the leader is about to be removed: ${reason}`);
     return;
@@ -196,10 +197,10 @@ function add(pass: Pass, membership: Membership, intent: Draft<Intent>, seat: Dr
 }
 
 function waitForSuccessor(pass: Pass, intent: Draft<Intent>): void {
-  block(pass, 'waits-for-successor', intent.slot, 'waits for the new seat to be prepared');
+  block(pass, 'waits-for-successor', intent.slot, 'waiting for the new volume to be prepared');
 }
 
-/** S1 was judged by these voters: the supervisor makes the change only if they are still the voters. */
+/** The voters used for the quorum check (S1). The supervisor rejects the order if the voters have changed. */
 function votersOf(membership: Membership): string[] {
   return [...membership.set.voters].sort();
 }

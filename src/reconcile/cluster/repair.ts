@@ -7,8 +7,8 @@ import { closeIntent, continueIntent } from './open-intent.ts';
 import { retireSurplus } from './scaling.ts';
 
 /**
- * Brings the member list of a formed cluster to what is wanted, and the seats in line with that list. The list changes
- * one member at a time (S2): `record.intent` says what the open change is for, and the list says how far it has come.
+ * Reconciles the member list and the seats of a formed cluster with the desired state. Membership changes one member at
+ * a time (S2). `record.intent` stores the goal of the current change, and the member list shows its progress.
  */
 export function repair(pass: Pass, membership: Membership): void {
   prepareSuccessors(pass, membership);
@@ -23,7 +23,7 @@ export function repair(pass: Pass, membership: Membership): void {
   retireSurplus(pass, membership);
 }
 
-/** A seat without data gets an empty directory of this epoch while others still serve. */
+/** Prepares an empty data directory on each new seat while the existing members keep serving. */
 function prepareSuccessors(pass: Pass, membership: Membership): void {
   for (const seat of pass.record.seats) {
     const status = freshStatus(pass, seat);
@@ -31,19 +31,19 @@ function prepareSuccessors(pass: Pass, membership: Membership): void {
       continue;
     const member = memberOf(membership, seat);
     if (member === undefined && !isPrepared(pass, seat)) {
-      orderPrepare(pass, seat, 'a member to come');
+      orderPrepare(pass, seat, 'a new member');
     } else if (member !== undefined && status.phase === 'idle' && status.identity === null) {
-      // A record that was made from what was found could not know that the seat had data.
+      // The cluster record was rebuilt during adoption, so it does not show that this seat once had data.
       const { number: epoch, attempt } = pass.record.epoch;
       seat.data = { epoch, attempt, started: true, memberId: member.id, floor: null };
-      giveUp(seat, { cause: 'data', message: 'the cluster lists it, and its volume is blank' });
+      giveUp(seat, { cause: 'data', message: 'the member is in the member list, but its volume is empty' });
     }
   }
 }
 
 /**
- * Gives up one of two sound seats of a slot that both hold a member. This happens if a move was in progress when the
- * record was lost, or if an agent returns after its member was replaced.
+ * If a slot has two usable seats that both contain a member, abandons one of them. This happens if the cluster record
+ * was lost during a move, or if an agent returns after its member was replaced.
  */
 function resolveDuplicateSeats(pass: Pass, membership: Membership): void {
   if (pass.record.intent !== null) return;
@@ -55,25 +55,27 @@ function resolveDuplicateSeats(pass: Pass, membership: Membership): void {
     if (one === undefined || other === undefined || more.length > 0) continue;
     const kept = preferredOf(membership, one, other);
     if (kept === undefined) continue;
-    const message = `${kept.hostname} holds the member of its slot`;
+    const message = `the slot already has a member on ${kept.hostname}`;
     giveUp(kept.id === one.id ? other : one, { cause: 'doubled', message });
   }
 }
 
-/** Prefers a member to none, the learner that was about to replace a voter, and of two voters the one that serves. */
+/** Picks the seat to keep. Prefers a seat with a member, then a learner (the replacement), then a healthy voter. */
 function preferredOf(membership: Membership, one: DraftSeat, other: DraftSeat): DraftSeat | undefined {
-  const [mine, its] = [memberOf(membership, one), memberOf(membership, other)];
-  if (mine === undefined || its === undefined) {
-    return mine === undefined ? (its === undefined ? undefined : other) : one;
+  const [oneMember, otherMember] = [memberOf(membership, one), memberOf(membership, other)];
+  if (oneMember === undefined || otherMember === undefined) {
+    return oneMember === undefined ? (otherMember === undefined ? undefined : other) : one;
   }
-  if (mine.isLearner !== its.isLearner) return mine.isLearner ? one : other;
+  if (oneMember.isLearner !== otherMember.isLearner) return oneMember.isLearner ? one : other;
   const { healthy } = membership.set;
-  return healthy.has(its.id) && (!healthy.has(mine.id) || its.id === membership.leaderId) ? other : one;
+  return healthy.has(otherMember.id) && (!healthy.has(oneMember.id) || otherMember.id === membership.leaderId)
+    ? other
+    : one;
 }
 
 /**
- * Its etcd is down, and a quorum does not list its member: that was removed, and is never started again (S4). A record
- * that was made from what was found does not know that its slot is to get another.
+ * Abandons seats whose etcd is stopped and no longer in the member list. A removed member must never restart (S4). This
+ * check is needed after adoption, because the rebuilt cluster record does not show earlier removals.
  */
 function giveUpUnlisted(pass: Pass, membership: Membership): void {
   if (pass.record.intent !== null) return;
@@ -91,7 +93,7 @@ function countTimeWithoutSeat(pass: Pass, membership: Membership): void {
   epoch.withoutSeatMs = isWaiting ? epoch.withoutSeatMs + pass.seen.elapsedMs : 0;
 }
 
-/** S8: a seat that was given up is released when its member is off the list, and another one of the slot votes. */
+/** Releases an abandoned seat once its member has been removed and the replacement is a healthy voter (S8). */
 function retireReplaced(pass: Pass, membership: Membership): void {
   for (const seat of [...pass.record.seats]) {
     if (seat.lost === null || seat.data?.started !== true) continue;
@@ -102,8 +104,8 @@ function retireReplaced(pass: Pass, membership: Membership): void {
 }
 
 /**
- * Releases seats on which etcd was never started, if they were given up or another seat holds the member of the slot.
- * Also without a quorum: otherwise every seat on which no task runs would stay in the record.
+ * Releases seats on which etcd was never started, if they were abandoned or are no longer needed. This also runs
+ * without a quorum, because seats with failed launches would otherwise accumulate in the cluster record.
  */
 export function returnUnusedSeats(pass: Pass, membership: Membership | null): void {
   const isMember = (seat: DraftSeat): boolean =>
@@ -113,7 +115,7 @@ export function returnUnusedSeats(pass: Pass, membership: Membership | null): vo
     const holder = seatsOf(pass, seat.slot).find((other) => other.id !== seat.id && other.lost === null);
     const isSpare = holder !== undefined && isMember(holder);
     if (seat.lost !== null || isSpare) {
-      retire(pass, seat, seat.lost?.message ?? 'its slot needs no successor any more');
+      retire(pass, seat, seat.lost?.message ?? 'the slot no longer needs a replacement');
     }
   }
 }

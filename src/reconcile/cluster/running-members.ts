@@ -31,9 +31,9 @@ import { replaceOlderSupervisor } from '../versions/older-supervisors.ts';
 import { isDown, objectionToStop } from './disruption.ts';
 import { mayDestroyVolume } from './scaling.ts';
 
-/** Requests a seat for every slot and a task for every seat, starts etcd in every task, and releases leaving seats. */
+/** Ensures that every slot has a seat, a task and a running etcd. Also releases retired seats. */
 export function keepMembersRunning(pass: Pass, membership: Membership | null): void {
-  // A seat of an adopted cluster may not have been found yet. A new one would take its place.
+  // Request no new seats during adoption, because they could displace existing seats that have not been found yet.
   const isKnown = pass.record.epoch.phase !== 'adopting';
   for (const slot of isKnown ? slotsOf(pass.record.size) : []) requestSeat(pass, slot);
   for (const seat of pass.record.seats) {
@@ -48,17 +48,12 @@ function requestSeat(pass: Pass, slot: string): void {
   const seats = seatsOf(pass, slot);
   if (seats.some((seat) => seat.lost === null)) return;
   if (seats.length === 0 && isPaused(pass.record, 'deploy') && pass.record.epoch.phase === 'formed') {
-    block(pass, 'deploy-paused', slot, 'the slot gets no seat while the plan deploy is paused');
+    block(pass, 'deploy-paused', slot, 'the member is not added while the deploy plan is paused');
     return;
   }
-  const reason = seats[0]?.lost?.message ?? 'the slot has no seat yet';
+  const reason = seats[0]?.lost?.message ?? 'the slot has not been assigned to an agent yet';
   if (seats.length > 0 && isReplacementPaused(pass, slot)) {
-    block(
-      pass,
-      'recovery-paused',
-      slot,
-      `${reason}: no other seat is taken while the plan recovery is paused`,
-    );
+    block(pass, 'recovery-paused', slot, `${reason}; not replaced because the recovery plan is paused`);
     return;
   }
   const next = launchable(pass, runOfMovedMember(pass, slot)?.pinned ?? pinnedForSlot(pass, slot));
@@ -67,20 +62,20 @@ function requestSeat(pass: Pass, slot: string): void {
     return;
   }
   pass.wants.push({ kind: 'place', slot, run: next.run, reason: withSubstitute(reason, next) });
-  block(pass, 'waits-for-offers', slot, `waits for an offer that fits: ${reason}`);
+  block(pass, 'waits-for-offers', slot, `waiting for a suitable offer: ${reason}`);
 }
 
 function withSubstitute(reason: string, { instead }: Launchable): string {
-  return instead === null ? reason : `${reason}; ${instead}: the present one is taken`;
+  return instead === null ? reason : `${reason}; ${instead}; using the current tarball instead`;
 }
 
 /**
- * Without a quorum the member votes until its removal is committed, and its disk may hold what the others lack. With a
- * quorum it is tried until its successor has a seat, because it may return earlier.
+ * Whether to keep running the member on an abandoned seat. Without a quorum, the cluster may need the member's vote and
+ * data. With a quorum, the member is retried until its replacement has a seat, in case it recovers first.
  */
 function isStillNeeded(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const isFormed = pass.record.epoch.phase === 'formed';
-  // A learner beyond the size may be off the list already, and it has no vote.
+  // A surplus learner is not needed, because it has no vote and may already have been removed.
   if (seat.lost?.cause === 'surplus' && pass.record.intent?.add?.seat === seat.id) return false;
   if (!isFormed || seat.data?.started !== true || consequencesOf(seat)?.mayStartAgain !== true) return false;
   return membership === null || isWithoutSuccessor(pass, membership, seat);
@@ -93,20 +88,20 @@ function isWithoutSuccessor({ record }: Pass, membership: Membership, seat: Draf
   return isAlone && record.intent?.remove?.seat !== seat.id && memberOf(membership, seat) !== undefined;
 }
 
-/** L1: a new task on the same seat, with the same addresses and data. */
+/** Requests a new task on the same seat, with the same addresses and data (L1). */
 function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   const end = seat.taskEnd;
   if (end === null) return;
   if (seat.storage === 'sandbox') {
-    // Nothing is left to launch it on. It is replaced when it counts as lost.
+    // Sandbox data does not survive its task, so wait for the seat to be declared lost and replaced.
     wakeWithin(pass, 1000);
     return;
   }
   const waitMs = relaunchWaitMs(pass, seat, membership !== null);
   if (waitMs > 0) {
-    const said = `its task ended ${seat.quickEnds} times soon after launch on ${seat.hostname}: ${end.message}`;
-    const next = `next try in ${Math.ceil(waitMs / 1000)} s; ${outlookOf(pass, seat, membership !== null)}`;
-    block(pass, 'launch-backs-off', seat.slot, `${said}; ${next}`);
+    const info = `the task terminated ${seat.quickEnds} times shortly after launch on ${seat.hostname}: ${end.message}`;
+    const next = `retrying in ${Math.ceil(waitMs / 1000)} s; ${outlookOf(pass, seat, membership !== null)}`;
+    block(pass, 'launch-backs-off', seat.slot, `${info}; ${next}`);
     wakeWithin(pass, waitMs);
     return;
   }
@@ -117,9 +112,9 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
     wakeWithin(pass, 1000);
     return;
   }
-  const over = `its task is over: ${end.state}${end.message === '' ? '' : `, ${end.message}`}`;
+  const over = `the task terminated: ${end.state}${end.message === '' ? '' : `, ${end.message}`}`;
   const reason = withSubstitute(over, next);
-  // A slot may have two seats, and a task ID names one task.
+  // Add a suffix to keep task IDs unique when a slot has two seats.
   const at = seatsOf(pass, seat.slot).indexOf(seat);
   const { freshId } = pass.seen;
   const task = taskIdOf(seat.slot, at === 0 ? freshId : `${freshId}-${at}`);
@@ -128,18 +123,18 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
   if (offered?.complete === true) return;
   wakeWithin(pass, 1000);
   if (offered !== undefined) {
-    const message = `${seat.hostname} offers it, but not whole, or not at ${seat.host} where peers look for it`;
+    const message = `${seat.hostname} offers only part of the reservation, or its address is no longer ${seat.host}`;
     block(pass, 'place-incomplete', seat.slot, message);
   } else if (end.reason === 'REASON_AGENT_DRAINING') {
-    const message = `${seat.hostname} is being drained: its volume is not offered until it is reactivated`;
+    const message = `${seat.hostname} is being drained and will not offer the volume until the agent is reactivated`;
     block(pass, 'agent-draining', seat.slot, message);
   } else {
-    const message = `waits for ${seat.hostname} to offer its reservation: ${reason}`;
+    const message = `waiting for ${seat.hostname} to offer the reservation: ${reason}`;
     block(pass, 'waits-for-volume', seat.slot, message);
   }
 }
 
-/** Starts the etcd of a member that is listed and whose supervisor waits for the order (S4). */
+/** Orders a waiting supervisor to start etcd, provided that the member still belongs to the cluster (S4). */
 function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   const status = freshStatus(pass, seat);
   const { data } = seat;
@@ -150,17 +145,14 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
         pass,
         'supervisor-silent',
         seat.slot,
-        `its task runs on ${seat.hostname}, its supervisor does not answer`,
+        `the task is running on ${seat.hostname}, but its supervisor is not responding`,
       );
     }
     return;
   }
   if (status.phase === 'failed') {
-    const said = [
-      status.problem ?? 'its supervisor cannot go on',
-      replaceOlderSupervisor(pass, seat, status),
-    ];
-    block(pass, 'member-failed', seat.slot, said.filter((text) => text !== null).join('; '));
+    const info = [status.problem ?? 'the supervisor has failed', replaceOlderSupervisor(pass, seat, status)];
+    block(pass, 'member-failed', seat.slot, info.filter((text) => text !== null).join('; '));
     return;
   }
   if (seat.paused !== null) {
@@ -169,17 +161,17 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
   }
   if (data === null || !data.started) return;
   if (status.identity === null) {
-    const message = `the volume on ${seat.hostname} is blank, and ${seat.slot} had data there: is its disk mounted?`;
+    const message = `the volume on ${seat.hostname} is empty, but ${seat.slot} had data there. Is the disk mounted?`;
     block(pass, 'volume-blank', seat.slot, message);
     return;
   }
   if (status.phase === 'stopped' && status.identity.started) {
     if (mayResume(pass, membership, seat))
-      order(pass, seat, resumptionOf(pass, seat), 'start etcd on the data it left');
+      order(pass, seat, resumptionOf(pass, seat), 'start etcd with its existing data');
   } else if (status.phase === 'prepared') startFounder(pass, seat);
 }
 
-/** Keeps the etcd of a paused member stopped. Its supervisor runs and answers. */
+/** Keeps etcd stopped on a paused member. The supervisor continues to run. */
 function keepStopped(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   const { by, atMs } = seat.paused ?? { by: 'nobody', atMs: 0 };
   const since = new Date(atMs).toISOString();
@@ -187,20 +179,20 @@ function keepStopped(pass: Pass, membership: Membership | null, seat: DraftSeat)
     pass,
     'member-paused',
     seat.slot,
-    `${by} has it paused since ${since}, until etcd-mesos pod resume ${seat.slot}`,
+    `paused by ${by} at ${since}; to resume, run etcd-mesos pod resume ${seat.slot}`,
   );
   if (isDown(pass, seat)) return;
-  // Others may have gone down while the order waited for its supervisor.
+  // Check the quorum again, because other members may have failed since the pause was requested.
   const objection = objectionToStop(pass, membership, seat);
   if (objection !== null) {
-    block(pass, 'disruption-waits', seat.slot, `its etcd is not stopped yet: ${objection}`);
+    block(pass, 'disruption-waits', seat.slot, `cannot stop etcd yet: ${objection}`);
     return;
   }
   const body = { kind: 'stop', args: { graceMs: pass.spec.killGraceMs } } as const;
   order(pass, seat, body, `paused by ${by}`);
 }
 
-/** Starts a founding member of an epoch that has passed `go`. */
+/** Starts a founding member once the epoch has reached phase `go`. */
 function startFounder(pass: Pass, seat: DraftSeat): void {
   const { epoch } = pass.record;
   if (epoch.phase === 'preparing' || !epoch.members.some((member) => member.seat === seat.id)) return;
@@ -224,24 +216,24 @@ function startFounder(pass: Pass, seat: DraftSeat): void {
 }
 
 /**
- * At its start a founder asks the others, in the order of their URLs, whether the cluster runs already, and waits a
- * second for each that listens and does not serve yet. So the first in that order starts alone. When peers can reach
- * it, all others start together, and need to ask only it.
+ * Staggers the founding members to speed up bootstrap. On startup, etcd asks its peers in URL order whether the cluster
+ * already exists, and waits one second for each peer that is listening but not yet serving. The member with the first
+ * URL therefore starts alone. Once that member serves peer traffic, the remaining members start together.
  */
 function mayFounderStart(pass: Pass, seat: DraftSeat): boolean {
   const { epoch } = pass.record;
   const [first] = epoch.members.toSorted((left, right) => (left.peerUrl < right.peerUrl ? -1 : 1));
-  const opener = first === undefined || first.seat === seat.id ? undefined : seatById(pass, first.seat);
-  if (opener === undefined || opener.lost !== null || opener.taskEnd !== null) return true;
-  const status = freshStatus(pass, opener);
+  const firstSeat = first === undefined || first.seat === seat.id ? undefined : seatById(pass, first.seat);
+  if (firstSeat === undefined || firstSeat.lost !== null || firstSeat.taskEnd !== null) return true;
+  const status = freshStatus(pass, firstSeat);
   if (status === null || epoch.phase === 'formed' || epoch.waitedMs >= FIRST_FOUNDER_MS_MAX) return true;
   return status.phase === 'running' ? status.etcd?.servesPeers === true : status.phase !== 'prepared';
 }
 
-/** The other founders do not wait longer than this for the first one. */
+/** Maximum time to wait for the first founding member before starting the others. */
 const FIRST_FOUNDER_MS_MAX = 3_000;
 
-/** Kills the tasks of leaving seats, and releases their reservations when they are offered. */
+/** Kills the tasks of retired seats, and releases their reservations when Mesos offers them. */
 export function releaseLeavingSeats(pass: Pass, membership: Membership | null): void {
   const { agentsGone, offered } = pass.seen.mesos;
   pass.record.leaving = pass.record.leaving.filter(
@@ -257,7 +249,7 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
       const message = `the volume ${seat.volumeId} on ${seat.hostname} is kept: ${seat.lost?.message ?? reason}`;
       block(pass, 'foreign-volume', seat.slot, message);
     } else if (!mayDestroyVolume(membership, seat) && !isUninstalling(pass.record)) {
-      const message = `the volume ${seat.volumeId} on ${seat.hostname} is kept until every member serves: ${reason}`;
+      const message = `volume ${seat.volumeId} on ${seat.hostname} is kept until all members are healthy: ${reason}`;
       block(pass, 'surplus-kept', seat.slot, message);
     } else if (offered.has(seat.id) && isNameTaskOver(pass, seat)) {
       pass.wants.push({ kind: 'release', seat: seat.id, reason });
@@ -265,7 +257,7 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
   }
 }
 
-/** Nothing is reserved beside a sandbox: it is gone when its tasks are. */
+/** A seat with sandbox storage has no reservation, so nothing remains to release once its tasks terminate. */
 function hasNothingReserved(pass: Pass, seat: DraftSeat): boolean {
   if (seat.storage !== 'sandbox') return false;
   return evidenceOf(pass, seat.task)?.kind === 'over' && isNameTaskOver(pass, seat);

@@ -23,14 +23,14 @@ import { isPaused } from '../paused-plans.ts';
 import { isEveryVoterHealthy, type Objection, objectionToRemoval, quorumOf } from '../quorum.ts';
 
 /*
- * The number of members. To grow, `repair` gives a member to each slot that has none. To shrink, the slots beyond the
- * size are given up one after the other, the highest first (the plan `decommission`). Asking for the former size again
- * cancels what has not begun.
+ * Changes the cluster size. To scale up, `repair` adds a member to each empty slot. To scale down, the `decommission`
+ * plan removes the surplus slots one at a time, highest first. Requesting the previous size cancels any steps that have
+ * not started.
  */
 
 /**
- * A member that serves keeps its vote until its DNS name is withdrawn, so that clients go to other members first. This
- * has a limit, by wall time, because nothing depends on it.
+ * Delays removing a healthy member until its DNS name is withdrawn, so that clients can switch to other members. The
+ * timeout uses wall-clock time because safety does not depend on this delay.
  */
 export function waitsForName(pass: Pass, membership: Membership, intent: Draft<Intent>): boolean {
   const { memberId, seat: seatId } = intent.remove ?? { memberId: '', seat: null };
@@ -41,28 +41,28 @@ export function waitsForName(pass: Pass, membership: Membership, intent: Draft<I
 }
 const NAME_MS_MAX = 10_000;
 
-/** Why a size is not accepted, for people; `null`: it is. */
+/** Returns an error message if the cluster size is invalid, or `null` if it is valid. */
 export function sizeProblem(size: number): Objection {
   if (CLUSTER_SIZES.some((one) => one === size)) return null;
   const sizes = 'a cluster has 1, 3, 5 or 7 members';
-  if (!Number.isInteger(size) || size < 1 || size > 7) return `${size} members are asked for; ${sizes}`;
-  return `${size} members are asked for; ${sizes}: ${size} survive no more failures than ${size - 1}`;
+  if (!Number.isInteger(size) || size < 1 || size > 7) return `invalid cluster size ${size}; ${sizes}`;
+  return `invalid cluster size ${size}; ${sizes} (${size} members tolerate no more failures than ${size - 1})`;
 }
 
 export function objectionToSize(pass: Pass, membership: Membership | null, size: number): Objection {
   const { epoch } = pass.record;
   const problem = sizeProblem(size);
   if (problem !== null) return problem;
-  if (epoch.phase !== 'formed') return 'it has not formed yet';
+  if (epoch.phase !== 'formed') return 'the cluster has not formed yet';
   const objection = objectionByAuthentication(pass);
   if (objection !== null) return objection;
   if (membership === null) {
-    return 'no member completes a linearizable read, so that whether they are a quorum is not known';
+    return 'the quorum cannot be confirmed because no member can complete a linearizable read';
   }
   return size < pass.record.size ? objectionToShrink(pass, membership, size) : null;
 }
 
-/** S1 for the members that would be left in the end. */
+/** Checks that the members remaining after a scale-down would have a healthy quorum (S1). */
 function objectionToShrink(pass: Pass, { set, ...rest }: Membership, size: number): Objection {
   const staying = slotsOf(size).filter((slot) =>
     seatsOf(pass, slot).some((seat) => {
@@ -73,15 +73,15 @@ function objectionToShrink(pass: Pass, { set, ...rest }: Membership, size: numbe
   const quorum = quorumOf(size);
   if (staying.length >= quorum) return null;
   const [first, last] = [slotsOf(size)[0], slotsOf(size).at(-1)];
-  const whose = first === last ? `the member of ${first}` : `the members of ${first} to ${last}`;
-  return `${whose} would stay, of which ${staying.length} are healthy; a quorum of ${size} is ${quorum}`;
+  const remaining = first === last ? first : `${first} to ${last}`;
+  return `only ${remaining} would remain (${staying.length} healthy), but a quorum needs ${quorum} of ${size}`;
 }
 
 export function scalingFrom(record: ClusterRecord, by: string, atMs: number): ClusterRecord['scaling'] {
   return { from: Math.max(record.size, record.scaling?.from ?? 1), by, atMs, waitedMs: 0, standInMs: 0 };
 }
 
-/** Applies the option, and what the size means for seats that hold no voter. */
+/** Applies `--cluster-size`, and abandons surplus seats that have no voter. */
 export function applySize(pass: Pass, membership: Membership | null): void {
   applySizeOption(pass, membership);
   if (membership === null) return;
@@ -90,21 +90,21 @@ export function applySize(pass: Pass, membership: Membership | null): void {
   closeScaling(pass, membership);
 }
 
-/** What `--cluster-size` says. If it is omitted, what it said last: its absence asks for no change. */
+/** Returns the value of `--cluster-size`, or its previous value if the option is omitted. */
 export function optionOf({ size, sizeOption }: ClusterRecord, spec: Spec): number {
   return spec.size ?? sizeOption ?? size;
 }
 
-/** Only a change of the option asks for another size. An option that stays the same does not undo a command. */
+/** Resizes the cluster only when `--cluster-size` changes, so that a restart does not undo a `scale` command. */
 function applySizeOption(pass: Pass, membership: Membership | null): void {
   const { record, spec, seen } = pass;
   const option = optionOf(record, spec);
   if (option === (record.sizeOption ?? record.size)) return;
-  // While a cluster is adopted, the size only says how many members there may be.
+  // No safety check is needed during adoption, when the size only indicates how many members to look for.
   const isFree = option === record.size || record.epoch.phase === 'adopting';
   const objection = isFree ? null : objectionToSize(pass, membership, option);
   if (objection !== null) {
-    const message = `--cluster-size is ${option}, the cluster keeps ${record.size} members: ${objection}`;
+    const message = `--cluster-size is ${option}, but the cluster stays at ${record.size} members: ${objection}`;
     block(pass, 'size-waits', null, message);
     return;
   }
@@ -116,11 +116,11 @@ function applySizeOption(pass: Pass, membership: Membership | null): void {
 interface SurplusVoter {
   readonly member: EtcdMember;
   readonly slot: string;
-  /** `null`: a member of an adopted cluster whose seat was not found. */
+  /** `null` if the cluster was adopted and this member's seat was not found. */
   readonly seat: DraftSeat | null;
 }
 
-/** Voters beyond the size: first those that do not serve, because that loses least; then the highest slot. */
+/** Returns the voters that a scale-down removes. Unhealthy voters come first, followed by the highest slots. */
 export function surplusVoters(pass: Pass, membership: Membership): SurplusVoter[] {
   const { voters, healthy } = membership.set;
   const placed = pass.record.seats.flatMap((seat) => {
@@ -142,7 +142,7 @@ const SLOT = /^etcd-\d$/;
 
 type Removal = Pick<Draft<Intent>, 'slot' | 'reason' | 'remove' | 'add'>;
 
-/** The next removal of a voter beyond the size. Its seat is given up with it. */
+/** Chooses the next surplus voter to remove, and abandons its seat. */
 export function removalOfSurplusVoter(
   pass: Pass,
   membership: Membership,
@@ -156,7 +156,12 @@ export function removalOfSurplusVoter(
   const { slot, member, seat } = next;
   const objection = objectionToDecommission(pass, membership, next);
   if (objection !== null) {
-    block(pass, 'decommission-waits', slot, `${reasonOf(pass, slot)}, and stays for now: ${objection}`);
+    block(
+      pass,
+      'decommission-waits',
+      slot,
+      `${reasonOf(pass, slot)}, but cannot be removed yet: ${objection}`,
+    );
     return undefined;
   }
   const reason = reasonOf(pass, slot);
@@ -165,35 +170,35 @@ export function removalOfSurplusVoter(
 }
 
 function reasonOf(pass: Pass, slot: string): string {
-  return `${slot} is beyond the size, ${pass.record.size}`;
+  return `${slot} is not needed in a cluster of size ${pass.record.size}`;
 }
 
 /**
- * S1 is not enough: a voter that serves stays while another is away that is likely to return. It does not stay for a
- * lost voter that finds no other seat, because the seat that it frees may be the one that the lost voter needs.
+ * Returns why a surplus voter cannot be removed yet. A healthy voter is kept while another voter is down. If a lost
+ * voter cannot get a new seat, the surplus voter is eventually removed anyway, because that may free an agent.
  */
-function objectionToDecommission(pass: Pass, membership: Membership, of: SurplusVoter): Objection {
+function objectionToDecommission(pass: Pass, membership: Membership, voter: SurplusVoter): Objection {
   const { record } = pass;
   const { set } = membership;
-  const { member } = of;
-  if (isPaused(record, 'decommission')) return 'the plan decommission is paused';
+  const { member } = voter;
+  if (isPaused(record, 'decommission')) return 'the decommission plan is paused';
   const objection = objectionToRemoval(set, member.id);
   if (objection !== null || !set.healthy.has(member.id)) return objection;
   if (record.disruption !== null)
-    return `the ${record.disruption.kind} of ${record.disruption.slot} is not over`;
-  const away = awayOf(pass, membership);
-  const [awaited] = away.filter((one) => !one.hasNoSeat);
-  if (awaited !== undefined) return `${awaited.what} does not serve`;
+    return `the ${record.disruption.kind} of ${record.disruption.slot} is still in progress`;
+  const unhealthy = unhealthyVotersOf(pass, membership);
+  const [awaited] = unhealthy.filter((one) => !one.hasNoSeat);
+  if (awaited !== undefined) return `${awaited.what} is not healthy`;
   const standInMs = record.scaling?.standInMs ?? 0;
-  if (set.voters.size - away.length > record.size || standInMs >= STAND_IN_MS_MAX) return null;
-  return 'it stands in for a member that is still to come';
+  if (set.voters.size - unhealthy.length > record.size || standInMs >= STAND_IN_MS_MAX) return null;
+  return 'another member is still waiting for an agent';
 }
 
-/** A serving voter beyond the size stays this long for a lost one that finds no other seat. */
+/** How long to keep a healthy surplus voter while a lost voter is waiting for a new seat. */
 const STAND_IN_MS_MAX = 60_000;
 
-/** Voters that do not serve. `hasNoSeat`: its seat is lost, and it has no other yet. */
-function awayOf(
+/** Returns the unhealthy voters. `hasNoSeat` is true if the voter's seat is lost and has no replacement yet. */
+function unhealthyVotersOf(
   pass: Pass,
   membership: Membership,
 ): { readonly what: string; readonly hasNoSeat: boolean }[] {
@@ -207,7 +212,7 @@ function awayOf(
   });
 }
 
-/** The intent that removes a voter beyond the size, while that voter is listed. */
+/** Returns the surplus voter that the current intent removes, if that voter is still in the member list. */
 function openRemoval(pass: Pass, membership: Membership): SurplusVoter | undefined {
   const { intent } = pass.record;
   if (intent === null || intent.add !== null || intent.remove === null) return undefined;
@@ -215,14 +220,11 @@ function openRemoval(pass: Pass, membership: Membership): SurplusVoter | undefin
   const member = membership.members.find(({ id }) => id === memberId);
   const seat = seatId === null ? null : (seatById(pass, seatId) ?? null);
   if (member === undefined || member.isLearner) return undefined;
-  const isMine = seat?.lost?.cause === 'surplus' || isSurplus(pass, intent.slot);
-  return isMine ? { member, seat, slot: intent.slot } : undefined;
+  const isScaleDown = seat?.lost?.cause === 'surplus' || isSurplus(pass, intent.slot);
+  return isScaleDown ? { member, seat, slot: intent.slot } : undefined;
 }
 
-/**
- * Cancels a removal that was not ordered yet and is not wanted or not safe any more, and one that was ordered and has
- * no effect.
- */
+/** Cancels a removal that is no longer wanted or safe. An order that was already sent must time out first. */
 function reviewRemoval(pass: Pass, membership: Membership): void {
   const { intent, scaling } = pass.record;
   const open = openRemoval(pass, membership);
@@ -237,25 +239,26 @@ function reviewRemoval(pass: Pass, membership: Membership): void {
   );
   scaling.standInMs = isStandIn ? scaling.standInMs + pass.seen.elapsedMs : 0;
   const isStuck = open !== undefined && objectionToRemoval(membership.set, open.member.id) !== null;
-  const waits = isOrdered && (isStuck || isAddedInVain(pass, membership, intent));
+  const waits = isOrdered && (isStuck || isUnwantedAdditionPending(pass, membership, intent));
   scaling.waitedMs = waits ? scaling.waitedMs + pass.seen.elapsedMs : 0;
   if (open !== undefined && isStuck && scaling.waitedMs >= ORDER_MS_MAX) dropRemoval(pass, open);
 }
 
-/** Longer than an order takes: one that has no effect by then was not carried out. */
+/** An order that has not taken effect within this time is assumed to have failed. */
 const ORDER_MS_MAX = 15_000;
 
-/** An addition was ordered, its slot is not wanted any more, and the member is not listed: it may still appear. */
-function isAddedInVain(pass: Pass, { members }: Membership, { add }: Draft<Intent>): boolean {
+/** Whether the intent adds a member that is no longer wanted and has not appeared in the member list yet. */
+function isUnwantedAdditionPending(pass: Pass, { members }: Membership, { add }: Draft<Intent>): boolean {
   const seat = add === null ? undefined : seatById(pass, add.seat);
   if (add === null || seat?.lost?.cause !== 'surplus') return false;
   return members.every(({ id, peerUrls }) => id !== add.memberId && !peerUrls.includes(add.peerUrl));
 }
 
-/** An addition that was ordered before its slot was given up may still be carried out. */
+/** Whether a `member-add` order that was sent before the scale-down could still take effect. */
 export function mayStillBeAdded(pass: Pass, membership: Membership, intent: Draft<Intent>): boolean {
   const { scaling } = pass.record;
-  if (scaling === null || !intent.committed || !isAddedInVain(pass, membership, intent)) return false;
+  if (scaling === null || !intent.committed || !isUnwantedAdditionPending(pass, membership, intent))
+    return false;
   return scaling.waitedMs < ORDER_MS_MAX;
 }
 
@@ -264,9 +267,7 @@ function dropRemoval(pass: Pass, { seat }: SurplusVoter): void {
   if (seat?.lost?.cause === 'surplus') takeBack(seat);
 }
 
-/**
- * Gives up learners and seats without a member beyond the size. Takes back the seats of voters that are wanted again.
- */
+/** Abandons surplus seats that have no voter. Reinstates a voter's seat if the scale-down was reverted. */
 function giveUpJoiners(pass: Pass, membership: Membership): void {
   for (const seat of pass.record.seats) {
     const member = memberOf(membership, seat);
@@ -281,19 +282,18 @@ function giveUpJoiners(pass: Pass, membership: Membership): void {
   }
 }
 
-/** Closes the change of the size when every wanted slot, and no other, has a voter. */
+/** Marks scaling as complete once every desired slot has a voter and no surplus slots remain. */
 function closeScaling(pass: Pass, membership: Membership): void {
   const { record } = pass;
   if (record.scaling === null) return;
   const votes = (seat: DraftSeat): boolean => memberOf(membership, seat)?.isLearner === false;
   const isFull = slotsOf(record.size).every((slot) => seatsOf(pass, slot).some(votes));
-  const isOver = surplusVoters(pass, membership).length > 0;
-  if (isFull && !isOver && record.seats.every(({ slot }) => !isSurplus(pass, slot))) record.scaling = null;
+  const hasSurplus = surplusVoters(pass, membership).length > 0;
+  if (isFull && !hasSurplus && record.seats.every(({ slot }) => !isSurplus(pass, slot)))
+    record.scaling = null;
 }
 
-/**
- * Retires seats beyond the size whose member is off the list. `mayDestroyVolume` says when their data may be destroyed.
- */
+/** Retires surplus seats whose member was removed. `mayDestroyVolume` decides when their data is destroyed. */
 export function retireSurplus(pass: Pass, membership: Membership): void {
   const { intent } = pass.record;
   for (const seat of [...pass.record.seats]) {
@@ -307,9 +307,7 @@ export function retireSurplus(pass: Pass, membership: Membership): void {
   }
 }
 
-/**
- * S8: the data of a member beyond the size may be destroyed when its removal is committed and all others are healthy.
- */
+/** A surplus member's data may be destroyed only after the member is removed and all voters are healthy (S8). */
 export function mayDestroyVolume(membership: Membership | null, seat: DraftSeat): boolean {
   if (seat.lost?.cause !== 'surplus' || seat.data?.started !== true) return true;
   if (membership === null || memberOf(membership, seat) !== undefined) return false;

@@ -6,9 +6,9 @@ import { block, type DraftSeat, evidenceOf, type Pass, retire, wakeWithin } from
 import { releaseLeavingSeats } from './running-members.ts';
 
 /*
- * An uninstall has three stages. It waits until an operator confirms that the data may be destroyed; then it stops the
- * members; then it destroys their volumes and releases what was reserved. It can be cancelled until the third begins:
- * from then on the record has no seats.
+ * An uninstall has three stages: wait for an operator to confirm that the data may be destroyed, stop the members, and
+ * destroy the volumes and reservations. The uninstall can be cancelled until the third stage removes the seats from the
+ * cluster record.
  */
 
 export const REASON = 'the service is being uninstalled';
@@ -16,52 +16,51 @@ export const HOW_TO_CONFIRM =
   'To destroy the data and uninstall: `etcd-mesos uninstall --destroy-data`. ' +
   'To keep the service: `etcd-mesos uninstall --cancel`.';
 export const HOW_TO_CANCEL =
-  '`etcd-mesos uninstall --cancel` keeps the data until the first of it is destroyed.';
+  'You can cancel with `etcd-mesos uninstall --cancel` until the first volume is destroyed.';
 
 export const REMOVE_OPTION =
-  'The options of the scheduler still ask for it: remove SDK_UNINSTALL or --uninstall from them.';
+  'The scheduler is still configured to uninstall. Remove SDK_UNINSTALL or --uninstall from its options.';
 
-/** Data is being destroyed, or may have been. Data in a sandbox ends with its task. */
+/** Whether data may already have been destroyed. With sandbox storage, stopping a task destroys its data. */
 export function isDestroying({ uninstall, seats }: Pick<ClusterRecord, 'uninstall' | 'seats'>): boolean {
   if (uninstall?.confirmed !== true) return false;
   return seats.length === 0 || seats.some(({ storage }) => storage === 'sandbox');
 }
 
-/** What an uninstall that is not carried out waits for, for people; `null`: there is none. */
+/** Returns instructions for the operator if an uninstall is unconfirmed or cancelled, and `null` otherwise. */
 export function pendingRequest({ uninstall, cancelledUninstall }: ClusterRecord): string | null {
   if (cancelledUninstall !== null)
     return `${cancelledUninstall.by} has cancelled the uninstall. ${REMOVE_OPTION}`;
   return uninstall?.confirmed === false ? HOW_TO_CONFIRM : null;
 }
 
-/** Reports what the request waits for, and how much of the data is in an archive. The cluster continues as before. */
+/** Reports an unconfirmed or cancelled uninstall, and how much data is archived. The cluster keeps running. */
 export function explainRequest(pass: Pass, membership: Membership | null): void {
   const { uninstall } = pass.record;
   const message = pendingRequest(pass.record);
   if (message === null) return;
   if (uninstall === null) block(pass, 'uninstall-cancelled', null, message);
   else {
-    const archived = whatIsArchived(pass, membership);
+    const archived = describeArchive(pass, membership);
     block(pass, 'uninstall-waits', null, `uninstalling destroys the data, and ${archived}. ${message}`);
   }
 }
 
-/** The archive is kept. It may lack the newest writes, or not be in use any more. */
-function whatIsArchived({ seen, record }: Pass, membership: Membership | null): string {
+/** Describes the archive, which survives the uninstall but may be missing recent writes. */
+function describeArchive({ seen, record }: Pass, membership: Membership | null): string {
   if (seen.archive === null) {
-    if (record.archive === null) return 'there is no archive of it';
-    return `nothing is archived any more; older data is in ${record.archive.place}`;
+    if (record.archive === null) return 'there is no archive';
+    return `archiving is no longer enabled; older data is in ${record.archive.place}`;
   }
   const { archivedRevision } = seen.archive;
-  if (archivedRevision === '0') return 'it is not known yet what its archive has';
+  if (archivedRevision === '0') return 'the state of the archive is not known yet';
   const newest = membership === null ? 'not known' : membership.speaker.probe.revision;
-  return `its archive has all up to revision ${archivedRevision}, the newest is ${newest}`;
+  return `the archive ends at revision ${archivedRevision} (current revision: ${newest})`;
 }
 
 /**
- * The next step of an uninstall that was confirmed. Returns whether nothing is left. A volume is destroyed when its
- * agent offers it. An agent that is gone has none; one that stays away for `unreachableTimeoutMs` is skipped, which is
- * noted in the record.
+ * Advances a confirmed uninstall, and returns whether it is complete. Each volume is destroyed when its agent offers
+ * it. Agents that are gone, or unreachable for `unreachableTimeoutMs`, are skipped and noted in the cluster record.
  */
 export function continueUninstall(pass: Pass): boolean {
   pass.record.disruption = null;
@@ -77,8 +76,7 @@ export function continueUninstall(pass: Pass): boolean {
   for (const { seat } of mesos.strays) pass.wants.push({ kind: 'release', seat, reason: REASON });
   const tasks = unknownTasks(pass);
   for (const { task, agentId } of tasks) {
-    // The master finds the agent of a task by itself. Tasks on agents that it cannot reach end when the framework is
-    // removed.
+    // Skip tasks whose agent is unknown. The master kills any remaining tasks when the framework is torn down.
     if (agentId === null) continue;
     pass.actions.push({ kind: 'kill', task, agentId, graceMs: pass.spec.killGraceMs, reason: REASON });
   }
@@ -87,7 +85,7 @@ export function continueUninstall(pass: Pass): boolean {
   return mesos.subscribed && left === 0;
 }
 
-/** Every member has stopped, and a volume can be destroyed in this pass; or none can be reached any more. */
+/** Whether all members have stopped, and either a volume can be destroyed now or all agents are unreachable. */
 function canDestroy(pass: Pass): boolean {
   const { seats } = pass.record;
   if (!pass.seen.mesos.subscribed) return false;
@@ -115,12 +113,12 @@ function stopMembers(pass: Pass): void {
   block(pass, 'uninstall-stops-members', null, `the members are being stopped. ${HOW_TO_CANCEL}`);
 }
 
-/** Why a seat has nothing to release, or nothing that can be reached; `null`: its release is waited for. */
+/** Returns why the seat cannot be released and must be skipped, or `null` to keep waiting for an offer. */
 function whyOutOfReach(pass: Pass, seat: DraftSeat): string | null {
   const { agentsGone, offered } = pass.seen.mesos;
-  if (agentsGone.has(seat.agentId)) return 'the agent is gone, with all it held';
+  if (agentsGone.has(seat.agentId)) return 'the agent and its volumes are gone';
   if (seat.absentMs < pass.spec.unreachableTimeoutMs || offered.has(seat.id)) return null;
-  return `the agent was out of reach for ${Math.round(seat.absentMs / 1000)} s; what is reserved there stays`;
+  return `the agent was unreachable for ${Math.round(seat.absentMs / 1000)} s, so its reservation was not released`;
 }
 
 function skipIfOutOfReach(pass: Pass, seat: DraftSeat): void {

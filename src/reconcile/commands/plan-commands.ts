@@ -19,7 +19,7 @@ import { objectionToTarget } from '../updates/update-objections.ts';
 import { forcedStep, seatsToUpdate, stepName, targetOf } from '../updates/update-target.ts';
 import { FULL_STEP, fullWaived, lacksFull } from '../versions/upgrade-backup.ts';
 
-/** What an operator can do to a plan, in the words of DC/OS. */
+/** The operations on a plan. The names match DC/OS. */
 export const PLAN_VERBS = ['start', 'interrupt', 'continue', 'restart', 'forceComplete'] as const;
 export type PlanVerb = (typeof PLAN_VERBS)[number];
 
@@ -27,14 +27,14 @@ export interface PlanCommand {
   readonly kind: 'plan';
   readonly plan: PlanName;
   readonly verb: PlanVerb;
-  /** Name of a step of the plan; `null`: the whole plan. */
+  /** The step name, or `null` for the entire plan. */
   readonly step: string | null;
-  /** Although the other members are no quorum meanwhile (S9). */
+  /** Proceed even if the cluster loses quorum while a member restarts (overrides S9). */
   readonly force: boolean;
   readonly by: string;
 }
 
-/** This many forced steps are remembered. */
+/** Maximum number of force-completed steps kept in the cluster record. */
 const FORCED_MAX = 32;
 
 export function applyPlanCommand(
@@ -53,18 +53,18 @@ function answerPlanCommand(pass: Pass, command: PlanCommand): CommandAnswer {
   if (plan === 'update') return answerUpdateCommand(pass, command);
   const request = pendingRequest(record);
   if (plan === 'deploy' && request !== null) {
-    return refused('no command to a plan confirms that data may be destroyed', request);
+    return refused('a plan command cannot confirm that the data may be destroyed', request);
   }
-  if (verb === 'continue') return already(`nothing of the plan ${plan} waits for a word`);
+  if (verb === 'continue') return already(`the ${plan} plan is not paused`);
   if (verb === 'start') {
     return refused(
-      `the plan ${plan} is never started by hand`,
-      'It begins by itself when there is something to do.',
+      `the ${plan} plan cannot be started manually`,
+      'The plan starts automatically when needed.',
     );
   }
   return refused(
-    `a step of the plan ${plan} is neither forced nor begun anew: it follows from what is seen`,
-    'Pause the plan to have nothing more of it begun; pod replace moves a member to another agent.',
+    `steps of the ${plan} plan cannot be forced or restarted because they reflect the cluster's current state`,
+    'Pause the plan to prevent new steps from starting, or use pod replace to move a member to another agent.',
   );
 }
 
@@ -84,21 +84,21 @@ function answerUpdateCommand(pass: Pass, command: PlanCommand): CommandAnswer {
 }
 
 function pausePlan(pass: Pass, { plan, by }: PlanCommand): CommandAnswer {
-  if (isPaused(pass.record, plan)) return already(`the plan ${plan} is paused already`);
+  if (isPaused(pass.record, plan)) return already(`the ${plan} plan is already paused`);
   if (plan === 'deploy' && pass.record.epoch.phase !== 'formed') {
-    const hint = 'Scale the cluster, or uninstall it, if it is not what was meant.';
-    return refused('the plan deploy is not paused: a cluster that is half made serves nobody', hint);
+    const hint = 'If the deployment was a mistake, scale or uninstall the cluster.';
+    return refused('cannot pause the deploy plan before the cluster has formed', hint);
   }
   const { record } = pass;
   record.plans.paused.push({ plan, by, atMs: pass.seen.wallMs });
   const { rollout, disruption } = record;
   if (plan === 'update' && rollout !== null) {
-    const isTouched = disruption?.kind === 'update' && disruption.begun;
+    const hasStarted = disruption?.kind === 'update' && disruption.begun;
     withdrawStep(pass, rollout);
     const seat = rollout.step === null ? undefined : seatById(pass, rollout.step.seat);
-    if (!isTouched && seat?.lost == null) rollout.step = null;
+    if (!hasStarted && seat?.lost == null) rollout.step = null;
   }
-  const message = `"${plan}" plan has been paused: what was begun is finished, nothing more is begun`;
+  const message = `"${plan}" plan has been paused: steps in progress will finish, but no new steps will start`;
   return done(message);
 }
 
@@ -108,18 +108,18 @@ function resumePlan(pass: Pass, { plan }: PlanCommand): CommandAnswer {
   return done(`"${plan}" plan has been resumed`);
 }
 
-/** Another artifact waits for this command; with `canary` every update does. */
+/** Starts a rollout. This command is required for a new tarball, and for every change with the `canary` strategy. */
 function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
   const { record, spec } = pass;
   const target = targetOf(spec);
   const left = seatsToUpdate(record, target, 'all');
-  if (left.length === 0) return already('every member has what the options ask for');
+  if (left.length === 0) return already('all members are up to date');
   if (record.epoch.phase !== 'formed') return refused('the cluster has not formed yet');
   const objection = objectionToTarget(pass, target);
-  if (objection !== null) return refused(`no member is updated: ${objection}`);
+  if (objection !== null) return refused(`cannot update the members: ${objection}`);
   const { rollout } = record;
   if (rollout?.scope === 'all' && (rollout.forced || !force)) {
-    return already('the update was started before');
+    return already('the update has already been started');
   }
   const risk = riskOf(pass, force);
   if (risk !== null) return refused(risk.message, risk.hint);
@@ -129,15 +129,15 @@ function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
       ? newRollout(pass, { scope: 'all', by, forced: force, canary })
       : { ...rollout, scope: 'all', by, forced: rollout.forced || force };
   const slots = left.map(({ slot }) => slot).join(', ');
-  const message = `the update has been started: ${slots}, one after the other, the leader last`;
+  const message = `the update has been started: ${slots} (one at a time, leader last)`;
   const { rollout: begun } = record;
   const isFullDue = begun !== null && record.seats.some((seat) => lacksFull(pass, begun, seat));
   const full = isFullDue ? '; a full backup is taken first' : '';
-  const held = isPaused(record, 'update') ? '; the plan is paused: continue it' : '';
+  const held = isPaused(record, 'update') ? '; the plan is paused and must be resumed first' : '';
   return done(message + full + held);
 }
 
-/** Where the members without one are no quorum, no member can be updated unless it is forced. */
+/** Requires `--force` if the cluster is too small to keep its quorum while a member restarts. */
 function riskOf(pass: Pass, force: boolean): { readonly message: string; readonly hint: string } | null {
   if (force) return null;
   const membership = membershipOf(pass);
@@ -146,21 +146,21 @@ function riskOf(pass: Pass, force: boolean): { readonly message: string; readonl
   if (obstacleToDisturb(pass, seat) !== null) return null;
   const message = objectionToDisturb(pass, membership, seat);
   if (message === null) return null;
-  const hint = 'With --force members are updated all the same: no write is acknowledged while one restarts.';
-  return { message: `no member is updated: ${message}`, hint };
+  const hint = 'Use --force to update anyway. The cluster will not accept writes while a member restarts.';
+  return { message: `cannot update the members: ${message}`, hint };
 }
 
-/** After a pause, after the canary, after a failure. */
+/** Continues an update that is waiting after the canary member or after a failure. */
 function continueUpdate(pass: Pass, command: PlanCommand): CommandAnswer {
   const { rollout } = pass.record;
-  if (rollout === null) return already('nothing of the plan update waits for a word');
+  if (rollout === null) return already('the update plan is not paused');
   if (rollout.failed !== null) return tryAgain(pass);
   if (rollout.canary === 'held') {
     rollout.canary = 'none';
     rollout.by = command.by;
-    return done('the update goes on with the other members');
+    return done('continuing the update with the remaining members');
   }
-  // What waits for a command is another artifact.
+  // If a new tarball is waiting for confirmation, treat `continue` as `start`.
   return startUpdate(pass, command);
 }
 
@@ -174,7 +174,7 @@ function tryAgain(pass: Pass): CommandAnswer {
     const seat = seatById(pass, rollout.step.seat);
     if (seat !== undefined) seat.quickEnds = 0;
   }
-  return done(`the update of ${failed.slot} is tried again`);
+  return done(`retrying the update of ${failed.slot}`);
 }
 
 function restartStep(pass: Pass, { step }: PlanCommand): CommandAnswer {
@@ -189,45 +189,44 @@ function restartStep(pass: Pass, { step }: PlanCommand): CommandAnswer {
   if (isFailed) return tryAgain(pass);
   if (forced.length > 0) {
     const names = forced.map((one) => one.step).join(', ');
-    return done(`${names}: done after all`);
+    return done(`${names}: no longer skipped`);
   }
-  return already('nothing of it failed or was forced: members that have what is asked for are not restarted');
+  return already('there is no failed or skipped step to retry; up-to-date members are not restarted');
 }
 
-/** The member keeps its version. */
+/** Marks an update step as complete without updating the member. */
 function forceComplete(pass: Pass, command: PlanCommand): CommandAnswer {
   const { step, by } = command;
   const { record } = pass;
   const { rollout } = record;
-  if (step === FULL_STEP && rollout !== null) return goWithoutFull(pass, command);
+  if (step === FULL_STEP && rollout !== null) return skipFullBackup(pass, command);
   const slot = slotsOf(record.size).find((one) => stepName(one) === step);
   if (rollout === null) {
-    return refused('no update is under way', 'etcd-mesos plan show update tells what there is.');
+    return refused('no update is in progress', 'Run etcd-mesos plan show update to see the plan.');
   }
-  if (slot === undefined)
-    return refused('a step is forced, not the whole plan', 'Name the phase and the step.');
+  if (slot === undefined) return refused('cannot force the entire plan', 'Specify the phase and the step.');
   const isBehind = seatsToUpdate(record, rollout.target, rollout.scope).some((seat) => seat.slot === slot);
-  const isTheirs = rollout.step?.slot === slot || rollout.failed?.slot === slot;
-  if (forcedStep(record, slot) !== undefined || (!isBehind && !isTheirs)) {
-    return already(`${slot} is complete already`);
+  const isCurrentStep = rollout.step?.slot === slot || rollout.failed?.slot === slot;
+  if (forcedStep(record, slot) !== undefined || (!isBehind && !isCurrentStep)) {
+    return already(`${slot} is already complete`);
   }
   const { disruption } = record;
   if (isBehind) {
     rememberForced(pass, stepName(slot), by);
     if (rollout.step?.slot === slot) withdrawStep(pass, rollout);
   }
-  const isTouched = disruption?.kind === 'update' && disruption.begun && disruption.slot === slot;
+  const hasStarted = disruption?.kind === 'update' && disruption.begun && disruption.slot === slot;
   if (rollout.failed?.slot === slot) rollout.failed = null;
-  if (rollout.step?.slot === slot && !isTouched) rollout.step = null;
-  const then = isTouched ? '; the others wait until it serves' : '';
-  return done(`${slot} is left as it is, as ${by} says${then}`);
+  if (rollout.step?.slot === slot && !hasStarted) rollout.step = null;
+  const then = hasStarted ? '; the update continues when this member is healthy again' : '';
+  return done(`skipping the update of ${slot}, as requested by ${by}${then}`);
 }
 
-/** Gives etcd another minor without a full backup from before. */
-function goWithoutFull(pass: Pass, { by }: PlanCommand): CommandAnswer {
-  if (fullWaived(pass.record) !== undefined) return already(`${FULL_STEP} is left out already`);
+/** Skips the full backup that normally precedes a change of etcd's minor version. */
+function skipFullBackup(pass: Pass, { by }: PlanCommand): CommandAnswer {
+  if (fullWaived(pass.record) !== undefined) return already(`${FULL_STEP} has already been skipped`);
   rememberForced(pass, FULL_STEP, by);
-  const message = `the upgrade goes on without a full backup of before, as ${by} says`;
+  const message = `continuing the upgrade without a full backup, as requested by ${by}`;
   return done(message);
 }
 

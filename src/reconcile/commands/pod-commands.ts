@@ -24,7 +24,6 @@ import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { objectionToDisruption } from '../quorum.ts';
 
-/** What an operator may do to one member. */
 export const POD_VERBS = ['restart', 'replace', 'pause', 'resume'] as const;
 export type PodVerb = (typeof POD_VERBS)[number];
 
@@ -32,20 +31,20 @@ export interface PodCommand {
   readonly kind: 'pod';
   readonly verb: PodVerb;
   readonly slot: string;
-  /** Who asks. */
+  /** The user who issued the command. */
   readonly by: string;
-  /** A restart or a pause is done although the others are no quorum (S9). Nothing else is overridden. */
+  /** Restart or pause the member even if the cluster loses quorum (S9). All other checks still apply. */
   readonly force: boolean;
 }
 
 export interface MoveLeaderCommand {
   readonly kind: 'move-leader';
-  /** The slot that is to lead; `null`: the member that is most advanced. */
+  /** The slot of the new leader, or `null` to pick the most up-to-date voter. */
   readonly to: string | null;
   readonly by: string;
 }
 
-/** Applies a command to a member, as far as what is observed allows. Pure. */
+/** Validates a member command against the observed state and returns the updated record. Has no side effects. */
 export function applyPodCommand(
   record: ClusterRecord,
   command: PodCommand | MoveLeaderCommand,
@@ -60,7 +59,7 @@ export function applyPodCommand(
 
 function commandPod(pass: Pass, membership: Membership | null, command: PodCommand): CommandAnswer {
   const seat = seatOf(pass, command.slot);
-  if (seat === undefined) return refused(`${command.slot} has no seat yet`, WAIT_HINT);
+  if (seat === undefined) return refused(`${command.slot} has not been assigned to an agent yet`, WAIT_HINT);
   switch (command.verb) {
     case 'restart':
       return restart(pass, membership, seat, command);
@@ -73,7 +72,7 @@ function commandPod(pass: Pass, membership: Membership | null, command: PodComma
   }
 }
 
-/** The seat that holds the slot's member; that of its successor only if there is no other. */
+/** Returns the slot's seat. If there are several, prefers a seat that is not abandoned and contains data. */
 function seatOf(pass: Pass, slot: string): DraftSeat | undefined {
   const seats = seatsOf(pass, slot);
   return (
@@ -92,20 +91,20 @@ function restart(
   const { slot, paused, taskEnd } = seat;
   const { disruption } = pass.record;
   if (disruption?.kind === 'restart' && disruption.seat === seat.id) {
-    return already(`${slot} is being restarted, as ${disruption.by} asked`, disruption.id);
+    return already(`${slot} is being restarted, as requested by ${disruption.by}`, disruption.id);
   }
   if (paused !== null)
     return refused(`${slot} is paused by ${paused.by}`, `Use etcd-mesos pod resume ${slot}.`);
   if (seat.storage === 'sandbox') {
-    const why = 'its data lies in the sandbox of its task, and would end with it';
-    return refused(`${slot} is not restarted: ${why}`, `Use pod replace ${slot}.`);
+    const why = 'its data is stored in the task sandbox and would be lost';
+    return refused(`cannot restart ${slot}: ${why}`, `Use pod replace ${slot}.`);
   }
   if (taskEnd !== null && seat.lost === null) {
-    return already(`the task of ${slot} has ended (${taskEnd.state}) and is to be launched again`);
+    return already(`the task of ${slot} has terminated (${taskEnd.state}) and will be relaunched`);
   }
   return (
     objectionTo(pass, membership, seat, command) ??
-    disturbed(pass, membership, { seat, command, message: `${slot} is restarted in place` })
+    startDisruption(pass, membership, { seat, command, message: `restarting ${slot} in place` })
   );
 }
 
@@ -119,11 +118,12 @@ function pause(
   if (paused !== null) return already(`${slot} is paused by ${paused.by}`);
   const { disruption } = pass.record;
   if (disruption?.kind === 'pause' && disruption.seat === seat.id) {
-    return already(`${slot} is being paused, as ${disruption.by} asked`, disruption.id);
+    return already(`${slot} is being paused, as requested by ${disruption.by}`, disruption.id);
   }
-  const message = `${slot} is paused: its etcd is stopped until etcd-mesos pod resume ${slot}`;
+  const message = `pausing ${slot}: etcd stays stopped until you run etcd-mesos pod resume ${slot}`;
   return (
-    objectionTo(pass, membership, seat, command) ?? disturbed(pass, membership, { seat, command, message })
+    objectionTo(pass, membership, seat, command) ??
+    startDisruption(pass, membership, { seat, command, message })
   );
 }
 
@@ -133,10 +133,10 @@ function resume(pass: Pass, seat: DraftSeat): CommandAnswer {
   if (seat.paused === null && !isBeingPaused) return already(`${seat.slot} is not paused`);
   seat.paused = null;
   if (isBeingPaused) pass.record.disruption = null;
-  return done(`${seat.slot} is resumed: its etcd is started again`);
+  return done(`resuming ${seat.slot}: etcd will be started again`);
 }
 
-/** S9, and what the command would cost with force. */
+/** Rejects an unsafe restart or pause (S9), with a hint that explains the risk of `--force`. */
 function objectionTo(
   pass: Pass,
   membership: Membership | null,
@@ -144,31 +144,31 @@ function objectionTo(
   { verb, slot, force }: PodCommand,
 ): CommandAnswer | null {
   const obstacle = obstacleToDisturb(pass, seat);
-  if (obstacle !== null) return refused(`${slot} is not touched: ${obstacle}`, WAIT_HINT);
+  if (obstacle !== null) return refused(`cannot ${verb} ${slot}: ${obstacle}`, WAIT_HINT);
   const risk = riskOfDisturbing(pass, membership, seat);
   if (risk === null || force) return null;
   const cost = costOf(membership, seat, verb);
-  return refused(`${slot} is not touched: ${risk}`, `With --force it is done all the same: ${cost}.`);
+  return refused(`cannot ${verb} ${slot}: ${risk}`, `Use --force to proceed anyway. ${cost}.`);
 }
 
 function costOf(membership: Membership | null, seat: DraftSeat, verb: PodVerb): string {
-  const until = verb === 'pause' ? 'until it is resumed' : 'until it is back';
-  const back = 'A task that has ended waits for its volume to be offered';
+  const until = verb === 'pause' ? 'until the member is resumed' : 'until the member has restarted';
+  const relaunchNote = 'A terminated task restarts only after Mesos offers its volume';
   if (membership === null) {
-    return `where it is what is left of a quorum the cluster serves nobody ${until}. ${back}, and for a majority of the supervisors`;
+    return `The cluster may be unavailable ${until}. ${relaunchNote} and a majority of the supervisors respond`;
   }
   const member = memberOf(membership, seat);
   const stops = member !== undefined && objectionToDisruption(membership.set, member.id) !== null;
-  if (!stops) return `${until} the next member that fails may take the quorum with it`;
-  return `the cluster takes no writes ${until}, and nothing that was acknowledged is lost. ${back}`;
+  if (!stops) return `One more failure could break the quorum ${until}`;
+  return `The cluster will not accept writes ${until}, but no acknowledged writes will be lost. ${relaunchNote}`;
 }
 
-function disturbed(
+function startDisruption(
   pass: Pass,
   membership: Membership | null,
-  of: { readonly seat: DraftSeat; readonly command: PodCommand; readonly message: string },
+  request: { readonly seat: DraftSeat; readonly command: PodCommand; readonly message: string },
 ): CommandAnswer {
-  const { seat, command, message } = of;
+  const { seat, command, message } = request;
   const isForced = riskOfDisturbing(pass, membership, seat) !== null;
   openDisruption(pass, seat, {
     kind: command.verb === 'pause' ? 'pause' : 'restart',
@@ -181,8 +181,8 @@ function disturbed(
 }
 
 /**
- * A member that serves votes until its successor is ready. One that does not serve is replaced immediately, without the
- * usual timeouts. Its data is destroyed when its successor votes (S8).
+ * A healthy member remains a voter until its replacement is ready. An unhealthy member is replaced immediately, without
+ * the usual timeouts. The old data is destroyed after the replacement becomes a voter (S8).
  */
 function replace(
   pass: Pass,
@@ -192,29 +192,26 @@ function replace(
 ): CommandAnswer {
   const { record } = pass;
   const { epoch, intent } = record;
-  const given = seatsOf(pass, slot).find((one) => one.lost !== null)?.lost ?? null;
-  if (given !== null) return already(`${slot} is being replaced: ${given.message}`);
+  const loss = seatsOf(pass, slot).find((one) => one.lost !== null)?.lost ?? null;
+  if (loss !== null) return already(`${slot} is being replaced: ${loss.message}`);
   if (epoch.phase !== 'formed') {
-    return refused(`${slot} is not replaced: the cluster has not formed yet`, WAIT_HINT);
+    return refused(`cannot replace ${slot}: the cluster has not formed yet`, WAIT_HINT);
   }
   if (isSurplus(pass, slot)) {
     return refused(
-      `${slot} is not replaced: ${record.size} members are wanted, and it is beyond them`,
+      `cannot replace ${slot}: it is being removed to scale down to ${record.size} members`,
       WAIT_HINT,
     );
   }
   if (isPaused(record, 'recovery')) {
-    return refused(
-      `${slot} is not replaced: the plan recovery is paused`,
-      'Continue the plan recovery first.',
-    );
+    return refused(`cannot replace ${slot}: the recovery plan is paused`, 'Resume the recovery plan first.');
   }
-  const objectionByUsers = objectionByAuthentication(pass);
-  if (objectionByUsers !== null) return refused(`${slot} is not replaced: ${objectionByUsers}`, WAIT_HINT);
+  const authObjection = objectionByAuthentication(pass);
+  if (authObjection !== null) return refused(`cannot replace ${slot}: ${authObjection}`, WAIT_HINT);
   if (membership === null) {
     return refused(
-      `${slot} is not replaced: no member completes a linearizable read, and its disk may hold what others lack`,
-      'Bring the others back first; no member list can be changed without a quorum.',
+      `cannot replace ${slot}: no quorum is confirmed, and its disk may contain data that the other members lack`,
+      'Bring the other members back first. Membership cannot be changed without a quorum.',
     );
   }
   const member = memberOf(membership, seat);
@@ -223,36 +220,40 @@ function replace(
   const objection = serves
     ? objectionToMove(pass, membership)
     : isParty
-      ? `its member is being changed: ${intent.reason}`
+      ? `a membership change is in progress: ${intent.reason}`
       : null;
-  if (objection !== null) return refused(`${slot} is not replaced: ${objection}`, WAIT_HINT);
-  giveUp(seat, { cause: 'moved', message: `${by} has it replaced` });
-  if (serves) return done(`${slot} is replaced: it votes until its successor is ready to`);
-  const safe = 'the others are a quorum, so they hold all that was acknowledged';
-  return done(`${slot} is replaced without waiting for it any longer; its data is given up: ${safe}`);
+  if (objection !== null) return refused(`cannot replace ${slot}: ${objection}`, WAIT_HINT);
+  giveUp(seat, { cause: 'moved', message: `${by} requested a replacement` });
+  if (serves) return done(`replacing ${slot}: it remains a voter until its replacement is ready`);
+  const safe = 'the other members form a quorum and have every acknowledged write';
+  return done(`replacing ${slot} immediately and discarding its data; ${safe}`);
 }
 
 function moveLeader(pass: Pass, membership: Membership | null, { to, by }: MoveLeaderCommand): CommandAnswer {
   const { epoch, intent, disruption } = pass.record;
-  const no = (why: string): CommandAnswer => refused(`leadership is not moved: ${why}`, WAIT_HINT);
-  if (epoch.phase !== 'formed') return no('the cluster has not formed yet');
+  const reject = (why: string): CommandAnswer => refused(`cannot transfer leadership: ${why}`, WAIT_HINT);
+  if (epoch.phase !== 'formed') return reject('the cluster has not formed yet');
   if (membership === null || membership.leaderId === null) {
-    return no(objectionByAuthentication(pass) ?? 'nobody leads');
+    return reject(objectionByAuthentication(pass) ?? 'the cluster has no leader');
   }
   const { speaker, leaderId } = membership;
-  if (disruption !== null) return no(`${describeDisruption(disruption)} is under way`);
-  if (intent !== null) return no(`the member of ${intent.slot} is being changed: ${intent.reason}`);
-  if (speaker.probe.memberId !== leaderId) return no('the supervisor of the leader does not answer');
+  if (disruption !== null) return reject(`${describeDisruption(disruption)} is in progress`);
+  if (intent !== null)
+    return reject(`a membership change for ${intent.slot} is in progress: ${intent.reason}`);
+  if (speaker.probe.memberId !== leaderId) return reject('the leader’s supervisor is not responding');
   if (membership.set.voters.size === 1) {
-    return refused('leadership is not moved: there is no other member', 'Have more with etcd-mesos scale 3.');
+    return refused(
+      'cannot transfer leadership: there is no other member',
+      'Add members with etcd-mesos scale 3.',
+    );
   }
   const leader = speaker.seat;
-  if (to === leader.slot) return already(`${to} leads already`);
+  if (to === leader.slot) return already(`${to} is already the leader`);
   const candidates = candidatesOf(pass, membership).filter((id) => id !== leaderId);
   const wanted = to === null ? candidates[0] : candidates.find((id) => isAt(pass, membership, id, to));
   const target = pass.record.seats.find((seat) => memberOf(membership, seat)?.id === wanted);
   if (wanted === undefined || target === undefined) {
-    return no(to === null ? 'no other voter is healthy' : `${to} is no healthy voter`);
+    return reject(to === null ? 'no other voter is healthy' : `${to} is not a healthy voter`);
   }
   openDisruption(pass, leader, {
     kind: 'move-leader',
@@ -261,7 +262,7 @@ function moveLeader(pass: Pass, membership: Membership | null, { to, by }: MoveL
     forced: false,
     heir: wanted,
   });
-  const message = `${leader.slot} hands leadership to ${target.slot}`;
+  const message = `transferring leadership from ${leader.slot} to ${target.slot}`;
   return done(message, pass.record.disruption?.id);
 }
 

@@ -12,15 +12,14 @@ import {
 import type { Membership } from '../members/membership.ts';
 import type { Pass } from '../pass.ts';
 
-/** The size that an operator asks for. */
 export interface ScaleCommand {
   readonly kind: 'scale';
   readonly size: number;
-  /** Who asks. */
+  /** The user who issued the command. */
   readonly by: string;
 }
 
-/** The size counts until another command, or until the option changes. */
+/** The new size stays in effect until the next `scale` command or until `--cluster-size` changes. */
 export function applyScaleCommand(
   record: ClusterRecord,
   command: ScaleCommand,
@@ -37,19 +36,19 @@ function answerScaleCommand(
   const { record, spec, seen } = pass;
   const option = optionOf(record, spec);
   if (size === record.size) {
-    const message = `the cluster has ${size} members, or soon will`;
+    const message = `the cluster size is already set to ${size}`;
     if (option === (record.sizeOption ?? size)) return already(message);
-    // The option has changed and could not be applied yet: this command is newer.
+    // This command overrides an earlier change to `--cluster-size` that has not been applied yet.
     record.sizeOption = option;
     return done(message);
   }
   const objection = objectionToSize(pass, membership, size);
-  if (objection !== null) return refused(`the cluster keeps ${record.size} members: ${objection}`, HINT);
-  const message = `the cluster goes from ${record.size} to ${size} members`;
+  if (objection !== null) return refused(`the cluster stays at ${record.size} members: ${objection}`, HINT);
+  const message = `scaling the cluster from ${record.size} to ${size} members`;
   record.scaling = scalingFrom(record, by, seen.wallMs);
   record.size = size;
   record.sizeOption = option === size ? null : option;
   return done(message);
 }
 
-const HINT = 'Nothing was changed. `etcd-mesos status` shows what is under way and what is missing.';
+const HINT = 'Nothing was changed. `etcd-mesos status` shows what is in progress and what is missing.';

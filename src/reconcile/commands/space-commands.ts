@@ -15,25 +15,24 @@ import { type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';
 import { NO_SPACE_WORK, newRound } from '../space/space.ts';
 
-/** Frees space in the members' databases, one member at a time, the leader last. */
+/** Defragments the members' databases one at a time, leader last. */
 export interface DefragmentCommand {
   readonly kind: 'defragment';
-  /** `null`: every member. */
+  /** The slot to defragment, or `null` for all members. */
   readonly slot: string | null;
-  /** Who asks. */
+  /** The user who issued the command. */
   readonly by: string;
-  /** It is done although the others are no quorum (S9). Nothing else is overridden. */
+  /** Defragment even if the cluster temporarily loses quorum (S9). All other checks still apply. */
   readonly force: boolean;
 }
 
-/** Disarms an alarm of etcd. */
 export interface DisarmCommand {
   readonly kind: 'disarm';
   readonly alarm: 'NOSPACE' | 'CORRUPT';
   readonly by: string;
 }
 
-/** Applies a command about the database, as far as what is observed allows. Pure. */
+/** Validates a defragment or disarm command and returns the updated record. Has no side effects. */
 export function applySpaceCommand(
   record: ClusterRecord,
   command: DefragmentCommand | DisarmCommand,
@@ -49,65 +48,67 @@ function defragment(
   membership: Membership | null,
   { slot, by, force }: DefragmentCommand,
 ): CommandAnswer {
-  const no = (why: string, hint = WAIT_HINT): CommandAnswer =>
-    refused(`nothing is defragmented: ${why}`, hint);
+  const reject = (why: string, hint = WAIT_HINT): CommandAnswer => refused(`cannot defragment: ${why}`, hint);
   const { epoch, space } = pass.record;
-  if (epoch.phase !== 'formed') return no('the cluster has not formed yet');
+  if (epoch.phase !== 'formed') return reject('the cluster has not formed yet');
   const refusal = objectionByAuthentication(pass);
-  if (refusal !== null) return no(refusal);
-  const seats = pass.record.seats.filter((seat) => isAsked(membership, seat, slot));
-  if (seats.length === 0) return no(slot === null ? 'no member is there' : `${slot} holds no member`);
+  if (refusal !== null) return reject(refusal);
+  const seats = pass.record.seats.filter((seat) => isSelected(membership, seat, slot));
+  if (seats.length === 0)
+    return reject(slot === null ? 'the cluster has no members' : `${slot} has no member`);
   const round = space?.round ?? null;
   if (round !== null) {
     const rest = round.slots.join(', ');
     const isCovered = seats.every((seat) => round.slots.includes(seat.slot));
     if (isCovered && force && !round.forced) {
       pass.record.space = { ...(space ?? NO_SPACE_WORK), round: { ...round, by, forced: true } };
-      return done(`${rest}: defragmented although the others are no quorum`);
+      return done(`defragmenting ${rest} even if the cluster temporarily loses quorum`);
     }
-    if (isCovered) return already(`${rest} are to be defragmented, as ${round.by} asked`);
-    return no(`${rest} are still to be, as ${round.by} asked`);
+    if (isCovered) return already(`${round.by} has already requested defragmentation of ${rest}`);
+    return reject(`an earlier request by ${round.by} is still pending for ${rest}`);
   }
   for (const seat of seats) {
     const objection = objectionToOrder(pass, seat, 'defragment');
-    if (objection !== null) return no(objection, 'Every member that is named has to know the order.');
+    if (objection !== null)
+      return reject(objection, 'The supervisors of all selected members must support defragmentation.');
   }
   for (const seat of seats) {
     const risk = force ? null : riskOfDisturbing(pass, membership, seat);
-    if (risk !== null) return no(`${seat.slot}: ${risk}`, FORCE_HINT);
+    if (risk !== null) return reject(`${seat.slot}: ${risk}`, FORCE_HINT);
   }
   const slots = seats.map((seat) => seat.slot);
   pass.record.space = {
     ...(space ?? NO_SPACE_WORK),
     round: newRound(pass, { by, reason: 'defragment', forced: force, slots }),
   };
-  return done(`${slots.join(', ')}: defragmented one at a time, the leader last`);
+  return done(`defragmenting ${slots.join(', ')} (one at a time, leader last)`);
 }
 
-function isAsked(membership: Membership | null, seat: DraftSeat, slot: string | null): boolean {
+function isSelected(membership: Membership | null, seat: DraftSeat, slot: string | null): boolean {
   if (seat.lost !== null || seat.data?.started !== true || (slot !== null && seat.slot !== slot))
     return false;
   return membership === null || memberOf(membership, seat)?.isLearner === false;
 }
 
 function disarm(pass: Pass, membership: Membership | null, { alarm, by }: DisarmCommand): CommandAnswer {
-  const no = (why: string): CommandAnswer => refused(`the alarm ${alarm} is not disarmed: ${why}`, WAIT_HINT);
+  const reject = (why: string): CommandAnswer =>
+    refused(`cannot disarm the ${alarm} alarm: ${why}`, WAIT_HINT);
   const { space } = pass.record;
   const refusal = objectionByAuthentication(pass);
-  if (refusal !== null) return no(refusal);
-  if (membership === null) return no('no member completes a linearizable read');
+  if (refusal !== null) return reject(refusal);
+  if (membership === null) return reject('no member can complete a linearizable read');
   if (!membership.speaker.probe.alarms.some((one) => one.alarm === alarm)) {
-    return already(`no alarm ${alarm} stands`);
+    return already(`no ${alarm} alarm is active`);
   }
   if (space?.disarm?.alarm === alarm) {
-    return already(`${alarm} is being disarmed, as ${space.disarm.by} asked`);
+    return already(`${alarm} is being disarmed, as requested by ${space.disarm.by}`);
   }
   const objection = objectionToOrder(pass, membership.speaker.seat, 'disarm');
-  if (objection !== null) return no(objection);
+  if (objection !== null) return reject(objection);
   pass.record.space = { ...(space ?? NO_SPACE_WORK), disarm: { alarm, by, waitedMs: 0 } };
   return done(`${alarm} is disarmed`);
 }
 
 const FORCE_HINT =
-  'With --force it is done all the same: the cluster takes no writes while a member that it needs rewrites its ' +
-  'database, and nothing that was acknowledged is lost.';
+  'Use --force to proceed anyway. The cluster will not accept writes while a member needed for quorum is ' +
+  'defragmenting, but no acknowledged writes will be lost.';

@@ -3,9 +3,9 @@ import { HOW_TO_CANCEL, HOW_TO_CONFIRM, isDestroying, REASON, REMOVE_OPTION } fr
 import { type AppliedCommand, already, done, refused } from '../command-answers.ts';
 
 export interface UninstallRequest {
-  /** `environment`: the options of the scheduler ask for it. */
+  /** `environment` means that the uninstall was requested through the scheduler's options. */
   readonly by: 'environment' | 'operator';
-  /** The data may be destroyed. */
+  /** Whether the operator has confirmed that the data may be destroyed. */
   readonly destroyData: boolean;
 }
 
@@ -16,7 +16,7 @@ export function requestUninstall(
 ): AppliedCommand {
   const before = record.uninstall;
   const confirmed = destroyData || before?.confirmed === true;
-  // The options ask again at each start of a scheduler, so a later cancellation has to count for them too.
+  // Remember that the options request an uninstall, so that a scheduler restart does not undo a later cancellation.
   const isByOptions = before?.by === 'environment' || record.cancelledUninstall !== null;
   const next: ClusterRecord = {
     ...record,
@@ -32,8 +32,8 @@ export function requestUninstall(
   const answer = before?.confirmed === confirmed ? already : done;
   if (!confirmed) {
     const message =
-      'the uninstall waits for you to confirm that the data may be destroyed. Until then nothing is stopped, and ' +
-      'no command is blocked';
+      'the uninstall is waiting for you to confirm that the data may be destroyed. Until then nothing is stopped, ' +
+      'and no command is blocked';
     return { record: next, answer: { ...answer(message), hint: HOW_TO_CONFIRM } };
   }
   const message =
@@ -42,24 +42,26 @@ export function requestUninstall(
   return { record: next, answer: { ...answer(message), hint: nextStep(next) } };
 }
 
-/** The answer to every other command while the service is uninstalled. */
 export function refuseWhileUninstalling(record: ClusterRecord): AppliedCommand {
   return { record, answer: refused(REASON, nextStep(record)) };
 }
 
 const nextStep = (record: ClusterRecord): string =>
-  isDestroying(record) ? 'It cannot be cancelled any more: data is being destroyed.' : HOW_TO_CANCEL;
+  isDestroying(record)
+    ? 'The uninstall can no longer be cancelled because data is being destroyed.'
+    : HOW_TO_CANCEL;
 
 export function cancelUninstall(record: ClusterRecord, by: string, wallMs: number): AppliedCommand {
   const { uninstall, archive } = record;
   if (uninstall === null) return { record, answer: already('there is no uninstall to cancel') };
   if (isDestroying(record)) {
-    const kept = archive === null ? 'There is no archive of it.' : `Its archive in ${archive.place} is kept.`;
+    const kept =
+      archive === null ? 'There is no archive of the data.' : `The archive in ${archive.place} is kept.`;
     return { record, answer: refused('it is too late to cancel: data is being destroyed', kept) };
   }
   const isByOptions = uninstall.by === 'environment';
   const message = uninstall.confirmed
-    ? 'the uninstall is cancelled: no data was destroyed, and the members are started again'
+    ? 'the uninstall is cancelled: no data was destroyed, and the members will be restarted'
     : 'the uninstall is cancelled: nothing was stopped';
   return {
     record: { ...record, uninstall: null, cancelledUninstall: isByOptions ? { by, atMs: wallMs } : null },
@@ -68,8 +70,8 @@ export function cancelUninstall(record: ClusterRecord, by: string, wallMs: numbe
 }
 
 /**
- * The record after the start of a scheduler.
- * @param request What its options ask for; `null`: no uninstall. One that was confirmed continues.
+ * Applies the uninstall options at scheduler startup. Removing the options does not stop a confirmed uninstall.
+ * @param request the uninstall requested by the options, or `null` if there is none.
  */
 export function withOptions(
   record: ClusterRecord,

@@ -16,23 +16,23 @@ import { isDisabled, QUICK_END_MS } from './failing-launches.ts';
 import { findLoss } from './find-loss.ts';
 import { dataProblemOf, type Membership, memberOf, membershipOf } from './membership.ts';
 
-/** The floor in the record may lag behind by this many log entries, to save writes. */
+/** To reduce writes, the log position stored in the cluster record may lag by up to this many entries. */
 const FLOOR_LAG_ENTRIES = 5_000n;
 
-/** Records what is known of tasks, agents and volumes since the last pass. */
+/** Updates the cluster record with the latest state of tasks, agents and volumes. */
 export function recordEvidence(pass: Pass): void {
   const membership = membershipOf(pass);
   for (const seat of pass.record.seats) {
     const wasAwayTooLong = seat.lost === null && isAwayTooLong(pass, seat);
     recordTaskState(pass, membership, seat);
     recordStatus(pass, seat);
-    takeBackSound(pass, membership, seat);
-    const mayGoNow = mayBeGivenUp(pass, membership, seat);
-    // It could not be given up without a quorum. So the last member to return after an outage of all hosts gets its
-    // time again.
-    const isSpared = mayGoNow && wasAwayTooLong && evidenceOf(pass, seat.task)?.kind !== 'alive';
+    reinstateIfIntact(pass, membership, seat);
+    const mayAbandon = mayBeGivenUp(pass, membership, seat);
+    // Restart a timeout that expired while there was no quorum. Otherwise, the last member to return after a full
+    // outage would be replaced as soon as the quorum recovers.
+    const isSpared = mayAbandon && wasAwayTooLong && evidenceOf(pass, seat.task)?.kind !== 'alive';
     if (isSpared) seat.absentMs = 0;
-    giveUpIfLost(pass, mayGoNow, seat);
+    giveUpIfLost(pass, mayAbandon, seat);
   }
   for (const leaving of pass.record.leaving) recordTaskState(pass, membership, leaving.seat);
 }
@@ -40,16 +40,16 @@ export function recordEvidence(pass: Pass): void {
 function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   const { mesos, elapsedMs } = pass.seen;
   const evidence = evidenceOf(pass, seat.task);
-  // The evidence of an earlier subscription was recorded then. It says nothing about now.
+  // Ignore task states from an earlier subscription. They are stale and have already been recorded.
   if (!mesos.subscribed || evidence === undefined || mesos.unanswered.has(seat.task)) return;
   switch (evidence.kind) {
     case 'alive':
-      // An end that was only asserted can be taken back; an end that the executor or the agent reported cannot. A
-      // launch can be reported as refused although it took effect, if its call arrived twice.
+      // A termination is final only if the executor or the agent reported it. Even a launch that was reported as
+      // rejected may have succeeded, if the master received the call twice.
       if (seat.taskEnd?.standing !== 'ended') seat.taskEnd = null;
       if (seat.taskEnd === null) {
         recordPresence(pass, seat);
-        if (seat.absentMs === 0) takeBackAbsent(pass, seat);
+        if (seat.absentMs === 0) reinstateIfReturned(pass, seat);
       }
       return;
     case 'unreachable':
@@ -61,16 +61,16 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
         seat.taskEnd = evidence.end;
         raiseFloor(pass, seat, 0n);
       }
-      // A seat that is offered completely is not absent, but waits for its relaunch. Before that is due nobody requests
-      // the offer.
+      // A seat does not count as absent while its entire reservation is offered. The relaunch backoff is not counted
+      // either, because the scheduler requests no offers during that time.
       if (mesos.offered.get(seat.id)?.complete === true) seat.absentMs = 0;
       else if (relaunchWaitMs(pass, seat, membership !== null) === 0) seat.absentMs += elapsedMs;
-      if (mesos.offered.get(seat.id)?.volume === true) takeBackAbsent(pass, seat);
+      if (mesos.offered.get(seat.id)?.volume === true) reinstateIfReturned(pass, seat);
       return;
   }
 }
 
-/** A task whose etcd never answered did not run, however long it took to fetch and unpack it. */
+/** A launch counts as successful only if etcd responded, however long the task took to fetch its tarball. */
 function hasRun(pass: Pass, seat: DraftSeat, { atMs }: TaskEnd): boolean {
   const status = viewOf(pass, seat)?.status ?? null;
   const livedMs = atMs - seat.launchedAtMs;
@@ -78,36 +78,36 @@ function hasRun(pass: Pass, seat: DraftSeat, { atMs }: TaskEnd): boolean {
   return !isBrief && status?.task === seat.task && hasAnswered(status);
 }
 
-/** A task runs there. While its etcd cannot run, the member counts as absent. */
+/** Updates `absentMs` for a seat with a running task. The member counts as absent while etcd cannot run. */
 function recordPresence(pass: Pass, seat: DraftSeat): void {
   const status = viewOf(pass, seat)?.status ?? null;
   if (status?.task !== seat.task || seat.data?.started !== true) seat.absentMs = 0;
   else if (isDisabled(status)) {
-    // A supervisor that misses a request does not make etcd run.
+    // If the status is stale, pause the timer instead of resetting it.
     if (freshStatus(pass, seat) !== null) seat.absentMs += pass.seen.elapsedMs;
   }
-  // An etcd that ends again and again is running for a moment each time.
+  // A crash-looping etcd is briefly `running` after each start, so wait for a response before resetting the timer.
   else if (status.phase !== 'running' || hasAnswered(status)) seat.absentMs = 0;
 }
 
-/** Its etcd runs, and has reported its status or that it needs a user. */
+/** Whether etcd is running and has responded with its status or an authentication error. */
 function hasAnswered({ phase, probe, needsUser }: MemberStatus): boolean {
   return phase === 'running' && (probe !== null || needsUser !== null);
 }
 
-/** Takes back a seat that was given up for its absence alone. After tasks that failed, its etcd has to answer first. */
-function takeBackAbsent(pass: Pass, seat: DraftSeat): void {
+/** Reinstates a seat that was abandoned only for being absent. After failed launches, etcd must respond first. */
+function reinstateIfReturned(pass: Pass, seat: DraftSeat): void {
   if (consequencesOf(seat)?.takenBackOn !== 'return' || seat.quickEnds > 0) return;
   if (!isBeingReplaced(pass, seat)) takeBack(seat);
 }
 
 /**
- * Takes back a seat whose data its supervisor now finds sound: the obstacle was removed, or an older release took an
- * unknown file for damage. It holds the slot's member as before, unless that was replaced.
+ * Reinstates a seat whose data is now reported as intact, unless its member has been replaced. This happens if the
+ * problem was fixed, or if an older release mistook an unknown file for corruption.
  */
-function takeBackSound(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
+function reinstateIfIntact(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   if (consequencesOf(seat)?.takenBackOn !== 'sound-data' || pass.record.epoch.phase !== 'formed') return;
-  if (!isSound(pass, seat) || isBeingReplaced(pass, seat)) return;
+  if (!hasIntactData(pass, seat) || isBeingReplaced(pass, seat)) return;
   if (membership !== null && memberOf(membership, seat) === undefined) return;
   const hasOther = seatsOf(pass, seat.slot).some(
     (other) => other.id !== seat.id && other.lost === null && other.data?.started === true,
@@ -115,8 +115,8 @@ function takeBackSound(pass: Pass, membership: Membership | null, seat: DraftSea
   if (!hasOther) takeBack(seat);
 }
 
-/** Its volume has the data that the record names, up to the last reported position (S4). */
-function isSound(pass: Pass, seat: DraftSeat): boolean {
+/** Whether the volume contains the expected member's data, up to the last reported log position (S4). */
+function hasIntactData(pass: Pass, seat: DraftSeat): boolean {
   const { data } = seat;
   const status = freshStatus(pass, seat);
   const identity = status?.identity ?? null;
@@ -135,7 +135,7 @@ function outranks(next: TaskEnd, previous: TaskEnd): boolean {
   return previous.standing === 'asserted' && next.standing !== 'asserted';
 }
 
-/** The member list was changed to replace this seat, or is about to be: it is too late to take it back. */
+/** Whether the membership change that replaces this seat has progressed too far to be cancelled. */
 function isBeingReplaced(pass: Pass, seat: DraftSeat): boolean {
   const { intent } = pass.record;
   return intent?.committed === true && intent.remove?.seat === seat.id;
@@ -154,7 +154,7 @@ function recordStatus(pass: Pass, seat: DraftSeat): void {
   raiseFloor(pass, seat, FLOOR_LAG_ENTRIES);
 }
 
-/** Records the highest log position that the member ever reported (S4), if it moved by more than `lag`. */
+/** Records the highest log position that the member has reported, if it advanced by more than `lag` (S4). */
 function raiseFloor(pass: Pass, seat: DraftSeat, lag: bigint): void {
   const reported = viewOf(pass, seat)?.status?.floor ?? null;
   const { data } = seat;
@@ -168,8 +168,8 @@ function isAhead(next: LogPosition, previous: LogPosition, lag: bigint): boolean
 }
 
 /**
- * Whether a seat may be given up although its disk is there. Not without a quorum, because the member could not be
- * replaced and its data may be needed; and not before it is known what the seat holds.
+ * Whether a seat whose disk still exists may be abandoned. Without a quorum, the seat is kept because its member cannot
+ * be replaced and its data may be needed. During adoption, the seat is kept because its contents are unknown.
  */
 function mayBeGivenUp(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { phase } = pass.record.epoch;
@@ -177,9 +177,8 @@ function mayBeGivenUp(pass: Pass, membership: Membership | null, seat: DraftSeat
   return phase !== 'adopting' && !isNeeded;
 }
 
-/** Gives the seat up if there is evidence that it is lost, or if it has been away for too long. */
-function giveUpIfLost(pass: Pass, mayGoNow: boolean, seat: DraftSeat): void {
+function giveUpIfLost(pass: Pass, mayAbandon: boolean, seat: DraftSeat): void {
   if (consequencesOf(seat)?.isProvisional === false) return;
-  const found = findLoss(pass, seat, mayGoNow);
+  const found = findLoss(pass, seat, mayAbandon);
   if (found !== null) giveUp(seat, found);
 }

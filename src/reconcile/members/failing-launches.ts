@@ -3,34 +3,32 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 
 /*
- * Launches that fail on one host, because a port is in use, a tool is missing, the disk is full or glibc is too old.
- * After a few of them the member moves to another host.
+ * Detects launches that fail on a particular host, for example because a port is in use, a tool is missing, the disk is
+ * full or glibc is too old. After several failures, the member is moved to another host.
  */
 
-/** A task that ends sooner after its launch did not really run. */
+/** A task that terminates within this time after launch counts as a failed launch. */
 export const QUICK_END_MS = 30_000;
-/** Quick ends until a seat without data is replaced. With the pauses between them they take about 10 s. */
+/** Number of failed launches before a seat without data is replaced (about 10 s, including backoff). */
 const WITHOUT_DATA_MAX = 3;
-/** Quick ends until a member with data is replaced, which copies all its data. They take about 80 s. */
+/** Number of failed launches before a member with data is replaced (about 80 s). Replacing it copies all data. */
 const WITH_DATA_MAX = 8;
-/** The same if another process uses its port, which seldom ends by itself. They take about 20 s. */
+/** Number of failed launches allowed for a port conflict (about 20 s). Such conflicts rarely resolve themselves. */
 const PORT_TAKEN_MAX = 5;
-/** If there is data, a running supervisor waits this long for a port that another process uses. */
-const PORT_PATIENCE_MS = 60_000;
+/** How long to wait for a port conflict to clear before replacing a member that has data. */
+const PORT_TIMEOUT_MS = 60_000;
 
-/**
- * Why no member can run on this seat's host, although its agent runs tasks; `null`: it can, or that is not certain yet.
- */
+/** Returns why the seat's host cannot run a member, or `null` if the host is not known to be at fault. */
 export function whyHostFails(pass: Pass, seat: DraftSeat): string | null {
   const { taskEnd, hostname } = seat;
   const ports = freshStatus(pass, seat)?.portsTaken ?? [];
-  if (ports.length > 0 && (seat.data?.started !== true || seat.absentMs >= PORT_PATIENCE_MS)) {
-    return `another process on ${hostname} holds port ${ports.join(', ')}`;
+  if (ports.length > 0 && (seat.data?.started !== true || seat.absentMs >= PORT_TIMEOUT_MS)) {
+    return `another process on ${hostname} is using port ${ports.join(', ')}`;
   }
   if (taskEnd === null) return whyDisabled(pass, seat);
   if (!hasFailedTooOften(seat) || !wouldRunElsewhere(pass, seat)) return null;
   const times = seat.quickEnds === 1 ? 'once' : `${seat.quickEnds} times`;
-  return `its task ended ${times} soon after launch on ${hostname}: ${taskEnd.message}`;
+  return `the task terminated ${times} shortly after launch on ${hostname}: ${taskEnd.message}`;
 }
 
 function whyDisabled(pass: Pass, seat: DraftSeat): string | null {
@@ -39,49 +37,47 @@ function whyDisabled(pass: Pass, seat: DraftSeat): string | null {
   if (status === null || !isDisabled(status)) return null;
   const seconds = Math.round(seat.absentMs / 1000);
   const problem = status.problem ?? status.etcd?.lastExit?.line ?? status.phase;
-  return `its etcd could not run on ${seat.hostname} for ${seconds} s: ${problem}`;
+  return `etcd could not run on ${seat.hostname} for ${seconds} s: ${problem}`;
 }
 
-/** Its tasks have ended soon after their launch so often that it is no coincidence. */
 function hasFailedTooOften(seat: DraftSeat): boolean {
-  return seat.quickEnds >= endsMax(seat);
+  return seat.quickEnds >= maxFailedLaunches(seat);
 }
 
-/** What happens if the launches continue to fail, for people. */
+/** Describes for operators what will happen if launches keep failing. */
 export function outlookOf(pass: Pass, seat: DraftSeat, hasQuorum: boolean): string {
-  if (seat.lost !== null) return 'tried again now and then until another host has room for its member';
+  if (seat.lost !== null) return 'retries continue until another host has capacity for the member';
   if (!wouldRunElsewhere(pass, seat))
-    return 'it stays, as no other member shows that its tarball runs elsewhere';
-  if (seat.data?.started === true && !hasQuorum) return 'it stays, as no quorum could replace it';
-  return `after ${endsMax(seat)} times it moves to another host`;
+    return 'the member will not be moved because its tarball is not running on any other host';
+  if (seat.data?.started === true && !hasQuorum) return 'the member cannot be moved without a quorum';
+  return `the member moves to another host after ${maxFailedLaunches(seat)} failures`;
 }
 
-/** Its supervisor runs, and its etcd cannot. */
+/** Whether the supervisor is running but cannot run etcd. */
 export function isDisabled({ phase, differs, portsTaken = [] }: MemberStatus): boolean {
   if (phase === 'running') return false;
-  // Its etcd has ended again and again. If it refuses to start beside its peers, it may be the sound one: hashes decide
-  // that.
+  // Ignore crash loops caused by a data mismatch with peers. A hash comparison decides which member is corrupt.
   const isFailing = phase === 'backing-off' && !differs;
   return portsTaken.length > 0 || phase === 'failed' || isFailing;
 }
 
-function endsMax({ data, taskEnd }: DraftSeat): number {
-  const isPortTaken = saysPortTaken(taskEnd?.message ?? '');
+function maxFailedLaunches({ data, taskEnd }: DraftSeat): number {
+  const isPortTaken = isPortConflict(taskEnd?.message ?? '');
   if (data?.started === true) return isPortTaken ? PORT_TAKEN_MAX : WITH_DATA_MAX;
   return isPortTaken ? 1 : WITHOUT_DATA_MAX;
 }
 
-/** A supervisor whose own port is in use ends with this exit code. */
-function saysPortTaken(message: string): boolean {
+/** The supervisor exits with status 4 if its own port is in use. */
+function isPortConflict(message: string): boolean {
   return /^Command exited with status 4\b/.test(message);
 }
 
 /**
- * A port is in use on one host only. For any other cause there has to be another host that runs the same tarball: if it
- * runs nowhere, moving does not help.
+ * Whether moving the member is likely to help. A port conflict is always specific to one host. For other failures, the
+ * same tarball must already be running on another host.
  */
 function wouldRunElsewhere(pass: Pass, seat: DraftSeat): boolean {
-  if (saysPortTaken(seat.taskEnd?.message ?? '')) return true;
+  if (isPortConflict(seat.taskEnd?.message ?? '')) return true;
   return pass.record.seats.some(
     (other) =>
       other.agentId !== seat.agentId &&
@@ -90,7 +86,7 @@ function wouldRunElsewhere(pass: Pass, seat: DraftSeat): boolean {
   );
 }
 
-/** Its etcd or its whole task ends soon after each start. Stopping it takes nothing from the cluster. */
+/** Whether etcd or its task is crash-looping, in which case stopping the member cannot harm the cluster. */
 export function cannotStart(pass: Pass, seat: DraftSeat): boolean {
   if (seat.taskEnd !== null) return seat.quickEnds > 1;
   const status = freshStatus(pass, seat);

@@ -5,25 +5,24 @@ import { whyHostFails } from './failing-launches.ts';
 import { dataProblemOf } from './membership.ts';
 
 /**
- * Decides whether a seat is lost, so that its slot gets another one: its agent or volume is gone, its data cannot be used,
- * or it has been away for too long.
- * @param mayGoNow `false`: only if its disk is gone for good. Without a quorum its data may be needed.
- * @returns why, or `null` if it is not lost.
+ * A seat is lost if its agent or volume is gone, its data is unusable, or it has been unavailable for too long.
+ * @param mayAbandon if `false`, only a permanently lost disk counts, because the cluster may still need the data.
+ * @returns the cause of the loss, or `null` if the seat is not lost.
  */
-export function findLoss(pass: Pass, seat: DraftSeat, mayGoNow: boolean): Loss | null {
+export function findLoss(pass: Pass, seat: DraftSeat, mayAbandon: boolean): Loss | null {
   const proven = provenLoss(pass, seat);
-  if (proven !== null || !mayGoNow) return proven;
+  if (proven !== null || !mayAbandon) return proven;
   return dataLoss(pass, seat) ?? lossByTimeout(pass, seat);
 }
 
 function provenLoss(pass: Pass, seat: DraftSeat): Loss | null {
   if (pass.seen.mesos.agentsGone.has(seat.agentId)) {
-    return { cause: 'agent-gone', message: `agent ${seat.hostname} (${seat.agentId}) is gone for good` };
+    return { cause: 'agent-gone', message: `agent ${seat.hostname} (${seat.agentId}) is permanently gone` };
   }
   if (seat.storage === 'sandbox' && seat.taskEnd?.standing === 'ended' && seat.data?.started === true) {
     return {
       cause: 'volume-gone',
-      message: `its task on ${seat.hostname} ended, and its data with the sandbox: ${seat.taskEnd.message}`,
+      message: `the task on ${seat.hostname} terminated, and its sandbox data was lost: ${seat.taskEnd.message}`,
     };
   }
   const offered = pass.seen.mesos.offered.get(seat.id);
@@ -39,25 +38,22 @@ function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
   const problem = dataProblemOf(status);
   if (problem !== null) {
     const cause = problem === 'data-foreign' ? 'foreign-data' : 'data';
-    const message = status.problem ?? `its volume: ${problem}`;
-    // Its volume names a higher position than its log has: only an etcd that ran on it could show that.
-    const isCut = problem === 'data-rolled-back' && status.phase === 'running';
-    return { cause, message: isCut ? `${PROVEN.cut}: ${message}` : message };
+    const message = status.problem ?? `volume problem: ${problem}`;
+    // A running etcd has confirmed that its log ends before the position recorded on the volume.
+    const isTruncated = problem === 'data-rolled-back' && status.phase === 'running';
+    return { cause, message: isTruncated ? `${PROVEN.cut}: ${message}` : message };
   }
   if (status.phase === 'removed') {
     return { cause: 'data', message: PROVEN.removed };
   }
-  // S5: a seat that was started is never prepared again, so a blank volume is a lost member.
+  // An empty volume means that the member is lost, because a started seat is never prepared again (S5).
   if (seat.data.started && status.phase === 'idle' && status.identity === null) {
-    return { cause: 'data', message: 'its volume is blank, but etcd was started on it before' };
+    return { cause: 'data', message: 'the volume is empty although etcd has run on it before' };
   }
   return null;
 }
 
-/**
- * What is missing has been waited for: an agent for `--unreachable-timeout`, a volume for `--volume-timeout`, a new
- * supervisor for `--launch-timeout`.
- */
+/** Declares a seat lost when `--unreachable-timeout`, `--volume-timeout` or `--launch-timeout` expires. */
 function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
   const { spec, record } = pass;
   const seconds = Math.round(seat.absentMs / 1000);
@@ -65,10 +61,10 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
   const failure = whyHostFails(pass, seat);
   if (failure !== null) return { cause: hasData ? 'task-gone' : 'never-launched', message: failure };
   if (!hasData) {
-    // There is nothing to lose: a seat on which no supervisor comes up is replaced early.
-    const patienceMs = seat.taskEnd === null ? spec.launchTimeoutMs : offerPatienceMs(seat.taskEnd);
+    // The seat has no data to lose, so replace it early if its supervisor does not start.
+    const timeoutMs = seat.taskEnd === null ? spec.launchTimeoutMs : offerTimeoutMs(seat.taskEnd);
     const silentMs = seat.taskEnd === null ? silenceMs(pass, seat) : seat.absentMs;
-    if (silentMs < patienceMs) return null;
+    if (silentMs < timeoutMs) return null;
     return {
       cause: 'never-launched',
       message: `no supervisor came up on ${seat.hostname} in ${Math.round(silentMs / 1000)} s`,
@@ -77,20 +73,23 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
   if (record.epoch.phase !== 'formed' && seat.taskEnd === null) return null;
   if (evidenceOf(pass, seat.task)?.kind === 'alive' || !isAwayTooLong(pass, seat)) return null;
   if (seat.taskEnd?.standing === 'ended' || seat.taskEnd?.standing === 'never-ran') {
-    return { cause: 'task-gone', message: `its task ended and its volume was not offered for ${seconds} s` };
+    return {
+      cause: 'task-gone',
+      message: `the task terminated and its volume was not offered for ${seconds} s`,
+    };
   }
   return {
     cause: 'unreachable',
-    message: `${seat.hostname} has been out of the master's sight for ${seconds} s`,
+    message: `${seat.hostname} has been unreachable from the master for ${seconds} s`,
   };
 }
 
 /**
- * How long a seat that never held data, and whose task is over, may wait for an offer. If a task ran, something is
- * reserved and is in the next offers. If none ran, maybe nothing was ever reserved; if something was, it is offered
- * later as a stray and released then.
+ * How long to wait for an offer after the task of a seat without data has terminated. If the task ran, the reservation
+ * exists and will be offered soon. If the task never ran, the reservation may not exist, so the timeout is shorter. A
+ * reservation that is offered after the timeout is released.
  */
-function offerPatienceMs({ standing }: TaskEnd): number {
+function offerTimeoutMs({ standing }: TaskEnd): number {
   return standing === 'ended' ? 10_000 : 3_000;
 }
 

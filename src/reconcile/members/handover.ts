@@ -3,8 +3,8 @@ import { isSurplus, order, type Pass } from '../pass.ts';
 import type { Membership, Witness } from './membership.ts';
 
 /**
- * The member that takes over from a leader that is about to go, so that the others need not wait for an election: the
- * healthy voter with the most advanced log. `undefined`: the member does not lead, or nobody can take over.
+ * Picks the most up-to-date healthy voter as the next leader, so that stopping the current leader does not force an
+ * election. Returns `undefined` if `memberId` is not the leader or there is no candidate.
  */
 export function heirOf(pass: Pass, membership: Membership, memberId: string): string | undefined {
   const { healthy } = membership.set;
@@ -13,7 +13,7 @@ export function heirOf(pass: Pass, membership: Membership, memberId: string): st
   return candidatesOf(pass, membership).find((id) => id !== memberId);
 }
 
-/** Healthy voters: first those whose seats are to stay, then the most advanced. */
+/** Returns the healthy voters, most up-to-date first. Voters that are about to be removed come last. */
 export function candidatesOf(pass: Pass, { set, witnesses }: Membership): string[] {
   const stays = ({ seat }: Witness): number => (seat.lost === null && !isSurplus(pass, seat.slot) ? 0 : 1);
   return witnesses
@@ -27,7 +27,7 @@ export function candidatesOf(pass: Pass, { set, witnesses }: Membership): string
     .map(({ probe }) => probe.memberId);
 }
 
-/** Orders the leader to hand over. The order is repeated until it does. */
+/** Orders the leader to transfer leadership. Callers repeat the order until the transfer succeeds. */
 export function handOver(pass: Pass, membership: Membership, heir: string, reason: string): void {
   order(pass, membership.speaker.seat, { kind: 'move-leader', args: { memberId: heir } }, reason);
 }

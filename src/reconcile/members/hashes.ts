@@ -2,17 +2,17 @@ import type { KvHashAt } from '../../protocol/member-status.ts';
 import { freshStatus, type Pass } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 
-/** Which members have the same data as a majority, at one revision and equally compacted. */
+/** The result of comparing the members' hashes at the same revision and compaction revision. */
 export interface HashVerdict {
-  /** Members of the majority. */
+  /** Members whose hash matches the majority. */
   readonly sound: ReadonlySet<string>;
-  /** Members whose hash is comparable with that of the majority, and differs. */
+  /** Members with the same compaction revision as the majority but a different hash. */
   readonly differing: ReadonlySet<string>;
 }
 
 /**
- * Compares the hashes of voters at one revision; `null`: no majority of all voters agrees.
- * @param hashes by member ID.
+ * Compares the voters' hashes at one revision. Returns `null` unless a majority of all voters agree.
+ * @param hashes the hashes, keyed by member ID.
  */
 export function judgeHashes(
   voters: ReadonlySet<string>,
@@ -27,16 +27,15 @@ export function judgeHashes(
   const majority = [...groups.values()].find((ids) => ids.length >= quorumOf(voters.size));
   if (majority === undefined) return null;
   const sound = new Set(majority);
-  const measure = hashes.get(majority[0] ?? '')?.compactRevision;
+  const majorityCompactRevision = hashes.get(majority[0] ?? '')?.compactRevision;
   const differing = new Set(
     [...hashes].flatMap(([id, { compactRevision }]) =>
-      voters.has(id) && !sound.has(id) && compactRevision === measure ? [id] : [],
+      voters.has(id) && !sound.has(id) && compactRevision === majorityCompactRevision ? [id] : [],
     ),
   );
   return { sound, differing };
 }
 
-/** The hashes that voters reported for this revision. */
 export function hashesAt(pass: Pass, revision: string): Map<string, KvHashAt> {
   const found = new Map<string, KvHashAt>();
   for (const seat of pass.record.seats) {
@@ -47,17 +46,18 @@ export function hashesAt(pass: Pass, revision: string): Map<string, KvHashAt> {
   return found;
 }
 
-/** Two voters have different data at the revision that was asked for last, equally compacted. */
+/** Whether any two voters with the same compaction revision reported different hashes for the latest request. */
 export function doVotersDiffer(pass: Pass, voters: ReadonlySet<string>): boolean {
-  const asked = pass.record.space?.hashes ?? null;
-  const hashes = asked === null ? [] : [...hashesAt(pass, asked.revision)].filter(([id]) => voters.has(id));
+  const request = pass.record.space?.hashes ?? null;
+  const hashes =
+    request === null ? [] : [...hashesAt(pass, request.revision)].filter(([id]) => voters.has(id));
   return hashes.some(([, one]) =>
     hashes.some(([, other]) => one.compactRevision === other.compactRevision && one.hash !== other.hash),
   );
 }
 
-/** For the hashes that were asked for last; `null`: none were, or they show nothing. */
+/** Compares the most recently requested hashes. Returns `null` if there are none or no majority agrees. */
 export function verdictOf(pass: Pass, voters: ReadonlySet<string>): HashVerdict | null {
-  const asked = pass.record.space?.hashes ?? null;
-  return asked === null ? null : judgeHashes(voters, hashesAt(pass, asked.revision));
+  const request = pass.record.space?.hashes ?? null;
+  return request === null ? null : judgeHashes(voters, hashesAt(pass, request.revision));
 }

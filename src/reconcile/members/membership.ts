@@ -10,28 +10,27 @@ import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { seatsHidingStatus } from './etcd-authentication.ts';
 import { type HashVerdict, verdictOf } from './hashes.ts';
 
-/** A seat with the newest status of its etcd. */
+/** A seat whose etcd has responded recently, together with its latest status. */
 export interface Witness {
   readonly seat: DraftSeat;
   readonly status: MemberStatus;
   readonly probe: Probe;
-  /** Age of the probe, milliseconds. */
   readonly ageMs: number;
 }
 
-/** The member list as a quorum knows it, with the status of its members. */
+/** The member list confirmed by a quorum, together with each member's status. */
 export interface Membership extends MemberList {
   readonly clusterId: string;
-  /** Orders that change the member list go to this one: the leader's seat, or else the best informed. */
+  /** The member that executes membership changes: the leader if available, otherwise the most recently probed. */
   readonly speaker: Witness;
   readonly witnesses: readonly Witness[];
 }
 
-/** The member list of a member that recently completed a linearizable read; `null`: none did. */
+/** Gets the member list from a member that recently completed a linearizable read. Returns `null` if none did. */
 export function readMembership(pass: Pass, clusterId: string): Membership | null {
   const witnesses = witnessesOf(pass).filter((witness) => witness.probe.clusterId === clusterId);
-  // A list has everything that was committed before it was read, so the newest is the most complete.
-  const best = youngest(witnesses.filter((witness) => witness.probe.confirmedMembers !== null));
+  // Use the most recent read, because it includes every membership change committed before it.
+  const best = mostRecent(witnesses.filter((witness) => witness.probe.confirmedMembers !== null));
   if (best === null) return null;
   const members = best.probe.confirmedMembers ?? [];
   const leaderId = best.probe.leaderId;
@@ -50,7 +49,6 @@ export function readMembership(pass: Pass, clusterId: string): Membership | null
   };
 }
 
-/** IDs of those that count as healthy. */
 function healthyAmong(
   pass: Pass,
   witnesses: readonly Witness[],
@@ -60,13 +58,13 @@ function healthyAmong(
   return new Set(healthy.map(({ probe }) => probe.memberId));
 }
 
-/** For the cluster that the record names; `null` also before it has formed. */
+/** Returns the membership of the recorded cluster, or `null` if the cluster has no quorum or has not formed. */
 export function membershipOf(pass: Pass): Membership | null {
   const { clusterId } = pass.record.epoch;
   return clusterId === null ? null : readMembership(pass, clusterId);
 }
 
-/** Seats whose etcd answered its supervisor recently. */
+/** Returns the seats whose etcd has recently responded to its supervisor. */
 export function witnessesOf(pass: Pass): Witness[] {
   const found: Witness[] = [];
   for (const seat of pass.record.seats) {
@@ -81,29 +79,29 @@ export function witnessesOf(pass: Pass): Witness[] {
 }
 
 /**
- * Local evidence only: a member is not ill because its cluster has no quorum. An alarm may name a sound member, if the
- * leader is the one that differs: the data of a majority is sound, whatever an alarm says.
+ * Uses only the member's own status and does not require a quorum read. If the leader is corrupt, a CORRUPT alarm can
+ * blame the wrong member. The alarm is therefore ignored for members whose hash matches the majority.
  */
 function isHealthy({ probe, status }: Witness, verdict: HashVerdict | null): boolean {
-  const isNamed = probe.alarms.some(
+  const hasAlarm = probe.alarms.some(
     (alarm) => alarm.alarm === 'CORRUPT' && alarm.memberId === probe.memberId,
   );
   const corrupt =
     verdict === null
-      ? isNamed
-      : verdict.differing.has(probe.memberId) || (isNamed && !verdict.sound.has(probe.memberId));
+      ? hasAlarm
+      : verdict.differing.has(probe.memberId) || (hasAlarm && !verdict.sound.has(probe.memberId));
   return probe.leaderId !== null && !corrupt && dataProblemOf(status) === null;
 }
 
 /**
- * What its supervisor finds wrong with the data. A running etcd knows better whether it is damaged: supervisors of the
- * previous release report files that etcd creates at each start.
+ * Returns the data problem that the supervisor reports. `corrupt` is ignored while etcd is running, because supervisors
+ * of the previous release wrongly report etcd's own startup files as corruption.
  */
 export function dataProblemOf({ dataProblem, phase }: MemberStatus): MemberStatus['dataProblem'] {
   return dataProblem === 'corrupt' && phase === 'running' ? null : dataProblem;
 }
 
-/** It was told to stop, by choice. It may still answer, but does not count as healthy. */
+/** Whether the scheduler is stopping the member. Such a member counts as unhealthy even if it still responds. */
 function isBeingStopped(pass: Pass, seat: DraftSeat): boolean {
   const { disruption } = pass.record;
   if (seat.paused !== null) return true;
@@ -113,7 +111,7 @@ function isBeingStopped(pass: Pass, seat: DraftSeat): boolean {
   return disruption.kind === 'restart' || disruption.kind === 'update';
 }
 
-/** Whether the open run of defragmentation was done on this seat. */
+/** Whether the current defragmentation has finished on this seat. */
 export function isDefragmented(pass: Pass, seat: DraftSeat): boolean {
   const { disruption } = pass.record;
   const status = freshStatus(pass, seat);
@@ -126,30 +124,27 @@ export function memberOf(membership: Pick<MemberList, 'members'>, seat: Seat): E
   return membership.members.find((member) => member.peerUrls.includes(peerUrlOf(seat)));
 }
 
-/** Its member votes and serves. */
+/** Whether the seat's member is a healthy voter. */
 export function isServing(membership: MemberList, seat: Seat): boolean {
   const member = memberOf(membership, seat);
   return member !== undefined && !member.isLearner && membership.set.healthy.has(member.id);
 }
 
-/**
- * A voter that does not serve, and may do so again soon: its supervisor missed a request, its etcd is being restarted,
- * or it waits for an election.
- */
+/** Whether an unhealthy voter is likely to recover soon, for example after a missed poll, restart or election. */
 export function mayServeSoon(pass: Pass, membership: Membership, voterId: string): boolean {
   const seat = pass.record.seats.find((one) => memberOf(membership, one)?.id === voterId);
   const view = seat === undefined ? undefined : viewOf(pass, seat);
   if (seat === undefined || view === undefined) return false;
   if (seat.lost !== null || seat.taskEnd !== null || seat.paused !== null) return false;
   const witness = membership.witnesses.find((one) => one.seat.id === seat.id);
-  const isIll = witness !== undefined && witness.probe.leaderId !== null;
-  return !isIll && Math.max(view.failingMs, view.notServingMs) < MOMENT_MS;
+  const isFaulty = witness !== undefined && witness.probe.leaderId !== null;
+  return !isFaulty && Math.max(view.failingMs, view.notServingMs) < BRIEF_OUTAGE_MS;
 }
 
-/** A member that has not served for this long is not expected back soon. */
-const MOMENT_MS = 10_000;
+/** A member that has been unavailable for this long is not expected to recover soon. */
+const BRIEF_OUTAGE_MS = 10_000;
 
-/** S3: whether a learner has applied everything that the leader had applied at its last status. */
+/** Whether the member has caught up with the leader's last reported applied index and revision (S3). */
 export function isLevelWithLeader(membership: Membership, seat: DraftSeat): boolean {
   const learner = membership.witnesses.find((witness) => witness.seat.id === seat.id);
   const leader = membership.witnesses.find((witness) => witness.probe.memberId === membership.leaderId);
@@ -161,14 +156,13 @@ export function isLevelWithLeader(membership: Membership, seat: DraftSeat): bool
   );
 }
 
-/** An older position of the leader is no measure for a learner. */
+/** Maximum age of the leader's status when checking whether a member has caught up. */
 const LEADER_AGE_MS_MAX = 2_000;
 
-/** Every seat's member, as this pass judges it. */
 export function memberStatesOf(pass: Pass, membership: Membership | null): MemberState[] {
   const witnesses = membership?.witnesses ?? witnessesOf(pass);
-  // Without a quorum, the newest list that a single member has.
-  const members = membership?.members ?? youngest(witnesses)?.probe.localMembers ?? [];
+  // Without a quorum, fall back to the local member list of the most recently probed member.
+  const members = membership?.members ?? mostRecent(witnesses)?.probe.localMembers ?? [];
   const healthy = membership?.set.healthy ?? healthyAmong(pass, witnesses, null);
   const hiding = seatsHidingStatus(pass);
   return pass.record.seats.map((seat) => {
@@ -186,7 +180,7 @@ export function memberStatesOf(pass: Pass, membership: Membership | null): Membe
   });
 }
 
-/** @param members by {@link memberStatesOf}. */
+/** @param members the result of {@link memberStatesOf}. */
 export function healthOf(
   pass: Pass,
   membership: Membership | null,
@@ -199,8 +193,8 @@ export function healthOf(
   const healthyVoters = members.filter(({ healthy, role }) => healthy && role !== 'learner').length;
   if (membership !== null) {
     const { voters } = membership.set;
-    const whole = healthyVoters === voters.size && voters.size >= pass.record.size;
-    const state = silent.length > 0 ? 'needs-user' : whole ? 'healthy' : 'degraded';
+    const isFullyHealthy = healthyVoters === voters.size && voters.size >= pass.record.size;
+    const state = silent.length > 0 ? 'needs-user' : isFullyHealthy ? 'healthy' : 'degraded';
     return { state, voters: voters.size, healthyVoters, leader };
   }
   const known = pass.record.seats.filter((seat) => seat.data?.started === true).length;
@@ -211,7 +205,7 @@ export function healthOf(
   return { state: leader === null ? 'quorum-lost' : 'degraded', ...base };
 }
 
-function youngest(witnesses: readonly Witness[]): Witness | null {
+function mostRecent(witnesses: readonly Witness[]): Witness | null {
   let best: Witness | null = null;
   for (const witness of witnesses) {
     if (best === null || witness.ageMs < best.ageMs) best = witness;
@@ -219,18 +213,18 @@ function youngest(witnesses: readonly Witness[]): Witness | null {
   return best;
 }
 
-/** The etcd that a seat's member runs, or ran last; `null`: unknown. */
+/** Returns the etcd version that the seat's member runs or last ran, or `null` if unknown. */
 export function etcdOf(pass: Pass, seat: DraftSeat): string | null {
   const status = freshStatus(pass, seat);
   return status?.etcd?.version ?? status?.program ?? readPin(seat.pinned.artifact).etcd;
 }
 
-/** etcd's cluster version, the highest that any member reports; `null`: none does. */
+/** Returns the highest etcd cluster version that any member reports, or `null` if none is reported. */
 export function clusterVersionOf(pass: Pass): string | null {
-  const told = pass.record.seats.flatMap((seat) => {
+  const reported = pass.record.seats.flatMap((seat) => {
     const text = freshStatus(pass, seat)?.probe?.clusterVersion ?? null;
     const release = readEtcdVersion(text);
     return text === null || release === null ? [] : [{ text, release }];
   });
-  return told.toSorted((a, b) => b.release.minor - a.release.minor)[0]?.text ?? null;
+  return reported.toSorted((a, b) => b.release.minor - a.release.minor)[0]?.text ?? null;
 }

@@ -5,9 +5,9 @@ import { evidenceOf, freshStatus, type Pass } from '../pass.ts';
 import { unknownMembers } from './unknown-tasks.ts';
 
 /**
- * Recognises an older copy of the record that somebody put back, by the tasks that run and by what supervisors remember
- * on their volumes: orders of a later generation, or a start that the record does not have. The corrected record
- * becomes the newest one when it is stored. If another scheduler has taken over instead, storing it fails.
+ * Detects and corrects a cluster record that was restored from an older copy. The signs are unknown running tasks, or
+ * supervisors that report a later generation or an unrecorded etcd start. If the real cause is that another scheduler
+ * has taken over, storing the corrected record fails.
  */
 export function correctOlderCopy(pass: Pass): void {
   correctTasks(pass);
@@ -17,9 +17,9 @@ export function correctOlderCopy(pass: Pass): void {
 }
 
 /**
- * Finds the newer task of a slot on the agent of its seat, if the task in the record is over: the copy does not have
- * the last launch, or the task was only asserted to be gone. If the task belongs to another seat after all, its
- * supervisor does not answer here, and accepts no order for this seat.
+ * If a seat's recorded task has terminated, adopts a running task of the same slot on the same agent. The record may
+ * have missed the last launch, or the running task may have been wrongly presumed gone. A wrong match is harmless,
+ * because a supervisor rejects requests that are meant for another seat.
  */
 function correctTasks(pass: Pass): void {
   for (const { task, agentId } of unknownMembers(pass)) {
@@ -33,7 +33,7 @@ function correctTasks(pass: Pass): void {
   }
 }
 
-/** The generation has to be above every one that they have accepted, or they refuse our orders forever. */
+/** Raises the generation if a supervisor has accepted a higher one, because it would reject our orders otherwise. */
 function raiseGeneration({ record }: Pass, statuses: readonly MemberStatus[]): void {
   const taken = statuses.map(({ fence }) => (fence.epoch === record.epoch.number ? fence.generation : 0));
   const highest = Math.max(0, ...taken);
@@ -41,8 +41,8 @@ function raiseGeneration({ record }: Pass, statuses: readonly MemberStatus[]): v
 }
 
 /**
- * S5: a start is ordered only after `go` is stored. So a member that was started while the record says `preparing` was
- * started later.
+ * Whether the member was started after this copy of the record was written. Members start only after phase `go` is
+ * stored (S5), so a started member proves that a record in phase `preparing` is stale.
  */
 function isStartedSince({ record }: Pass, { identity }: MemberStatus): boolean {
   const { phase, number, attempt } = record.epoch;
@@ -50,7 +50,7 @@ function isStartedSince({ record }: Pass, { identity }: MemberStatus): boolean {
   return phase === 'preparing' ? identity.attempt >= attempt : phase === 'go' && identity.attempt > attempt;
 }
 
-/** The volumes decide, as if the record had been lost. */
+/** Rebuilds the state from the volumes, as if the cluster record had been lost. */
 function adoptAgain({ record }: Pass): void {
   const { number, openedAtMs } = record.epoch;
   Object.assign(record.epoch, newEpoch({ number, attempt: 1, token: 'not-read-yet', openedAtMs }), {

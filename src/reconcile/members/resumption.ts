@@ -15,15 +15,14 @@ import { quorumOf } from '../quorum.ts';
 import { type Membership, memberOf, witnessesOf } from './membership.ts';
 
 /**
- * Whether a member may be started again on its data (S4). If there is a quorum, its member list decides. Without one,
- * only an order of ours can have removed a member. Those that may have been removed are started last: the others go
- * first, and get time to become a quorum and report the list. If they do not, the member is needed, or raft prevents
- * any harm: its removal is in its own log, or in the logs of members whose votes it would need, and these are ahead of
- * it.
+ * Whether a member may be restarted with its existing data (S4). With a quorum, the member must be in the member list.
+ * Without a quorum, a member that may have been removed is started last, so that the other members have time to report
+ * the member list. If no quorum forms, starting the member is safe because Raft cannot elect a removed member. Either
+ * the member's own log contains the removal, or the voters have longer logs and refuse to vote for it.
  */
 export function mayResume(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   if (membership !== null) return memberOf(membership, seat) !== undefined;
-  if (!isDoubtful(pass, seat)) return true;
+  if (!mayHaveBeenRemoved(pass, seat)) return true;
   const obstacle = obstacleTo(pass, seat);
   if (obstacle === null) return true;
   const message = `the cluster may have removed the member on ${seat.hostname}: ${obstacle}`;
@@ -32,7 +31,7 @@ export function mayResume(pass: Pass, membership: Membership | null, seat: Draft
   return false;
 }
 
-/** The order to start a member again on its data. */
+/** Builds the order that restarts a member with its existing data. */
 export function resumptionOf(
   { record: { epoch } }: Pass,
   { data }: DraftSeat,
@@ -50,18 +49,18 @@ export function resumptionOf(
   };
 }
 
-function isDoubtful(pass: Pass, seat: DraftSeat): boolean {
+function mayHaveBeenRemoved(pass: Pass, seat: DraftSeat): boolean {
   return isBeingRemoved(pass, seat) || rivalOf(pass, seat) !== undefined;
 }
 
-/** The removal of the member, or the addition of its successor, was ordered, and its outcome is unknown. */
+/** Whether an order to remove or replace the member has been sent and its outcome is still unknown. */
 function isBeingRemoved({ record: { intent } }: Pass, seat: DraftSeat): boolean {
   return intent?.committed === true && intent.remove?.seat === seat.id;
 }
 
 /**
- * The other seat of a slot that may hold the member. Which one does is unknown to a record that was made from what was
- * found, and after a move until the old seat is released.
+ * Returns the slot's other seat if it is unclear which of the two has the current member. This can happen after
+ * adoption, or after a move until the old seat is released.
  */
 function rivalOf(pass: Pass, seat: DraftSeat): DraftSeat | undefined {
   const { intent } = pass.record;
@@ -71,45 +70,48 @@ function rivalOf(pass: Pass, seat: DraftSeat): DraftSeat | undefined {
 }
 
 function obstacleTo(pass: Pass, seat: DraftSeat): string | null {
-  if (isUnlisted(pass, seat)) return 'another member does not list it any more';
+  if (isUnlisted(pass, seat)) return 'a peer no longer has it in the member list';
   const rival = rivalOf(pass, seat);
   const others = pass.record.seats.filter(
     (other) =>
       other.id !== seat.id &&
       other.data?.started === true &&
-      (other.id === rival?.id || !isDoubtful(pass, other)),
+      (other.id === rival?.id || !mayHaveBeenRemoved(pass, other)),
   );
-  const hopes = others.map((other) => ({ other, hope: prospectOf(pass, other) }));
+  const prospects = others.map((other) => ({ other, hope: prospectOf(pass, other) }));
   const goesFirst = (other: DraftSeat): boolean => other.id !== rival?.id || isAhead(other, seat);
-  for (const { other, hope } of hopes) {
+  for (const { other, hope } of prospects) {
     const isAwaited = hope === 'starting' || (hope === 'waiting' && goesFirst(other));
-    if (isAwaited) return `${other.slot} on ${other.hostname} goes first, and may tell`;
+    if (isAwaited)
+      return `waiting for ${other.slot} on ${other.hostname} to start and report the member list`;
   }
-  const silent = hopes.find(
+  const silent = prospects.find(
     ({ other, hope }) =>
-      hope === 'silent' && (other.id === rival?.id || hopes.every((one) => one.hope !== 'leaderless')),
+      hope === 'silent' && (other.id === rival?.id || prospects.every((one) => one.hope !== 'leaderless')),
   );
   if (silent !== undefined) {
-    return `${silent.other.slot} on ${silent.other.hostname} may tell, and does not answer yet`;
+    return `waiting for ${silent.other.slot} on ${silent.other.hostname} to respond with the member list`;
   }
-  const second = hopes.some(({ other, hope }) => other.id === rival?.id && hope === 'leaderless');
-  return second && isTooMany(pass) ? 'so may others, and together they might pass for a quorum' : null;
+  const second = prospects.some(({ other, hope }) => other.id === rival?.id && hope === 'leaderless');
+  return second && isTooMany(pass)
+    ? 'other members may also have been removed, and together they could form a false quorum'
+    : null;
 }
 
-/** A member knows the cluster and does not list this one: it was removed. */
+/** Whether another member's local member list shows that this member has been removed. */
 function isUnlisted(pass: Pass, seat: DraftSeat): boolean {
   const memberId = seat.data?.memberId ?? null;
   if (memberId === null || !isBeingRemoved(pass, seat)) return false;
   return witnessesOf(pass).some(({ probe }) => {
     const ids = probe.localMembers.map((member) => member.id);
-    // A member that does not even list itself has not learnt the list yet.
+    // A member that is missing from its own member list has not received the list yet.
     return ids.includes(probe.memberId) && !ids.includes(memberId);
   });
 }
 
 /**
- * What can be expected of a member. `waiting`: to be started; `starting`: to find a leader; `silent`: to answer.
- * `leaderless`: nothing, because its peers can reach it and there is no leader; `none`: nothing, because it cannot run.
+ * A member's progress towards joining a quorum. The member is `waiting` to be started, `starting` and looking for a
+ * leader, `silent` (not responding), or `leaderless` after the timeout. `none` means that the member cannot run.
  */
 type Prospect = 'waiting' | 'starting' | 'silent' | 'leaderless' | 'none';
 
@@ -121,8 +123,8 @@ function prospectOf(pass: Pass, seat: DraftSeat): Prospect {
     case 'running':
     case 'backing-off': {
       if (status.probe !== null && status.probe.leaderId !== null) return 'starting';
-      const patienceMs = status.etcd?.servesPeers === true ? LEADERLESS_MS : START_MS_MAX;
-      return (viewOf(pass, seat)?.notServingMs ?? 0) < patienceMs ? 'starting' : 'leaderless';
+      const timeoutMs = status.etcd?.servesPeers === true ? LEADERLESS_MS : START_MS_MAX;
+      return (viewOf(pass, seat)?.notServingMs ?? 0) < timeoutMs ? 'starting' : 'leaderless';
     }
     case 'stopped':
       return status.identity?.started === true ? 'waiting' : 'none';
@@ -131,12 +133,12 @@ function prospectOf(pass: Pass, seat: DraftSeat): Prospect {
   }
 }
 
-/** A quorum of running members has a leader after this time. */
+/** A quorum of running members is expected to elect a leader within this time. */
 const LEADERLESS_MS = 10_000;
-/** A member that still reads its data is not waited for longer than this. */
+/** Maximum time to wait for a member that is still loading its data. */
 const START_MS_MAX = 60_000;
 
-/** The member that ran longer has more data. If both have the same, it does not matter which is first. */
+/** Whether `one` has a higher log position than `other`. Ties are broken by seat ID. */
 function isAhead(one: DraftSeat, other: DraftSeat): boolean {
   const [left, right] = [one.data?.floor ?? null, other.data?.floor ?? null];
   if (left === null && right === null) return one.id < other.id;
@@ -146,10 +148,13 @@ function isAhead(one: DraftSeat, other: DraftSeat): boolean {
 }
 
 /**
- * Members that were removed one after the other, each while the next still voted, could elect a leader among themselves
- * only if they are a majority of the former voters. An only voter is never removed before its successor votes.
+ * Whether so many members may have been removed that they could elect a leader among themselves. That requires a
+ * majority of the former voters. The minimum is two, because a sole voter is never removed before its replacement is
+ * promoted.
  */
 function isTooMany(pass: Pass): boolean {
-  const slots = new Set(pass.record.seats.filter((seat) => isDoubtful(pass, seat)).map(({ slot }) => slot));
+  const slots = new Set(
+    pass.record.seats.filter((seat) => mayHaveBeenRemoved(pass, seat)).map(({ slot }) => slot),
+  );
   return slots.size >= Math.max(2, quorumOf(pass.record.size));
 }

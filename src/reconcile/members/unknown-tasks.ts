@@ -5,42 +5,42 @@ import type { Membership } from './membership.ts';
 import { isServing, memberOf } from './membership.ts';
 
 /**
- * Removes tasks and reservations under our framework's name that are not in the record. They are leftovers; or, if the
- * record is an old copy, they are the members of the cluster. So they are removed only while it is certain that the
- * record has every member.
+ * Removes this framework's tasks and reservations that are not in the cluster record. These are usually leftovers, but
+ * they could be live members if the record is an old copy. They are therefore removed only when the record is known to
+ * contain every member.
  */
 export function removeUnknown(pass: Pass, membership: Membership | null): void {
   const current = isRecordCurrent(pass, membership);
   const { strays } = pass.seen.mesos;
   const idle = strays.filter(({ slot }) => current && isReplaced(pass, membership, slot));
-  const reason = 'a reservation of ours that the record does not know';
+  const reason = 'the reservation is not in the cluster record';
   for (const { seat } of idle) pass.wants.push({ kind: 'release', seat, reason });
   for (const { seat, slot } of current ? strays.filter((stray) => !idle.includes(stray)) : []) {
-    const message = `${seat} is not in the record; it is given back when another member of ${slot} votes and serves`;
+    const message = `${seat} is not in the cluster record and will be released once ${slot} has a healthy voter`;
     block(pass, 'volume-may-be-needed', slot, message);
   }
   if (!current && strays.length > 0) {
     const names = strays.map(({ seat }) => seat).join(', ');
-    const message = `${names}: reserved under our name, not in the record, which may be an old copy`;
+    const message = `${names}: reserved by this framework but not in the cluster record, which may be an old copy`;
     block(pass, 'unknown-reservations', null, message);
   }
-  // Every voter serves, and reports the same task as the record.
-  const whole = current && membership !== null && isEveryVoterHealthy(membership.set);
+  // Kill unknown member tasks only if every voter is healthy and runs the task listed in the record.
+  const isFullyHealthy = current && membership !== null && isEveryVoterHealthy(membership.set);
   for (const { task, agentId } of unknownTasks(pass)) {
-    // No member depends on a name task.
-    const mayGo = isNameTaskId(task) ? current : whole;
-    if (!mayGo || agentId === null) {
-      block(pass, 'unknown-tasks', null, `task ${task} runs under our name and is not in the record`);
+    // Killing a name task cannot harm a member, so the cluster does not need to be fully healthy.
+    const mayKill = isNameTaskId(task) ? current : isFullyHealthy;
+    if (!mayKill || agentId === null) {
+      block(pass, 'unknown-tasks', null, `task ${task} is running but is not in the cluster record`);
       continue;
     }
     const { killGraceMs: graceMs } = pass.spec;
-    const reason = 'a task of ours that the record does not know';
+    const reason = 'the task is not in the cluster record';
     pass.actions.push({ kind: 'kill', task, agentId, graceMs, reason });
     wakeWithin(pass, 1000);
   }
 }
 
-/** The members among them. A name task says nothing about a cluster. */
+/** Returns the unknown tasks that run members, which excludes name tasks. */
 export function unknownMembers(pass: Pass): readonly UnknownTask[] {
   return unknownTasks(pass).filter(({ task }) => !isNameTaskId(task));
 }
@@ -65,8 +65,8 @@ interface UnknownTask {
 }
 
 /**
- * S8: nobody needs the data on a volume of that slot, because another member of the slot votes and serves; or, if the
- * slot is to have no member, because all voters serve.
+ * Whether an unknown volume of this slot can safely be destroyed (S8). The slot must have another healthy voter. If the
+ * slot is no longer part of the cluster, all voters must be healthy.
  */
 function isReplaced(pass: Pass, membership: Membership | null, slot: string): boolean {
   if (membership === null) return pass.record.epoch.phase !== 'formed';
@@ -75,9 +75,9 @@ function isReplaced(pass: Pass, membership: Membership | null, slot: string): bo
   return seatsOf(pass, slot).some((seat) => isServing(membership, seat));
 }
 
-/** Every member that a quorum lists has a seat in the record. */
+/** Whether every member in the confirmed member list has a seat in the cluster record. */
 function isRecordCurrent(pass: Pass, membership: Membership | null): boolean {
-  // What is not in the record yet may be the data that is being looked for.
+  // Until the cluster has formed, an unknown volume may contain data that needs to be adopted.
   if (pass.record.epoch.phase !== 'formed') return false;
   if (membership === null) return false;
   return membership.members.every((member) =>

@@ -17,23 +17,22 @@ import {
 } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 
-/** After this time another revision is asked for: the old one may have been compacted, or members may have ended. */
-const GATHER_MS = 30_000;
+/** After this timeout, hashes are requested at a new revision, in case of a compaction or a member failure. */
+const HASH_TIMEOUT_MS = 30_000;
 
 type Space = Draft<SpaceRecord>;
 
 /**
- * Finds the member whose data differs, after a CORRUPT alarm or when etcd refuses to start because its data differs
- * from its peers'. A majority of hashes decides, and that member is lost (L2). Without a majority an operator has to
- * decide.
+ * Identifies the corrupt member after a CORRUPT alarm, or when etcd's startup check finds a data mismatch. A member
+ * whose hash differs from the majority is declared lost (L2). If there is no majority, an operator must decide.
  *
- * One member whose data differs prevents every sound member from starting. So if the others do not agree, a member that
- * refuses to start is started once without the check, to report its own hash.
+ * A single corrupt member makes the startup check fail on every intact member. If the running members disagree, a
+ * member that fails the check is therefore started once with the check disabled, so that it can report its hash.
  */
 export function judgeCorruption(pass: Pass, membership: Membership, space: Space): void {
   const alarms = membership.speaker.probe.alarms.filter(({ alarm }) => alarm === 'CORRUPT');
   const refusing = refusingSeats(pass);
-  // What has begun is finished: a member that was started to report its hash does not refuse any more.
+  // Keep comparing until all hashes match, even if no member reports a mismatch any more.
   const isSettled = haveAllHashes(pass, membership, space) && !doVotersDiffer(pass, membership.set.voters);
   if (alarms.length === 0 && refusing.length === 0 && (space.hashes === null || isSettled)) {
     space.hashes = null;
@@ -49,36 +48,37 @@ export function judgeCorruption(pass: Pass, membership: Membership, space: Space
       pass,
       'corrupt',
       null,
-      `${whatIsWrong(alarms, refusing)}; no majority of hashes tells yet who it is`,
+      `${describeProblem(alarms, refusing)}; cannot identify the corrupt member until a majority of the hashes match`,
     );
     if (haveAllHashes(pass, membership, space)) startUnchecked(pass, membership, refusing);
     return;
   }
   for (const seat of pass.record.seats) {
     const id = memberOf(membership, seat)?.id ?? '';
-    // Its own etcd has compared it with its peers, and these agree.
+    // If a member fails its startup check while all its peers agree, that member is the corrupt one.
     const isAlone = refusing.includes(seat) && !verdict.sound.has(id) && verdict.differing.size === 0;
-    const isOther = verdict.differing.has(id) || isAlone;
-    if (!isOther || seat.lost !== null || !set.voters.has(id)) continue;
+    const isCorrupt = verdict.differing.has(id) || isAlone;
+    if (!isCorrupt || seat.lost !== null || !set.voters.has(id)) continue;
     const count = `${verdict.sound.size} of ${set.voters.size} voters`;
     giveUp(seat, { cause: 'data', message: `${PROVEN.differs} ${count} at revision ${revision}` });
   }
   startUnchecked(pass, membership, refusing);
   const gone = alarms.find(({ memberId }) => !members.some(({ id }) => id === memberId));
-  const isWhole = [...set.voters].every((id) => verdict.sound.has(id));
-  if (gone !== undefined && isWhole) {
+  const allVotersAgree = [...set.voters].every((id) => verdict.sound.has(id));
+  if (gone !== undefined && allVotersAgree) {
     const args = { memberId: gone.memberId, alarm: 'CORRUPT' } as const;
-    const reason = `member ${gone.memberId} was removed, and all others hold the same at revision ${revision}`;
+    const reason = `member ${gone.memberId} was removed, and all voters have identical data at revision ${revision}`;
     order(pass, membership.speaker.seat, { kind: 'disarm', args }, reason);
-  } else if (isWhole && alarms.length > 0) {
-    const text = `a CORRUPT alarm stands, but all voters hold the same at revision ${revision}`;
-    block(pass, 'corrupt', null, `${text}: \`etcd-mesos alarm disarm CORRUPT\` lets it go`);
+  } else if (allVotersAgree && alarms.length > 0) {
+    const text = `a CORRUPT alarm is active, but all voters have identical data at revision ${revision}`;
+    block(pass, 'corrupt', null, `${text}; clear the alarm with \`etcd-mesos alarm disarm CORRUPT\``);
   }
 }
 
 /**
- * Without a quorum: if a majority refuses to start beside one that runs, the majority is more likely to be right. When
- * its members run, their hashes show it. If fewer refuse, the missing members may still return and decide.
+ * Handles a lost quorum in which a majority of the members fail etcd's startup corruption check. The majority probably
+ * has the correct data, so those members are started without the check and their hashes are compared. If only a
+ * minority fails the check, the scheduler waits for the missing members to return.
  */
 export function startMajorityUnchecked(pass: Pass, space: Space): void {
   if (witnessesOf(pass).some(({ probe }) => probe.leaderId !== null)) return;
@@ -86,8 +86,8 @@ export function startMajorityUnchecked(pass: Pass, space: Space): void {
   const known = pass.record.seats.filter(({ data }) => data?.started === true).length;
   if (refusing.length < quorumOf(Math.max(known, pass.record.size))) return;
   startUnchecked(pass, null, refusing);
-  // When there is a quorum, the members are asked at a revision of that moment.
-  space.hashes = { revision: '0', waitedMs: GATHER_MS };
+  // Mark the request as timed out, so that hashes are requested at the current revision once there is a quorum.
+  space.hashes = { revision: '0', waitedMs: HASH_TIMEOUT_MS };
 }
 
 /** Seats whose etcd reports that its data differs from its peers'. */
@@ -99,12 +99,13 @@ function startUnchecked(pass: Pass, membership: Membership | null, refusing: rea
   for (const seat of refusing) {
     if (seat.lost !== null || !mayResume(pass, membership, seat)) continue;
     const { kind, args } = resumptionOf(pass, seat);
-    const reason = 'its peers are not of one mind, and one of them keeps it from starting';
+    const reason =
+      'skipping the startup corruption check because a peer with different data may be causing it to fail';
     order(pass, seat, { kind, args: { ...args, unchecked: true } }, reason);
   }
 }
 
-/** Every running voter whose supervisor can report the hash that was asked for last has done so. */
+/** Whether every running voter that supports `hash-kv` has reported the requested hash. */
 function haveAllHashes(pass: Pass, { witnesses, set }: Membership, { hashes }: Space): boolean {
   const known = hashes === null ? null : hashesAt(pass, hashes.revision);
   return witnesses
@@ -114,14 +115,14 @@ function haveAllHashes(pass: Pass, { witnesses, set }: Membership, { hashes }: S
     .every(({ probe }) => known?.has(probe.memberId) === true);
 }
 
-/** Orders every voter to report its hash at one revision that all have applied. */
+/** Requests each voter's hash at a revision that all voters have applied. */
 function requestHashes(pass: Pass, membership: Membership, space: Space): void {
   const voters = membership.witnesses.filter(({ probe }) => membership.set.voters.has(probe.memberId));
   const known = space.hashes === null ? null : hashesAt(pass, space.hashes.revision);
   if (space.hashes !== null && !haveAllHashes(pass, membership, space)) {
     space.hashes.waitedMs += pass.seen.elapsedMs;
   }
-  if (space.hashes === null || space.hashes.waitedMs >= GATHER_MS) {
+  if (space.hashes === null || space.hashes.waitedMs >= HASH_TIMEOUT_MS) {
     const lowest = voters.map(({ probe }) => probe.revision).toSorted(compareUint64)[0];
     space.hashes = lowest === undefined ? null : { revision: lowest, waitedMs: 0 };
     return;
@@ -129,17 +130,17 @@ function requestHashes(pass: Pass, membership: Membership, space: Space): void {
   const { revision } = space.hashes;
   for (const { seat, probe } of voters) {
     if (known?.has(probe.memberId) === true || compareUint64(probe.revision, revision) < 0) continue;
-    order(pass, seat, { kind: 'hash-kv', args: { revision } }, 'members are compared by their hashes');
+    order(pass, seat, { kind: 'hash-kv', args: { revision } }, 'comparing hashes to find the corrupt member');
   }
 }
 
-function whatIsWrong(
+function describeProblem(
   alarms: readonly { readonly memberId: string }[],
   refusing: readonly { readonly slot: string }[],
 ): string {
   const [alarm] = alarms;
-  if (alarm !== undefined) return `a CORRUPT alarm names member ${alarm.memberId}`;
+  if (alarm !== undefined) return `a CORRUPT alarm was raised for member ${alarm.memberId}`;
   const [seat] = refusing;
-  if (seat === undefined) return 'the data of voters is not the same';
-  return `the etcd of ${seat.slot} finds that its data is not its peers’`;
+  if (seat === undefined) return 'the voters have inconsistent data';
+  return `${seat.slot} reports that its data is inconsistent with its peers`;
 }

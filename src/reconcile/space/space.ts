@@ -17,59 +17,58 @@ import { compactTo } from './compaction.ts';
 import { judgeCorruption, startMajorityUnchecked } from './corruption.ts';
 
 /*
- * etcd's database. Members are defragmented one at a time. If the database is full, everything that is harmless is done
- * once to free space, and the rest is reported to operators. The next step follows from the recorded stage and from
- * what members report.
+ * Manages space in etcd's database. Members are defragmented one at a time. If the database is full, the scheduler
+ * tries each safe way to free space once, and then reports the problem to operators. The next step is derived from the
+ * recorded stage and the members' status.
  */
 
-/** Alarms are disarmed when less than this part of the quota is in use; above it operators are warned. */
+/** NOSPACE alarms are disarmed when usage is below this fraction of the quota. Higher usage triggers a warning. */
 export const COMFORTABLE = 0.8;
-/** A file of which less than this part is free is not worth a defragmentation. */
+/** Defragmentation is worthwhile only if at least this fraction of the database file is free. */
 const FRAGMENTED = 0.2;
-/** Rounds of one relief: before the compaction, after it, and for members that were away. */
+/** Maximum defragmentation rounds per NOSPACE recovery, including extra rounds for members that were down. */
 const ROUNDS_MAX = 6;
-/** The time limit for a compaction, and for an alarm to end. */
+/** Timeout for compacting and for disarming an alarm. */
 const STEP_MS_MAX = 120_000;
-/** How long a compaction waits for an archive that is behind. Then only what it has is compacted. */
+/** How long compaction waits for a lagging archive before compacting only the revisions already archived. */
 const ARCHIVE_MS_MAX = 10_000;
-/** If this part of the bytes in use was freed since the relief stopped, it begins again. */
+/** A failed NOSPACE recovery is retried once usage has dropped by this fraction. */
 const FREED = 0.1;
-/** Defragmentations of one round that may fail. */
+/** Maximum number of failed defragmentations per round. */
 const FAILURES_MAX = 3;
-/** The name in `by` for what nobody asked for. */
+/** The value of `by` for operations that the scheduler starts automatically. */
 export const ITSELF = 'etcd-mesos';
 
-/** Nothing is in progress. */
 export const NO_SPACE_WORK: SpaceRecord = { round: null, relief: null, hashes: null, disarm: null };
 
 type DraftSpace = Draft<SpaceRecord>;
 type Relief = NonNullable<DraftSpace['relief']>;
 
-/** Takes the next step of everything that is in progress on the database. */
+/** Advances any corruption check, alarm handling or defragmentation in progress. */
 export function maintainSpace(pass: Pass, membership: Membership | null): void {
   const { record } = pass;
   const space: DraftSpace = record.space ?? { ...NO_SPACE_WORK };
   record.space = space;
   if (membership !== null) {
     judgeCorruption(pass, membership, space);
-    disarmAsked(pass, membership, space);
+    disarmOnRequest(pass, membership, space);
     relieveNoSpace(pass, membership, space);
   } else startMajorityUnchecked(pass, space);
   defragmentNext(pass, membership, space);
   if (Object.values(space).every((part) => part === null)) record.space = null;
 }
 
-/** A round of defragmentations; `id` names its runs. */
+/** Creates a round, which defragments each of the given slots once. */
 export function newRound(
   pass: Pass,
-  of: Pick<NonNullable<SpaceRecord['round']>, 'by' | 'reason' | 'forced' | 'slots'>,
+  options: Pick<NonNullable<SpaceRecord['round']>, 'by' | 'reason' | 'forced' | 'slots'>,
 ): NonNullable<DraftSpace['round']> {
-  const { by, reason, forced, slots } = of;
+  const { by, reason, forced, slots } = options;
   const { freshId, wallMs: atMs } = pass.seen;
   return { id: `round-${freshId}`, by, reason, forced, slots: [...slots], atMs, begun: 0 };
 }
 
-// ---- one member after the other ----
+// ---- defragmentation ----
 
 function defragmentNext(pass: Pass, membership: Membership | null, space: DraftSpace): void {
   const { round } = space;
@@ -93,7 +92,7 @@ function defragmentNext(pass: Pass, membership: Membership | null, space: DraftS
     objectionToOrder(pass, next, 'defragment') ??
     (round.forced ? null : objectionToDisturb(pass, membership, next));
   if (objection !== null) {
-    block(pass, 'defragment-waits', next.slot, `to defragment ${next.slot} waits: ${objection}`);
+    block(pass, 'defragment-waits', next.slot, `cannot defragment ${next.slot} yet: ${objection}`);
     return;
   }
   const { by, reason, forced } = round;
@@ -101,7 +100,7 @@ function defragmentNext(pass: Pass, membership: Membership | null, space: DraftS
   round.begun += 1;
 }
 
-/** The ID of one member's run in a round: a run that was done is not repeated. */
+/** Identifies one member's defragmentation within a round, so that it is not repeated once complete. */
 function runOf(roundId: string, { slot }: DraftSeat): string {
   return `${roundId}-${slot}`;
 }
@@ -111,7 +110,7 @@ function wasDone(pass: Pass, roundId: string, seat: DraftSeat): boolean {
   return !isOpen && pass.seen.members.get(seat.id)?.status?.space.defragmented === runOf(roundId, seat);
 }
 
-/** Seats of these slots that hold a member and are to keep it. */
+/** Returns the seats in these slots that have a member and are not abandoned. */
 function seatsWithMember(pass: Pass, slots: readonly string[]): DraftSeat[] {
   return pass.record.seats.filter(
     (seat) => slots.includes(seat.slot) && seat.lost === null && seat.data?.started === true,
@@ -137,24 +136,25 @@ function disarm(pass: Pass, membership: Membership, name: 'NOSPACE' | 'CORRUPT',
   order(pass, membership.speaker.seat, { kind: 'disarm', args }, reason);
 }
 
-function disarmAsked(pass: Pass, membership: Membership, space: DraftSpace): void {
-  const asked = space.disarm;
-  if (asked === null) return;
-  asked.waitedMs += pass.seen.elapsedMs;
-  if (alarmsOf(membership, asked.alarm).length === 0 || asked.waitedMs >= STEP_MS_MAX) space.disarm = null;
-  else disarm(pass, membership, asked.alarm, `${asked.by} has it disarmed`);
+function disarmOnRequest(pass: Pass, membership: Membership, space: DraftSpace): void {
+  const request = space.disarm;
+  if (request === null) return;
+  request.waitedMs += pass.seen.elapsedMs;
+  if (alarmsOf(membership, request.alarm).length === 0 || request.waitedMs >= STEP_MS_MAX)
+    space.disarm = null;
+  else disarm(pass, membership, request.alarm, `requested by ${request.by}`);
 }
 
 // ---- NOSPACE ----
 
-interface Fill {
+interface DbUsage {
   readonly witness: Witness;
   readonly sizeBytes: number;
   readonly inUseBytes: number;
   readonly quotaBytes: number;
 }
 
-function fillsOf({ witnesses, set }: Membership): Fill[] {
+function usagesOf({ witnesses, set }: Membership): DbUsage[] {
   return witnesses
     .filter(({ probe }) => set.voters.has(probe.memberId))
     .map((witness) => ({
@@ -165,11 +165,11 @@ function fillsOf({ witnesses, set }: Membership): Fill[] {
     }));
 }
 
-const isLarge = ({ sizeBytes, quotaBytes }: Fill): boolean => sizeBytes >= COMFORTABLE * quotaBytes;
-const isFragmented = ({ sizeBytes, inUseBytes }: Fill): boolean =>
+const isLarge = ({ sizeBytes, quotaBytes }: DbUsage): boolean => sizeBytes >= COMFORTABLE * quotaBytes;
+const isFragmented = ({ sizeBytes, inUseBytes }: DbUsage): boolean =>
   sizeBytes - inUseBytes >= FRAGMENTED * sizeBytes;
 
-/** Does everything that is harmless once to free space. If that is not enough, an operator has to decide. */
+/** Tries each safe way to free space once. If that is not enough, an operator must intervene. */
 function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): void {
   if (alarmsOf(membership, 'NOSPACE').length === 0) {
     space.relief = null;
@@ -177,10 +177,10 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
   }
   space.relief ??= newRelief(pass);
   const { relief } = space;
-  const fills = fillsOf(membership);
-  // While there is a CORRUPT alarm nothing is compacted, and the member that differs is about to be replaced.
+  const usages = usagesOf(membership);
+  // Do not compact during a CORRUPT alarm. Wait for the corrupt member to be replaced first.
   const isHeld = alarmsOf(membership, 'CORRUPT').length > 0;
-  if (space.round !== null || fills.length === 0 || isHeld) return;
+  if (space.round !== null || usages.length === 0 || isHeld) return;
   wakeWithin(pass, BUSY_WAKE_MS);
   switch (relief.stage) {
     case 'found':
@@ -188,34 +188,38 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
       beginRound(
         pass,
         space,
-        fills.filter((fill) => isLarge(fill) && isFragmented(fill)),
+        usages.filter((usage) => isLarge(usage) && isFragmented(usage)),
       );
       return;
     case 'defragmented':
-      if (fills.some(isLarge)) compact(pass, membership, relief);
-      else disarmAlarms(pass, membership, relief, fills);
+      if (usages.some(isLarge)) compact(pass, membership, relief);
+      else disarmAlarms(pass, membership, relief, usages);
       return;
     case 'compacted':
-      // etcd 3.4 reports how much is free only after a write, and refuses writes now. So all large members are
-      // defragmented.
+      // Defragment every large database, because etcd 3.4 does not update its free-space figure while writes are
+      // blocked.
       enterStage(relief, 'settled');
-      beginRound(pass, space, fills.filter(isLarge));
+      beginRound(pass, space, usages.filter(isLarge));
       return;
     case 'settled': {
-      // A member that was away has the same file as before.
-      const left = fills.filter((fill) => isLarge(fill) && isFragmented(fill));
-      const there = left.filter(({ witness }) => witness.seat.lost === null);
-      if (there.length > 0 && relief.rounds < ROUNDS_MAX) beginRound(pass, space, there);
-      // A lost member returns or is replaced, so there is no need for an operator yet.
-      else if (there.length < left.length) blockNoSpace(pass, fills);
-      else disarmAlarms(pass, membership, relief, fills);
+      // A member that was down during the earlier rounds may still be fragmented.
+      const left = usages.filter((usage) => isLarge(usage) && isFragmented(usage));
+      const available = left.filter(({ witness }) => witness.seat.lost === null);
+      if (available.length > 0 && relief.rounds < ROUNDS_MAX) beginRound(pass, space, available);
+      // Keep waiting, because the lost member will either return or be replaced.
+      else if (available.length < left.length) blockNoSpace(pass, usages);
+      else disarmAlarms(pass, membership, relief, usages);
       return;
     }
     case 'fruitless':
       relief.waitedMs += pass.seen.elapsedMs;
-      if (wasFreed(relief, fills) || isDueAgain(relief, fills) || holdsMore(pass, membership, relief)) {
+      if (
+        wasFreed(relief, usages) ||
+        isDueAgain(relief, usages) ||
+        hasArchiveAdvanced(pass, membership, relief)
+      ) {
         space.relief = newRelief(pass);
-      } else blockNoSpace(pass, fills);
+      } else blockNoSpace(pass, usages);
       return;
   }
 }
@@ -230,14 +234,14 @@ function enterStage(relief: Relief, stage: Relief['stage']): void {
   relief.waitedMs = 0;
 }
 
-function beginRound(pass: Pass, space: DraftSpace, fills: readonly Fill[]): void {
-  if (fills.length === 0) return;
+function beginRound(pass: Pass, space: DraftSpace, usages: readonly DbUsage[]): void {
+  if (usages.length === 0) return;
   if (space.relief !== null) space.relief.rounds += 1;
-  const slots = fills.map(({ witness }) => witness.seat.slot);
+  const slots = usages.map(({ witness }) => witness.seat.slot);
   space.round = newRound(pass, { by: ITSELF, reason: 'writes are refused: NOSPACE', forced: false, slots });
 }
 
-/** Compacts up to the revisions that are always kept, and never beyond what an archive has. */
+/** Compacts all but the newest `compactKeepRevisions` revisions, and never past the last archived revision. */
 function compact(pass: Pass, membership: Membership, relief: Relief): void {
   if (relief.compactTo === null && relief.waitedMs < ARCHIVE_MS_MAX && isArchiveBehind(pass, membership)) {
     relief.waitedMs += pass.seen.elapsedMs;
@@ -246,7 +250,7 @@ function compact(pass: Pass, membership: Membership, relief: Relief): void {
   relief.compactTo ??= compactionTarget(pass, membership);
   const { compactTo: revision } = relief;
   if (revision === null) {
-    stopRelief(relief, fillsOf(membership));
+    stopRelief(relief, usagesOf(membership));
     return;
   }
   relief.waitedMs += pass.seen.elapsedMs;
@@ -263,7 +267,7 @@ function compactionTarget(pass: Pass, membership: Membership): string | null {
   return target > 0n ? target.toString() : null;
 }
 
-/** The newest revision that need not be kept. */
+/** The highest revision that `compactKeepRevisions` allows to be compacted. */
 function windowOf(pass: Pass, { speaker }: Membership): bigint {
   return BigInt(speaker.probe.revision) - BigInt(pass.spec.compactKeepRevisions);
 }
@@ -273,44 +277,44 @@ function isArchiveBehind(pass: Pass, membership: Membership): boolean {
   return archive !== null && BigInt(archive.archivedRevision) < windowOf(pass, membership);
 }
 
-function disarmAlarms(pass: Pass, membership: Membership, relief: Relief, fills: readonly Fill[]): void {
-  const isEnough = fills.every(
+function disarmAlarms(pass: Pass, membership: Membership, relief: Relief, usages: readonly DbUsage[]): void {
+  const isEnough = usages.every(
     ({ inUseBytes, sizeBytes, quotaBytes }) =>
       inUseBytes < COMFORTABLE * quotaBytes && sizeBytes < quotaBytes * ((1 + COMFORTABLE) / 2),
   );
   relief.waitedMs += pass.seen.elapsedMs;
-  if (!isEnough || relief.waitedMs >= STEP_MS_MAX) stopRelief(relief, fills);
+  if (!isEnough || relief.waitedMs >= STEP_MS_MAX) stopRelief(relief, usages);
   else disarm(pass, membership, 'NOSPACE', `less than ${COMFORTABLE * 100} % of the quota is in use`);
 }
 
-function stopRelief(relief: Relief, fills: readonly Fill[]): void {
+function stopRelief(relief: Relief, usages: readonly DbUsage[]): void {
   enterStage(relief, 'fruitless');
-  relief.inUseBytes = Math.max(0, ...fills.map(({ inUseBytes }) => inUseBytes));
+  relief.inUseBytes = Math.max(0, ...usages.map(({ inUseBytes }) => inUseBytes));
 }
 
-/** Keys were deleted, somebody compacted, or the quota was raised: more space can be freed. */
-function wasFreed(relief: Relief, fills: readonly Fill[]): boolean {
-  return fills.every(
+/** Whether there is enough free space to retry, because keys were deleted or compacted, or the quota was raised. */
+function wasFreed(relief: Relief, usages: readonly DbUsage[]): boolean {
+  return usages.every(
     ({ inUseBytes, quotaBytes }) =>
       inUseBytes < COMFORTABLE * quotaBytes && inUseBytes <= (1 - FREED) * relief.inUseBytes,
   );
 }
 
-/** There is enough space, but the alarm stayed: a member was away, or an order had no answer. */
-function isDueAgain(relief: Relief, fills: readonly Fill[]): boolean {
-  const isFree = fills.every(({ inUseBytes, quotaBytes }) => inUseBytes < COMFORTABLE * quotaBytes);
+/** Whether to retry because the alarm is still active despite enough free space, for example after a lost order. */
+function isDueAgain(relief: Relief, usages: readonly DbUsage[]): boolean {
+  const isFree = usages.every(({ inUseBytes, quotaBytes }) => inUseBytes < COMFORTABLE * quotaBytes);
   return isFree && relief.waitedMs >= STEP_MS_MAX;
 }
 
-/** The archive was behind and prevented a compaction, and now it has more. */
-function holdsMore(pass: Pass, membership: Membership, { waitedMs, compactTo }: Relief): boolean {
+/** Whether a lagging archive has advanced, so that more revisions can now be compacted. */
+function hasArchiveAdvanced(pass: Pass, membership: Membership, { waitedMs, compactTo }: Relief): boolean {
   if (pass.seen.archive === null || waitedMs < STEP_MS_MAX) return false;
   const target = compactionTarget(pass, membership);
   return target !== null && (compactTo === null || compareUint64(target, compactTo) > 0);
 }
 
-function blockNoSpace(pass: Pass, fills: readonly Fill[]): void {
-  const full = fills.toSorted(
+function blockNoSpace(pass: Pass, usages: readonly DbUsage[]): void {
+  const full = usages.toSorted(
     (one, other) => other.inUseBytes / other.quotaBytes - one.inUseBytes / one.quotaBytes,
   );
   const [worst] = full;
@@ -322,6 +326,7 @@ function blockNoSpace(pass: Pass, fills: readonly Fill[]): void {
     'no-space',
     witness.seat.slot,
     `etcd refuses writes: ${share} % of the quota is in use, and no more can be freed without an operator. ` +
-      '`etcd-mesos space` shows the largest prefixes: delete keys or raise --quota-backend-bytes, then `etcd-mesos defragment`',
+      '`etcd-mesos space` shows the largest prefixes. Delete keys or raise --quota-backend-bytes, ' +
+      'then run `etcd-mesos defragment`',
   );
 }

@@ -5,18 +5,18 @@ import { block, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts
 import type { Objection } from '../quorum.ts';
 
 /*
- * A cluster can go back one minor without losing a write. Since 3.6 etcd has to be prepared for it: then its members
- * write only what the older minor understands, and can be replaced one after the other. etcd ends the downgrade when
- * all members run the older minor. Until then it can be cancelled, and members that went back are updated again. From
- * 3.5 to 3.4 the cluster version goes back with the first member.
+ * A cluster can be downgraded by one minor version without losing writes. From etcd 3.6 on, the downgrade must be
+ * enabled first. The members then write data in the older format and can be updated one at a time. etcd completes the
+ * downgrade when all members run the older version. If the downgrade is cancelled before then, the downgraded members
+ * are upgraded again. From 3.5 to 3.4, the cluster version drops as soon as the first member is downgraded.
  */
 
-/** The oldest minor of etcd 3 for which a cluster is prepared. */
+/** The oldest target version (3.5) for which etcd requires the downgrade to be enabled first. */
 const OLDEST_PREPARED = 5;
 
 /**
- * Orders etcd to prepare the cluster, if the seat's member is to go back a minor.
- * @returns why the member has to wait; `null`: it does not.
+ * Enables the downgrade in etcd if the seat's member is moving to an older minor version.
+ * @returns why the member must wait, or `null` if it can be updated now.
  */
 export function prepareToGoBack(
   pass: Pass,
@@ -27,12 +27,12 @@ export function prepareToGoBack(
   const [from, to] = [readEtcdVersion(etcdOf(pass, seat)), readEtcdVersion(etcd)];
   if (from === null || to === null || to.minor >= from.minor || to.minor < OLDEST_PREPARED) return null;
   if (membership === null) return whyMembersUnknown(pass);
-  const waits = `etcd prepares the cluster to go back to ${nameOf(to)}`;
+  const waits = `etcd is preparing the cluster for a downgrade to ${nameOf(to)}`;
   const { speaker, witnesses } = membership;
   if (witnesses.some(({ probe }) => isAbove(probe.clusterVersion, to) && probe.downgradeTo === null)) {
     return orderDowngrade(pass, speaker.seat, nameOf(to)) ?? waits;
   }
-  // The cluster version has not followed that of the members yet, up or down.
+  // Wait while the cluster version is still adjusting after an upgrade or after enabling the downgrade.
   const isRising = witnesses.every(({ probe }) => isAbove(probe.version, to) && probe.downgradeTo === null);
   const isFalling = witnesses.some(
     ({ probe }) => isAbove(probe.clusterVersion, to) || isAbove(probe.storageVersion, to),
@@ -41,18 +41,20 @@ export function prepareToGoBack(
 }
 
 /**
- * Cancels a downgrade that the roll-out does not want any more.
- * @returns what is waited for; `null`: nothing.
+ * Cancels an enabled downgrade if the rollout no longer targets the older version.
+ * @returns why the rollout must wait, or `null` if it can continue.
  */
 export function cancelGoingBack(pass: Pass, membership: Membership | null, etcd: string | null): Objection {
   const wanted = readEtcdVersion(etcd);
   const prepared = membership?.witnesses.find(({ probe }) => probe.downgradeTo !== null);
   const to = readEtcdVersion(prepared?.probe.downgradeTo ?? null);
   if (membership === null || wanted === null || to === null || to.minor >= wanted.minor) return null;
-  return orderDowngrade(pass, membership.speaker.seat, null) ?? `etcd cancels the downgrade to ${nameOf(to)}`;
+  return (
+    orderDowngrade(pass, membership.speaker.seat, null) ?? `etcd is cancelling the downgrade to ${nameOf(to)}`
+  );
 }
 
-/** Reports a downgrade that was enabled and is not continued. */
+/** Reports a downgrade that is enabled in etcd although no rollout is in progress. */
 export function reportLeftDowngrade(pass: Pass): void {
   const left = witnessesOf(pass).find(({ probe }) => {
     const to = readEtcdVersion(probe.downgradeTo);
@@ -63,23 +65,22 @@ export function reportLeftDowngrade(pass: Pass): void {
     pass,
     'downgrade-enabled',
     null,
-    `etcd is prepared to go back to ${left.probe.downgradeTo}, and no member is updated: ` +
-      '`etcd-mesos update start` brings the members to the etcd of the options',
+    `a downgrade to etcd ${left.probe.downgradeTo} is enabled, but no update is in progress; ` +
+      'run `etcd-mesos update start` to roll out the configured etcd version',
   );
 }
 
 function orderDowngrade(pass: Pass, seat: DraftSeat, to: string | null): Objection {
-  const users = objectionByAuthentication(pass);
-  if (users !== null) return users;
-  // A supervisor that does not report this field is of a release that does not know the order.
+  const authObjection = objectionByAuthentication(pass);
+  if (authObjection !== null) return authObjection;
+  // A supervisor that does not report `program` is too old to support the `downgrade` order.
   if ((freshStatus(pass, seat)?.program ?? null) === null) {
     return (
-      `the supervisor of ${seat.slot} is of an older etcd-mesos that cannot ask etcd to go back: ` +
-      'first update the members to this etcd-mesos with the etcd that they run'
+      `the supervisor of ${seat.slot} is too old to support etcd downgrades; ` +
+      'first update the members to this etcd-mesos release without changing their etcd version'
     );
   }
-  const reason =
-    to === null ? 'its members are to stay on their minor' : 'its members are to go back a minor';
+  const reason = to === null ? 'the downgrade is no longer wanted' : 'downgrading by one minor version';
   order(pass, seat, { kind: 'downgrade', args: { to } }, reason);
   return null;
 }

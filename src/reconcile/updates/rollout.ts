@@ -35,27 +35,26 @@ import {
 } from './update-target.ts';
 
 /*
- * Brings running members to what the options ask for: one after the other, the leader last. The next one follows only
- * after the whole cluster has been well for a while, and none follows after a failure.
+ * Rolls out the configured tarball, options and resources one member at a time, leader last. The entire cluster must be
+ * healthy for a short time before each member is updated. The rollout stops after a failure.
  */
 
 /**
- * How long the whole cluster has to be well between two members. For five seconds after a member has returned, etcd
- * does not count on it and refuses changes of the member list.
+ * How long the entire cluster must be healthy before the next member is updated. etcd rejects membership changes for
+ * five seconds after a member reconnects.
  */
 const STEADY_MS = 6_000;
-/** An updated member counts as failed after this many tasks that ended soon after their launch. */
+/** A member's update fails after this many failed launches. */
 const QUICK_ENDS_MAX = 5;
 
-/** A roll-out that begins now. */
 export function newRollout(
   pass: Pass,
-  of: Pick<Rollout, 'scope' | 'by' | 'forced' | 'canary'>,
+  settings: Pick<Rollout, 'scope' | 'by' | 'forced' | 'canary'>,
 ): Draft<Rollout> {
   return {
     id: `rollout-${pass.seen.freshId}`,
     target: structuredClone(targetOf(pass.spec)),
-    ...of,
+    ...settings,
     openedAtMs: pass.seen.wallMs,
     step: null,
     noRoom: [],
@@ -64,7 +63,7 @@ export function newRollout(
   };
 }
 
-/** Takes the next step of the roll-out. Runs only when the cluster has formed. */
+/** Advances the rollout. Called only after the cluster has formed. */
 export function rollOut(pass: Pass, membership: Membership | null): void {
   followOptions(pass);
   const { rollout } = pass.record;
@@ -75,22 +74,22 @@ export function rollOut(pass: Pass, membership: Membership | null): void {
   finishStep(pass, membership, rollout);
   retryStep(pass, rollout);
   const cancelling = cancelGoingBack(pass, membership, etcdIn(rollout));
-  if (cancelling !== null) block(pass, 'update-waits', null, `no member is updated: ${cancelling}`);
+  if (cancelling !== null) block(pass, 'update-waits', null, `cannot update the members: ${cancelling}`);
   else if (rollout.step === null) beginStep(pass, membership, rollout);
   if (rollout.failed !== null) {
     const { slot, message } = rollout.failed;
-    const cure = 'continue the plan update to try again, or put the former options back';
-    block(pass, 'update-failed', slot, `the update stopped: ${message}; ${cure}`);
+    const hint = 'resume the update plan to retry, or restore the previous options';
+    block(pass, 'update-failed', slot, `the update stopped: ${message}; ${hint}`);
   }
   if (cancelling === null) closeRollout(pass, rollout);
 }
 
-/** The version of etcd that the roll-out brings; `null`: none, or it is unknown. */
+/** Returns the rollout's target etcd version, or `null` if it is unknown or the tarball is not being updated. */
 function etcdIn({ scope, target }: Draft<Rollout>): string | null {
   return scope === 'all' ? readPin(target.artifact).etcd : null;
 }
 
-// ---- what the options ask for ----
+// ---- configuration changes ----
 
 function followOptions(pass: Pass): void {
   const { record, spec } = pass;
@@ -98,7 +97,7 @@ function followOptions(pass: Pass): void {
   if (record.rollout !== null && !isSameTarget(record.rollout.target, target))
     replaceRollout(pass, record.rollout);
   if (record.rollout !== null || spec.updateStrategy !== 'serial') return;
-  // It is unknown what the members of an adopted cluster were launched with, so that waits for a command.
+  // Do not update an adopted cluster automatically, because the options that its members run with are unknown.
   if (record.epoch.source.kind === 'adopted') return;
   if (seatsToUpdate(record, target, 'options').length === 0) return;
   record.rollout = newRollout(pass, {
@@ -110,21 +109,21 @@ function followOptions(pass: Pass): void {
 }
 
 /**
- * The options have changed during a roll-out. Returning to the version that a member still has needs no command, so
- * that a failed update can be repaired that way. Another artifact waits for its own command.
+ * Handles a configuration change during a rollout. A rollback needs no confirmation if a member still runs that
+ * version, so that a failed update is easy to undo. Any other new tarball requires a new `update start`.
  */
 function replaceRollout(pass: Pass, before: Draft<Rollout>): void {
   const { record, spec } = pass;
   const target = targetOf(spec);
   withdrawStep(pass, before);
   dropForced(pass);
-  const isBack = record.seats.some((seat) => seat.lost === null && !isBehind(seat, target, 'all'));
-  const isAsked = isSameArtifact(before.target.artifact, target.artifact) || isBack;
-  if (spec.updateStrategy === 'canary' && !isBack) {
+  const isRollback = record.seats.some((seat) => seat.lost === null && !isBehind(seat, target, 'all'));
+  const isApproved = isSameArtifact(before.target.artifact, target.artifact) || isRollback;
+  if (spec.updateStrategy === 'canary' && !isRollback) {
     record.rollout = null;
     return;
   }
-  const scope = before.scope === 'all' && isAsked ? 'all' : 'options';
+  const scope = before.scope === 'all' && isApproved ? 'all' : 'options';
   record.rollout = newRollout(pass, { scope, by: before.by, forced: before.forced, canary: 'none' });
 }
 
@@ -133,20 +132,20 @@ function dropForced({ record }: Pass): void {
   record.plans.forced = record.plans.forced.filter(({ plan }) => plan !== 'update');
 }
 
-/** Cancels what was planned for a member, if that has not begun. */
+/** Cancels a member's planned update if it has not started yet. */
 export function withdrawStep(pass: Pass, { step }: Draft<Rollout>): void {
   const { disruption, intent } = pass.record;
   if (disruption?.kind === 'update' && !disruption.begun) pass.record.disruption = null;
   const seat = step === null ? undefined : seatById(pass, step.seat);
-  const isGoing = intent?.committed === true && intent.remove?.seat === seat?.id;
-  if (seat?.lost?.cause === 'moved' && !isGoing) takeBack(seat);
+  const isBeingRemoved = intent?.committed === true && intent.remove?.seat === seat?.id;
+  if (seat?.lost?.cause === 'moved' && !isBeingRemoved) takeBack(seat);
 }
 
-// ---- one member ----
+// ---- updating one member ----
 
 function finishStep(pass: Pass, membership: Membership | null, rollout: Draft<Rollout>): void {
   const { step } = rollout;
-  if (isWell(pass, membership)) {
+  if (isClusterHealthy(pass, membership)) {
     rollout.steadyMs = Math.min(STEADY_MS, rollout.steadyMs + pass.seen.elapsedMs);
   } else if (rollout.steadyMs > 0) rollout.steadyMs = 0;
   if (step === null) return;
@@ -171,7 +170,7 @@ function isPinnedBehind(seat: Seat, { target, scope }: Draft<Rollout>): boolean 
   return options || (artifact && scope === 'all');
 }
 
-/** The disruption of this seat that belongs to the roll-out. */
+/** Returns the seat's disruption if the rollout started it. */
 function ownDisruption(pass: Pass, seatId: string): Pass['record']['disruption'] {
   const { disruption } = pass.record;
   return disruption?.kind === 'update' && disruption.seat === seatId ? disruption : null;
@@ -182,7 +181,7 @@ function awaitMember(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat | unde
   const disruption = step === null ? null : ownDisruption(pass, step.seat);
   if (step === null || disruption === null || !disruption.begun || rollout.failed !== null) return;
   const status = seat === undefined ? null : freshStatus(pass, seat);
-  // It answers, and hides whether it is level with the leader: that is no failure.
+  // Do not time out while authentication prevents checking whether the member has caught up.
   if (status !== null && hidesStatus(status)) return;
   step.waitedMs += pass.seen.elapsedMs;
   const message = failureOf(pass, step.waitedMs, seat, disruption.task);
@@ -197,18 +196,19 @@ function failureOf(
 ): string | null {
   if (seat === undefined) return null;
   const status = freshStatus(pass, seat);
-  const said = seat.taskEnd?.message || seat.taskEnd?.state || status?.problem || 'its etcd does not serve';
+  const detail =
+    seat.taskEnd?.message || seat.taskEnd?.state || status?.problem || 'etcd is not serving clients';
   if (seat.task !== oldTask && seat.quickEnds >= QUICK_ENDS_MAX) {
-    return `its task ended ${seat.quickEnds} times soon after its launch: ${said}`;
+    return `the task terminated ${seat.quickEnds} times shortly after launch: ${detail}`;
   }
   if (waitedMs < pass.spec.updateStepTimeoutMs) return null;
-  return `it did not serve again in ${Math.round(waitedMs / 1000)} s: ${said}`;
+  return `the member did not become healthy within ${Math.round(waitedMs / 1000)} s: ${detail}`;
 }
 
-/** The options have changed while an updated member has not returned: it is updated again. */
+/** Updates a member again if the configuration changed while the member was still down from its previous update. */
 function retryStep(pass: Pass, rollout: Draft<Rollout>): void {
   const { disruption } = pass.record;
-  // A roll-out that has replaced another one has no step yet.
+  // A disruption without a step was inherited from the previous rollout.
   if (disruption?.kind !== 'update' || !disruption.begun || rollout.step !== null) return;
   const seat = seatById(pass, disruption.seat);
   if (seat === undefined || isPaused(pass.record, 'update')) return;
@@ -218,7 +218,7 @@ function retryStep(pass: Pass, rollout: Draft<Rollout>): void {
   pass.record.disruption = null;
   seat.quickEnds = 0;
   openUpdate(pass, rollout, seat);
-  // A task that has ended already only has to be launched with the new version.
+  // If the task has already terminated, it only needs to be relaunched with the new version.
   const reopened = ownDisruption(pass, seat.id);
   if (reopened !== null && seat.taskEnd !== null) reopened.begun = true;
 }
@@ -234,7 +234,7 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
   if (seat === undefined) return;
   const objection = objectionToTarget(pass, rollout.target);
   if (rollout.scope === 'all' && objection !== null) {
-    block(pass, 'update-refused', null, `no member is updated: ${objection}`);
+    block(pass, 'update-refused', null, `cannot update the members: ${objection}`);
     return;
   }
   if (rollout.failed !== null) return;
@@ -249,7 +249,7 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
       pass,
       'update-waits',
       seat.slot,
-      `its update waits until the whole cluster has been well for a while`,
+      `waiting for the entire cluster to be healthy and stable before updating this member`,
     );
     return;
   }
@@ -262,17 +262,17 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
     (needsMove(seat, rollout) ? objectionByAuthentication(pass) : null) ??
     (rollout.forced ? obstacleToDisturb(pass, seat) : objectionToDisturb(pass, membership, seat));
   if (obstacle !== null) {
-    block(pass, 'update-waits', seat.slot, `its update waits: ${obstacle}`);
+    block(pass, 'update-waits', seat.slot, `cannot update this member yet: ${obstacle}`);
     return;
   }
   rememberFull(pass, rollout, seat);
   rollout.step = { slot: seat.slot, seat: seat.id, waitedMs: 0 };
   if (needsMove(seat, rollout)) {
-    giveUp(seat, { cause: 'moved', message: `${seat.hostname} cannot give it what the update asks for` });
+    giveUp(seat, { cause: 'moved', message: `the member cannot be updated in place on ${seat.hostname}` });
   } else openUpdate(pass, rollout, seat);
 }
 
-/** Updates a member immediately, whatever else was planned for it: it serves nobody. */
+/** Updates a crash-looping member immediately, overriding any other disruption planned for it. */
 function updateUnstartable(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   rollout.step = { slot: seat.slot, seat: seat.id, waitedMs: 0 };
   openUpdate(pass, rollout, seat);
@@ -285,7 +285,7 @@ function openUpdate(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void 
   openDisruption(pass, seat, { kind: 'update', by, forced, reason: describeUpdate(seat, rollout) });
 }
 
-/** Members that still have to be updated, except those that an operator keeps as they are. */
+/** Returns the seats that still need the update, except those that an operator has skipped. */
 function seatsLeft(pass: Pass, { target, scope }: Draft<Rollout>): DraftSeat[] {
   return seatsToUpdate(pass.record as ClusterRecord, target, scope)
     .map(({ id }) => seatById(pass, id) as DraftSeat)
@@ -293,8 +293,8 @@ function seatsLeft(pass: Pass, { target, scope }: Draft<Rollout>): DraftSeat[] {
 }
 
 /**
- * The next member whose etcd can never start again, and that gets another release of the same minor. It is updated
- * first: the cluster is not well while it is down, so the update would wait forever.
+ * Finds a crash-looping member that is due for a new tarball with the same etcd minor version. Such a member is updated
+ * first, because the rollout would otherwise wait forever for the cluster to become healthy.
  */
 function nextUnstartable(
   pass: Pass,
@@ -303,12 +303,12 @@ function nextUnstartable(
 ): DraftSeat | undefined {
   const { intent, disruption } = pass.record;
   const { scope, target } = rollout;
-  // Without a quorum a change of the member list cannot continue, and the update does not wait for it.
+  // Wait for a membership change only if there is a quorum, because the change cannot finish without one.
   if (scope !== 'all' || (membership !== null && intent !== null)) return undefined;
   return seatsLeft(pass, rollout).find(
     (seat) =>
       (disruption === null || disruption.seat === seat.id) &&
-      // In a sandbox the data would end with the task.
+      // Restarting a task with sandbox storage would destroy its data.
       seat.storage === 'persistent' &&
       seat.data?.started === true &&
       !isSameArtifact(seat.pinned.artifact, target.artifact) &&
@@ -324,8 +324,8 @@ function nextSeat(pass: Pass, membership: Membership | null, rollout: Draft<Roll
   return seatsLeft(pass, rollout).toSorted((one, other) => leads(one) - leads(other))[0];
 }
 
-/** Every wanted member serves, and no change is open. */
-function isWell(pass: Pass, membership: Membership | null): boolean {
+/** Whether the cluster is at full size, all members are healthy, and no change is in progress. */
+function isClusterHealthy(pass: Pass, membership: Membership | null): boolean {
   const { intent, disruption, seats, size } = pass.record;
   if (membership === null || intent !== null || disruption !== null) return false;
   const { voters } = membership.set;
@@ -337,7 +337,7 @@ function isWell(pass: Pass, membership: Membership | null): boolean {
   );
 }
 
-/** In a sandbox the data ends with the task. */
+/** Whether the update requires a new seat. Sandbox storage always does, because a restart destroys its data. */
 function needsMove(seat: DraftSeat, rollout: Draft<Rollout>): boolean {
   const { disk } = differenceOf(seat, rollout.target);
   return seat.storage === 'sandbox' || disk || rollout.noRoom.includes(seat.id);

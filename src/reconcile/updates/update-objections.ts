@@ -7,7 +7,7 @@ import type { Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { objectionToVersion } from '../versions/etcd-upgrades.ts';
 
-/** Why members may not be updated to this artifact; `null`: they may, or run it already. */
+/** Returns why the members cannot be updated to the target tarball, or `null` if the update is allowed. */
 export function objectionToTarget(pass: Pass, target: Target): string | null {
   const { etcd } = readPin(target.artifact);
   for (const seat of pass.record.seats) {
@@ -24,13 +24,13 @@ export function objectionToTarget(pass: Pass, target: Target): string | null {
   return objectionToMixing(pass, etcd);
 }
 
-/** The first minor of etcd 3 whose members send each other hashes of passwords. */
+/** The first etcd 3 minor version that replicates passwords as hashes. */
 const FIRST_WITH_HASHES = 5;
 
 /**
- * If a password is changed through a member of 3.5, members of 3.4 store an empty one. So while authentication is on,
- * no member may be the first to change from one to the other. When they are mixed already, the update continues,
- * because that ends the danger sooner.
+ * If a password is changed through an etcd 3.5 member, 3.4 members store an empty password. An update between these
+ * versions must therefore not start while authentication is enabled. If the cluster already runs both versions, the
+ * update continues, because finishing it removes the risk.
  */
 function objectionToMixing(pass: Pass, etcd: string | null): Objection {
   const hashes = (version: string | null): boolean | null => {
@@ -41,10 +41,10 @@ function objectionToMixing(pass: Pass, etcd: string | null): Objection {
   const present = pass.record.seats.map((seat) => hashes(etcdOf(pass, seat)));
   const isFirst = wanted !== null && present.includes(!wanted) && !present.includes(wanted);
   if (!isFirst || objectionByAuthentication(pass) === null) return null;
-  const on = 'etcd’s authentication is on, ';
+  const on = 'etcd authentication is enabled, ';
   return wanted
-    ? `${on}and while members of 3.4 and 3.5 are mixed a password that is changed becomes empty: turn it off ` +
-        '(`etcdctl auth disable`), update, and change no user before all members are updated; then turn it on again'
-    : `${on}and 3.4 takes the passwords in the log of 3.5 for empty ones: turn it off (\`etcdctl auth disable\`), ` +
-        'delete all users, update, and create them again';
+    ? `${on}and passwords changed in a mixed 3.4/3.5 cluster become empty. Disable authentication ` +
+        '(`etcdctl auth disable`), update all members without changing any users, then enable it again'
+    : `${on}and etcd 3.4 reads passwords in a 3.5 log as empty. Disable authentication (\`etcdctl auth disable\`), ` +
+        'delete all users, run the update, then recreate the users';
 }

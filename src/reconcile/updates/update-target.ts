@@ -6,7 +6,7 @@ import type { Spec } from '../observation.ts';
 import { slotsOf } from '../pass.ts';
 import { isSameOptions } from '../versions/artifacts.ts';
 
-/* What the options ask for, and what an update changes on a seat. */
+/* Compares seats with the configured tarball, etcd options and resources. */
 
 export type RolloutScope = Rollout['scope'];
 
@@ -14,13 +14,13 @@ export function targetOf({ artifact, etcd, resources }: Spec): Target {
   return { artifact, etcd, resources };
 }
 
-/** What differs between a seat and the options. */
+/** The ways in which a seat differs from the target configuration. */
 export interface Difference {
   readonly artifact: boolean;
   readonly options: boolean;
-  /** CPU or memory: its agent may have enough. */
+  /** CPU or memory differs. The seat can be resized in place if its agent has capacity. */
   readonly share: boolean;
-  /** A larger volume, which needs another seat. A smaller one is not worth a move. */
+  /** The volume must grow, which requires a new seat. A smaller target size is ignored. */
   readonly disk: boolean;
 }
 
@@ -34,7 +34,7 @@ export function differenceOf(seat: Seat, target: Target): Difference {
   };
 }
 
-/** As Mesos compares them: in thousandths. */
+/** Compares to three decimal places, as Mesos does. */
 function isSameAmount(one: number, other: number): boolean {
   return Math.round(one * 1000) === Math.round(other * 1000);
 }
@@ -44,7 +44,6 @@ export function isBehind(seat: Seat, target: Target, scope: RolloutScope): boole
   return options || share || disk || (artifact && scope === 'all');
 }
 
-/** The seats of members that have to be updated. */
 export function seatsToUpdate(record: ClusterRecord, target: Target, scope: RolloutScope): readonly Seat[] {
   const slots = slotsOf(record.size);
   return record.seats.filter(
@@ -54,7 +53,7 @@ export function seatsToUpdate(record: ClusterRecord, target: Target, scope: Roll
 
 export const stepName = (slot: string): string => `${slot}:[server]`;
 
-/** The operator's command to keep the member of this slot as it is. */
+/** Returns the operator's request to skip updating this slot, if there is one. */
 export function forcedStep(
   { plans }: ClusterRecord,
   slot: string,
@@ -72,15 +71,15 @@ export function isSameTarget(one: Target, other: Target): boolean {
   );
 }
 
-/** What changes, for people. */
+/** Describes for operators what the update changes on this seat. */
 export function describeUpdate(seat: Seat, { target, scope }: Pick<Rollout, 'target' | 'scope'>): string {
   const { artifact, options, share, disk } = differenceOf(seat, target);
   const parts = [
     ...(artifact && scope === 'all'
       ? [`${describeArtifact(seat.pinned.artifact)} becomes ${describeArtifact(target.artifact)}`]
       : []),
-    ...(options ? ['other options of etcd'] : []),
-    ...(share || disk ? ['other resources'] : []),
+    ...(options ? ['changed etcd options'] : []),
+    ...(share || disk ? ['changed resources'] : []),
   ];
   return parts.length === 0 ? 'the update' : parts.join(', ');
 }

@@ -7,28 +7,25 @@ import { type Draft, type DraftSeat, type Pass, seatsOf } from '../pass.ts';
 import { objectionToVersion } from './etcd-upgrades.ts';
 import { lacksFull, objectionToSubstitute } from './upgrade-backup.ts';
 
-/*
- * What tasks are launched with: the version that is pinned to their seat. A newer scheduler does not update members by
- * itself; a roll-out does.
- */
+/* Tasks are launched with the version pinned to their seat. Upgrading the scheduler does not update the members. */
 
 export interface Launchable {
   readonly run: Pinned;
-  /** Why it is not the pinned version; `null`: it is. */
+  /** The reason for substituting another version, or `null` if the pinned version is used. */
   readonly instead: string | null;
 }
 
-/** What can be launched for a pinned version, or why nothing can. */
+/** Returns the pinned version or a safe substitute. Returns an objection if neither is available. */
 export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly objection: string } {
   const { spec } = pass;
-  const present = { artifact: spec.artifact, etcd: pinned.etcd };
-  if (isSameArtifact(pinned.artifact, spec.artifact)) return { run: present, instead: null };
+  const current = { artifact: spec.artifact, etcd: pinned.etcd };
+  if (isSameArtifact(pinned.artifact, spec.artifact)) return { run: current, instead: null };
   const pin = readPin(pinned.artifact);
   if (pin.source !== null && pin.source.from !== 'scheduler') return { run: pinned, instead: null };
   if (spec.kept.has(sha256Of(pin) ?? '')) return { run: pinned, instead: null };
-  // Earlier releases launched what they had, and did not record what that was.
-  if (pin.source === null) return { run: present, instead: null };
-  const missing = `this scheduler does not have ${describeArtifact(pinned.artifact)}, which its member ran`;
+  // Older releases did not record the tarball's source and always launched the scheduler's current tarball.
+  if (pin.source === null) return { run: current, instead: null };
+  const missing = `this scheduler does not have ${describeArtifact(pinned.artifact)}, which the member was running`;
   const { etcd } = readPin(spec.artifact);
   const step = {
     from: pin.etcd,
@@ -38,15 +35,16 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
     isUpdate: false,
   };
   const objection = objectionToVersion(step) ?? objectionToSubstitute(pass, pin.etcd, etcd);
-  if (objection === null) return { run: present, instead: missing };
+  if (objection === null) return { run: current, instead: missing };
   const other = describeArtifact(spec.artifact);
-  const cure = 'copy the directory artifacts of the state directory from the machine that packed it';
-  return { objection: `${missing}, and ${other} may not take its place: ${objection}; ${cure}` };
+  const hint =
+    'copy the artifacts directory from the state directory of the scheduler that built the tarball';
+  return { objection: `${missing}, and ${other} cannot be used instead: ${objection}; ${hint}` };
 }
 
 /**
- * The version for a new seat of a slot: that of the slot's member, unless an update failed there; or else that of most
- * other members; or else the present one.
+ * Chooses the version for a new seat. Prefers the version of the slot's existing member, unless its update failed.
+ * Falls back to the most common version among the other members, and then to the configured version.
  */
 export function pinnedForSlot(pass: Pass, slot: string): Pinned {
   const { seats, rollout } = pass.record;
@@ -76,7 +74,7 @@ export interface Run {
   readonly resources: Seat['resources'];
 }
 
-/** What the next task of a seat is launched with: what it has, or what the roll-out that has ended its task brings. */
+/** Returns the version and resources for the seat's next task. They change only if a rollout stopped the task. */
 export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
   const { rollout, disruption } = pass.record;
   const same = { pinned: seat.pinned, resources: seat.resources };
@@ -86,7 +84,7 @@ export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
   return updatedRun(pass, rollout, seat);
 }
 
-/** The same for a new seat of a slot, if the roll-out moves its member; `null`: it does not. */
+/** Returns the version and resources for a member that the rollout is moving, or `null` if it is not being moved. */
 export function runOfMovedMember(pass: Pass, slot: string): Run | null {
   const { rollout } = pass.record;
   const old = pass.record.seats.find((seat) => seat.slot === slot && seat.lost?.cause === 'moved');
@@ -97,7 +95,7 @@ export function runOfMovedMember(pass: Pass, slot: string): Run | null {
 function updatedRun(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): Run {
   const { target, scope } = rollout;
   const { cpus, memMb } = target.resources;
-  // The command for another artifact may arrive while a member is down only for its options.
+  // A tarball update may be requested while the member is already restarting, so check for the full backup here too.
   const bringsArtifact = scope === 'all' && !lacksFull(pass, rollout, seat);
   return {
     pinned: { artifact: bringsArtifact ? target.artifact : seat.pinned.artifact, etcd: target.etcd },

@@ -2,25 +2,22 @@ import { type EtcdVersion, readEtcdVersion, refusalOf } from '../../protocol/etc
 import type { UpgradeFull } from '../../protocol/record/cluster-record.ts';
 
 /**
- * Which versions of etcd a member may change between. etcd is upgraded one minor at a time, member by member, and its
- * cluster version follows when every member runs the newer one. From then on no member goes back before the cluster was
- * prepared for it.
+ * Rules for changing a member's etcd version. etcd is upgraded one minor version at a time. The cluster version rises
+ * once every member runs the new version. After that, a downgrade must be enabled before any member is rolled back.
  */
 
-/**
- * By the minor of etcd 3 to upgrade to: the oldest patch release of the minor below from which that is safe, and why.
- */
+/** The minimum patch release required before a minor upgrade, keyed by the target etcd 3 minor version. */
 const OLDEST_PATCH_BELOW: Readonly<Record<number, { readonly patch: number; readonly why: string }>> = {
-  6: { patch: 26, why: 'members that were removed may come back' },
+  6: { patch: 26, why: 'removed members may reappear' },
 };
 
-/** The first patch release of 3.4 whose members can join a cluster of 3.5. */
-const FIRST_3_4_TO_GO_BACK_TO = 32;
+/** The first etcd 3.4 patch release that can join a 3.5 cluster. */
+const MIN_3_4_DOWNGRADE_PATCH = 32;
 
-/** Whether the members of a cluster of that version can go back to the other one, one by one and with their data. */
-function canGoBack(cluster: EtcdVersion, to: EtcdVersion): boolean {
+/** Whether etcd supports a rolling downgrade from version `cluster` to version `to`. */
+function canDowngrade(cluster: EtcdVersion, to: EtcdVersion): boolean {
   if (to.minor !== cluster.minor - 1) return false;
-  return cluster.minor > 5 || (cluster.minor === 5 && to.patch >= FIRST_3_4_TO_GO_BACK_TO);
+  return cluster.minor > 5 || (cluster.minor === 5 && to.patch >= MIN_3_4_DOWNGRADE_PATCH);
 }
 
 /** `false` if one of the versions is unknown. */
@@ -29,64 +26,69 @@ export function goesUpMinor(from: string | null, to: string | null): boolean {
   return old !== null && next !== null && old.major === next.major && old.minor < next.minor;
 }
 
-/** Up or down; `false` if one of the versions is unknown. */
+/** Whether the minor versions differ. Returns `false` if either version is unknown. */
 export function changesMinor(from: string | null, to: string | null): boolean {
   return goesUpMinor(from, to) || goesUpMinor(to, from);
 }
 
 export interface EtcdStep {
-  /** What the member runs, or ran last; `null`: unknown. */
+  /** The etcd version that the member runs or last ran, or `null` if unknown. */
   readonly from: string | null;
-  /** What it is to run; `null`: unknown. */
+  /** The target etcd version, or `null` if unknown. */
   readonly to: string | null;
-  /** etcd's cluster version, as `3.5.0`; `null`: unknown, then it may be that of `from`. */
+  /** etcd's cluster version, such as `3.5.0`. If `null`, the cluster version is assumed to equal `from`. */
   readonly cluster: string | null;
-  /** The backup from before the upgrade; `null`: there is none. */
+  /** The full backup taken before the upgrade, or `null` if there is none. */
   readonly full: UpgradeFull | null;
-  /** An update, which prepares the cluster to go back; otherwise the member is to be started immediately. */
+  /** `true` for a rollout, which can enable a downgrade first. `false` if the member must start immediately. */
   readonly isUpdate: boolean;
 }
 
-/** Why a member must not change from one version to the other, and what to do instead; `null`: it may. */
+/** Returns why the version change is not allowed and what to do instead, or `null` if it is allowed. */
 export function objectionToVersion(step: EtcdStep): string | null {
   const [from, to] = [readEtcdVersion(step.from), readEtcdVersion(step.to)];
   if (to === null) {
-    return 'it is not known which etcd is in it: say it with --artifact-etcd-version';
+    return 'the etcd version in the tarball is unknown; specify it with --artifact-etcd-version';
   }
   const refusal = refusalOf(step.to);
-  // A member that runs it already may get it again, with another etcd-mesos.
+  // Allow a defective etcd version if the member already runs it, so that etcd-mesos itself can still be updated.
   if (refusal !== null && step.to !== step.from) return refusal;
   if (from === null) return null;
   const cluster = readEtcdVersion(step.cluster) ?? from;
   const name = (minor: number): string => `${to.major}.${minor}`;
-  if (to.major !== from.major) return `etcd does not go from ${step.from} to ${step.to}`;
+  if (to.major !== from.major) return `etcd cannot be updated from ${step.from} to ${step.to}`;
   if (to.minor < cluster.minor) {
-    if (step.isUpdate && canGoBack(cluster, to)) return null;
+    if (step.isUpdate && canDowngrade(cluster, to)) return null;
     if (step.isUpdate && to.minor < cluster.minor - 1) {
-      return `etcd goes back one minor at a time: first to ${name(cluster.minor - 1)}`;
+      return `etcd must be downgraded one minor version at a time; first downgrade to ${name(cluster.minor - 1)}`;
     }
     const other =
-      to.minor === 4 ? `. ${name(4)}.${FIRST_3_4_TO_GO_BACK_TO} and later can take over the data` : '';
+      to.minor === 4
+        ? `. Alternatively, use etcd ${name(4)}.${MIN_3_4_DOWNGRADE_PATCH} or later, which can read the existing data`
+        : '';
     return (
-      `the cluster's version is ${name(cluster.minor)} by now, and etcd ${step.to} does not serve it: ` +
-      `a downgrade takes a backup of before, restored with that version${wayBack(step.full, to)}${other}`
+      `the cluster version is already ${name(cluster.minor)}, which etcd ${step.to} does not support. ` +
+      `To downgrade, restore a pre-upgrade backup with the older etcd version${restoreHint(step.full, to)}${other}`
     );
   }
   if (to.minor > from.minor + 1) {
-    return `etcd goes up one minor at a time: first to ${name(from.minor + 1)}, then to ${step.to}`;
+    return `etcd must be upgraded one minor version at a time: first to ${name(from.minor + 1)}, then to ${step.to}`;
   }
   if (to.minor > cluster.minor + 1) {
-    return `the cluster's version is still ${name(cluster.minor)}: it rises once all members run ${name(cluster.minor + 1)}`;
+    return `the cluster version is still ${name(cluster.minor)}; all members must first run ${name(cluster.minor + 1)}`;
   }
   const floor = OLDEST_PATCH_BELOW[to.minor];
   if (floor !== undefined && to.minor === from.minor + 1 && from.patch < floor.patch) {
     const least = `${name(from.minor)}.${floor.patch}`;
-    return `from ${step.from} to ${step.to} ${floor.why}: first to ${least} or a later ${name(from.minor)}`;
+    return (
+      `${floor.why} after an upgrade from ${step.from} to ${step.to}; ` +
+      `first upgrade to ${least} or a later ${name(from.minor)} release`
+    );
   }
   return null;
 }
 
-function wayBack(full: UpgradeFull | null, to: EtcdVersion): string {
+function restoreHint(full: UpgradeFull | null, to: EtcdVersion): string {
   if (full === null || readEtcdVersion(full.etcd)?.minor !== to.minor) return '';
-  return `: etcd-mesos restore --to ${new Date(full.atMs).toISOString()}, when a full of etcd ${full.etcd} was taken`;
+  return `: etcd-mesos restore --to ${new Date(full.atMs).toISOString()} (the full backup of etcd ${full.etcd})`;
 }

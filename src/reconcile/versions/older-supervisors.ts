@@ -5,35 +5,35 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import { etcdOf } from '../members/membership.ts';
 import { type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
 
-/** A task that has not ended by then, or that ran the same version again, is ended once more. */
-const AGAIN_MS = 600_000;
+/** If the old supervisor is still running this long after launch, its task is killed again. */
+const RETRY_MS = 600_000;
 
 /**
- * Supervisors of the previous release report every unknown file in etcd's data directory as damage, even files that
- * etcd leaves there after a power failure. Then the member is down although its data may be sound. Its task is ended,
- * and the next one runs this release, with an etcd of the same minor.
- * @returns what is done about it, for people; `null`: its supervisor is not of that release.
+ * Supervisors of the previous release report any unknown file in etcd's data directory as corruption, including files
+ * that etcd leaves behind after a power failure. The member then stays down although its data may be intact. This
+ * function restarts the task with the current release, provided that the etcd minor version is the same.
+ * @returns a message for operators, or `null` if the supervisor is not affected.
  */
 export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: MemberStatus): string | null {
   if (status.dataProblem !== 'corrupt' || status.portsTaken !== undefined) return null;
   const { artifact } = pass.spec;
   const [before, present] = [etcdOf(pass, seat), readPin(artifact).etcd];
   if (!mayStandIn(before, present)) {
-    const other = `${describeArtifact(artifact)} may not take the place of its etcd ${before ?? '(unknown)'}`;
-    return `its supervisor is of an older release, which takes files of etcd for damage, and ${other}`;
+    const other = `${describeArtifact(artifact)} cannot replace etcd ${before ?? '(unknown)'}`;
+    return `the supervisor is from an older release that mistakes some etcd files for corruption, and ${other}`;
   }
   const isDue =
-    !isSameArtifact(seat.pinned.artifact, artifact) || pass.seen.wallMs - seat.launchedAtMs >= AGAIN_MS;
+    !isSameArtifact(seat.pinned.artifact, artifact) || pass.seen.wallMs - seat.launchedAtMs >= RETRY_MS;
   if (isDue && evidenceOf(pass, seat.task)?.kind === 'alive') {
     seat.pinned.artifact = artifact;
     const { killGraceMs: graceMs } = pass.spec;
-    const reason = 'its supervisor is of an older release, which takes files of etcd for damage';
+    const reason = 'the supervisor is from an older release that mistakes some etcd files for corruption';
     pass.actions.push({ kind: 'kill', task: seat.task, agentId: seat.agentId, graceMs, reason });
   }
-  return 'a supervisor of this release looks again';
+  return 'restarting the supervisor with the current release to check the data again';
 }
 
-/** The same minor version, and no older patch. */
+/** Whether `present` has the same minor version as `before` and the same or a newer patch version. */
 function mayStandIn(before: string | null, present: string | null): boolean {
   const [old, next] = [readEtcdVersion(before), readEtcdVersion(present)];
   if (old === null || next === null) return false;

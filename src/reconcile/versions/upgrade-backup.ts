@@ -6,27 +6,27 @@ import { block, type Draft, type DraftSeat, type Pass } from '../pass.ts';
 import { changesMinor, goesUpMinor } from './etcd-upgrades.ts';
 
 /*
- * If etcd cannot go back a minor, or an update fails, a backup of the old version is the way back. So if there is an
- * archive, a full backup is made and verified before the first member gets another minor.
+ * If an update fails or etcd cannot be downgraded, rolling back requires a backup from the old version. When an archive
+ * is configured, a full backup is therefore taken and verified before any member changes its minor version.
  */
 
-/** The step of the plan `update` that stands for this backup. */
+/** The name of the backup step in the `update` plan. */
 export const FULL_STEP = 'full-backup';
 
-/** The operator's command to continue without it; absent: there is none. */
+/** Returns the operator's request to skip the full backup, if there is one. */
 export function fullWaived({ plans }: ClusterRecord): ClusterRecord['plans']['forced'][number] | undefined {
   return plans.forced.find(({ plan, step }) => plan === 'update' && step === FULL_STEP);
 }
 
-/** When the full backup for a roll-out was complete; `null`: there is none yet, or no archive. */
+/** Returns when the rollout's full backup completed, or `null` if there is no such backup yet. */
 export function fullFor({ record, seen }: Pass, rollout: Pick<Rollout, 'id' | 'openedAtMs'>): number | null {
-  // Another scheduler may not know of it: one backup is enough for all members.
+  // Use the recorded backup, so that a scheduler that takes over during the rollout does not take a second one.
   if (record.upgradeFull?.rollout === rollout.id) return record.upgradeFull.atMs;
   const atMs = seen.archive?.verifiedFullAtMs ?? null;
   return atMs !== null && atMs >= rollout.openedAtMs ? atMs : null;
 }
 
-/** Records the full backup from before as the way back, if the member is about to get another minor. */
+/** Records the full backup as the rollback point if the member's etcd minor version is about to change. */
 export function rememberFull(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   const atMs = fullFor(pass, rollout);
   const etcd = etcdOf(pass, seat);
@@ -35,17 +35,16 @@ export function rememberFull(pass: Pass, rollout: Draft<Rollout>, seat: DraftSea
   pass.record.upgradeFull = { rollout: rollout.id, etcd, atMs };
 }
 
-/** Whether the member would run another minor of etcd; `false` if a version is unknown. */
+/** Whether the target changes the member's etcd minor version. Returns `false` if either version is unknown. */
 export function getsOtherMinor(pass: Pass, seat: DraftSeat, target: Target): boolean {
   return changesMinor(etcdOf(pass, seat), readPin(target.artifact).etcd);
 }
 
-/** Whether this roll-out brings the member another minor. One that only changes options does not. */
 function isMinorChanged(pass: Pass, { scope, target }: Draft<Rollout>, seat: DraftSeat): boolean {
   return scope === 'all' && getsOtherMinor(pass, seat, target);
 }
 
-/** Whether the member would get another minor before the full backup is there. */
+/** Whether the member's update must wait for a full backup because the etcd minor version changes. */
 export function lacksFull(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): boolean {
   if (pass.seen.archive === null || !isMinorChanged(pass, rollout, seat)) return false;
   return fullWaived(pass.record as ClusterRecord) === undefined && fullFor(pass, rollout) === null;
@@ -59,22 +58,22 @@ export function requestFull(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat
     pass,
     'waits-for-full',
     seat.slot,
-    `its ${change} to etcd ${etcd} waits for a full backup that is read back whole; to go on without one: ` +
+    `the ${change} to etcd ${etcd} is waiting for a verified full backup; to skip the backup, run ` +
       `etcd-mesos plan force-complete update etcd ${FULL_STEP}`,
   );
 }
 
 function wantFull(pass: Pass, rollout: Draft<Rollout> | null, change: string): void {
-  // By the clock of the scheduler that makes them: otherwise, after a clock jump or a change of schedulers, backups
-  // would be made again and again.
+  // Clamp the start time to this scheduler's clock. After a clock jump or failover, the start time could be in the
+  // future, and every new backup would be rejected as too old.
   if (rollout !== null) rollout.openedAtMs = Math.min(rollout.openedAtMs, pass.seen.wallMs);
   pass.fullWanted = `before ${change}`;
 }
 
 /**
- * Why a member may not run a newer minor in place of a version that is not available any more; `null`: it may. Requests
- * the full backup that it waits for. A backup that was verified since this scheduler started is from before, because
- * this scheduler brought the newer etcd.
+ * Checks whether a newer etcd minor version may replace a tarball that is no longer available. If a full backup is
+ * needed first, requests the backup and returns a message. Any backup verified since this scheduler started is valid
+ * for a rollback, because this scheduler introduced the newer etcd version.
  */
 export function objectionToSubstitute(pass: Pass, from: string | null, to: string | null): string | null {
   const { record, seen } = pass;
@@ -87,11 +86,11 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
   if (atMs === null) {
     wantFull(pass, rollout, `the upgrade to etcd ${to}`);
     return (
-      'it would go up a minor, which waits for a full backup that is read back whole; to go on without one: ' +
+      'a minor version upgrade requires a verified full backup first; to skip the backup, run ' +
       `etcd-mesos update start, then etcd-mesos plan force-complete update etcd ${FULL_STEP}`
     );
   }
-  // A backup that was made after a member was upgraded may be of the newer etcd.
+  // Record the backup only if no member has been upgraded yet, because it could otherwise come from the newer etcd.
   const isFirst = record.seats.every((seat) => !goesUpMinor(from, etcdOf(pass, seat)));
   if (from !== null && isFirst && record.upgradeFull?.atMs !== atMs) {
     record.upgradeFull = { rollout: rollout?.id ?? `substitute-${seen.freshId}`, etcd: from, atMs };
