@@ -10,7 +10,7 @@ function wholeWorld(size = 3, storage: Seat['storage'] = 'persistent'): SmallWor
   return world;
 }
 
-/** Ends every task, and reduces the record to what the labels of reservations contain. */
+/** Terminates every task and reduces the cluster record to the information in the reservation labels. */
 function forget(world: SmallWorld): void {
   const { seats, leaving } = world.record;
   const found = [...seats, ...leaving.map(({ seat }) => seat)];
@@ -46,7 +46,7 @@ function member(world: SmallWorld, seat: string): SmallMember {
   return found;
 }
 
-/** Etcd was never started there. */
+/** Makes the volume look as if etcd had never been started on it. */
 function unstart(one: SmallMember): void {
   one.phase = 'prepared';
   one.memberId = null;
@@ -81,7 +81,7 @@ describe('seats whose record was lost', () => {
     expect([...did(world, 'prepare'), ...did(world, 'place')]).toEqual([]);
   });
 
-  it('get a scheduler generation above all that their supervisors have accepted', () => {
+  it('get a higher scheduler generation than any that their supervisors have accepted', () => {
     const world = wholeWorld();
     forget(world);
     member(world, 'seat-2').fence = { epoch: 1, generation: 7 };
@@ -102,7 +102,7 @@ describe('seats whose record was lost', () => {
     expect([...did(world, 'start'), ...did(world, 'prepare'), ...did(world, 'place')]).toEqual([]);
   });
 
-  it('wait for the agents of the others if fewer than a quorum were found', () => {
+  it('wait for the remaining agents if fewer than a quorum of the members were found', () => {
     const world = wholeWorld();
     forget(world);
     world.record = { ...world.record, seats: world.record.seats.slice(0, 1) };
@@ -131,7 +131,7 @@ describe('seats whose record was lost', () => {
     expect(did(world, 'start')).toEqual([expect.stringContaining('start etcd-0')]);
   });
 
-  it('are expected in as many slots as --cluster-size says', () => {
+  it('are expected in as many slots as --cluster-size specifies', () => {
     const world = wholeWorld(1);
     forget(world);
     world.record = { ...world.record, size: 3 };
@@ -143,7 +143,7 @@ describe('seats whose record was lost', () => {
     expect(world.record.scaling).toBeNull();
   });
 
-  it('are started without one that does not answer, and that one is never prepared again', () => {
+  it('are started without an unresponsive seat, which is never prepared again', () => {
     const world = wholeWorld();
     forget(world);
     world.offered.delete('seat-3');
@@ -258,7 +258,7 @@ describe('two seats of one slot, whose record was lost,', () => {
     expectWhole(world);
   });
 
-  it('are started in the order of their logs, and the one that was removed is never started', () => {
+  it('are started longest log first, and the removed member is never started', () => {
     const world = moveUntil('nothing', (world) => world.record.leaving.length > 0);
     forget(world);
     const [removed, stays] = [member(world, 'seat-1'), member(world, 'seat-2')];
@@ -285,7 +285,7 @@ describe('two seats of one slot, whose record was lost,', () => {
     expect(world.record.seats.map(({ id }) => id)).toEqual(['seat-1', 'seat-2', 'seat-5']);
   });
 
-  it('wait for the one that does not answer until it counts as lost', () => {
+  it('wait for an unresponsive seat until it is declared lost', () => {
     const world = moveUntil('member-promote', isRunning);
     forget(world);
     world.listed = world.listed.filter(({ isLearner }) => !isLearner);

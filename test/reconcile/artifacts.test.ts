@@ -8,17 +8,21 @@ const kept = (...digits: readonly string[]): ReadonlyMap<string, string> =>
   new Map(digits.map((digit) => [digit.repeat(64), `http://scheduler/${digit}`]));
 
 /** A healthy cluster that runs `a`, and whose scheduler is restarted with `b`. */
-function upgraded(of: { readonly to: string; readonly has: readonly string[]; from?: string }): SmallWorld {
+function upgraded(options: {
+  readonly to: string;
+  readonly has: readonly string[];
+  from?: string;
+}): SmallWorld {
   const world = new SmallWorld();
-  const { from = '3.5.30' } = of;
+  const { from = '3.5.30' } = options;
   world.clusterVersion = from.replace(/\d+$/, '0');
   world.spec = { ...world.spec, artifact: served('a', from), kept: kept('a') };
   world.until(() => world.isWhole());
-  world.spec = { ...world.spec, artifact: served('b', of.to), kept: kept('b', ...of.has) };
+  world.spec = { ...world.spec, artifact: served('b', options.to), kept: kept('b', ...options.has) };
   return world;
 }
 
-test('a relaunched member keeps its tarball, even if the scheduler brings another', () => {
+test('a relaunched member keeps its tarball, even if the scheduler has a different one', () => {
   const world = upgraded({ to: '3.6.16', has: ['a'] });
   world.end('etcd-1', 'ended');
   world.until(() => world.seat('etcd-1').launches === 2);
@@ -46,13 +50,13 @@ describe('in a cluster with an archive', () => {
     return world;
   };
 
-  test('a missing tarball is replaced by the next minor version only after a full backup that was read back', () => {
+  test('a missing tarball is replaced by the next minor version only after a verified full backup', () => {
     const world = lacking();
     expect(world.seat('etcd-1').launches).toBe(1);
     expect(world.last?.fullWanted).toBe('before the upgrade to etcd 3.6.16');
-    const said = world.last?.blocked.find(({ code }) => code === 'artifact-missing')?.message;
-    expect(said).toContain('it would go up a minor, which waits for a full backup that is read back whole');
-    expect(said).toContain('copy the directory artifacts');
+    const messages = world.last?.blocked.find(({ code }) => code === 'artifact-missing')?.message;
+    expect(messages).toContain('a minor version upgrade requires a verified full backup first');
+    expect(messages).toContain('copy the artifacts directory');
     const atMs = world.nowMs;
     world.archive = { archivedRevision: '90', verifiedFullAtMs: atMs };
     world.until(() => world.seat('etcd-1').launches === 2);
@@ -85,7 +89,7 @@ describe('in a cluster with an archive', () => {
   });
 });
 
-test('a member is not launched with a tarball that skips a minor version or goes back', () => {
+test('a member is not launched with a tarball that skips a minor version or is a downgrade', () => {
   for (const [from, to] of [
     ['3.4.23', '3.6.16'],
     ['3.6.16', '3.5.30'],
@@ -95,7 +99,7 @@ test('a member is not launched with a tarball that skips a minor version or goes
     for (let steps = 0; steps < 20; steps += 1) world.step();
     expect(world.seat('etcd-1').launches).toBe(1);
     expect(world.last?.blocked.find(({ code }) => code === 'artifact-missing')?.message).toContain(
-      'copy the directory artifacts',
+      'copy the artifacts directory',
     );
   }
 });

@@ -11,7 +11,7 @@ function wholeWorld(size = 3): SmallWorld {
   return world;
 }
 
-/** What a step wants from offers, except name tasks. */
+/** Returns a pass's requests for offers, excluding name tasks. */
 function placesWanted(world: SmallWorld): readonly Want[] {
   return world.step().wants.filter((want) => want.kind !== 'name');
 }
@@ -100,7 +100,9 @@ describe('bootstrap', () => {
     for (let step = 0; step < 100; step += 1) world.step(1000);
     expect(world.record.epoch.phase).toBe('preparing');
     const refused = world.last?.blocked.find(({ code }) => code === 'etcd-refused')?.message;
-    expect(refused).toMatch(/^no cluster is started: etcd 3\.6\.2 .*#20340.* use 3\.6\.4 or a later 3\.6$/);
+    expect(refused).toMatch(
+      /^cannot start the cluster: etcd 3\.6\.2 .*#20340.* use 3\.6\.4 or a later 3\.6 release$/,
+    );
     world.spec = { ...world.spec, artifact: of('b', '3.6.16') };
     world.until(() => world.isWhole());
     expect(world.record.seats.map(({ pinned }) => readPin(pinned.artifact).etcd)).toEqual(
@@ -161,7 +163,7 @@ describe('L1: a member whose task has ended, while its agent and volume exist,',
     expect(world.record.epoch).toMatchObject({ number: 1, attempt: 1 });
   });
 
-  it('is relaunched after a longer pause each time its task ends soon after launch', () => {
+  it('is relaunched with a longer backoff each time its task fails soon after launch', () => {
     const world = wholeWorld();
     const { id } = world.seat('etcd-1');
     for (let round = 0; round < 5; round += 1) {
@@ -179,7 +181,7 @@ describe('L1: a member whose task has ended, while its agent and volume exist,',
 });
 
 describe('a new seat whose tasks end soon after launch', () => {
-  /** `etcd-2` has a new seat, and its task has just ended there again. */
+  /** Creates a world in which the task on the new seat of `etcd-2` has just failed again. */
   function failing(quickEnds: number): SmallWorld {
     const world = wholeWorld();
     world.end('etcd-2', 'ended', 'TASK_FAILED');
@@ -203,7 +205,7 @@ describe('a new seat whose tasks end soon after launch', () => {
     expect(exchanged.step().wants).toContainEqual(expect.objectContaining({ kind: 'place', slot: 'etcd-2' }));
     expect(lostOf(exchanged)).toEqual({
       cause: 'never-launched',
-      message: 'its task ended 3 times soon after launch on host-3: ended by the test',
+      message: 'the task terminated 3 times shortly after launch on host-3: ended by the test',
     });
   });
 
@@ -490,7 +492,7 @@ describe('a member on an unreachable agent', () => {
     expect(most).toBe(votersMax);
   });
 
-  it('hands over leadership before it is removed, if it leads and still serves', () => {
+  it('hands over leadership before it is removed, if it is the leader and still healthy', () => {
     const world = wholeWorld();
     world.leader = world.member('etcd-2').memberId;
     unreachable(world, 'etcd-2');
@@ -546,7 +548,7 @@ describe('the cleanup of unknown members, tasks and reservations', () => {
 
   const runs = { kind: 'alive', state: 'TASK_RUNNING', agentId: 'agent-9', healthy: null } as const;
 
-  it('kills an unknown task once every member is known to serve', () => {
+  it('kills an unknown task once every member is known to be healthy', () => {
     const world = wholeWorld();
     world.tasks.set('etcd-0__old', runs);
     world.member('etcd-2').up = false;
@@ -597,7 +599,7 @@ describe('the cleanup of unknown members, tasks and reservations', () => {
     expect(world.story).toEqual(['release seat-99']);
   });
 
-  it('releases a volume that may have a slot’s data only if another member of that slot serves', () => {
+  it('releases a volume that may have a slot’s data only if another member of that slot is healthy', () => {
     const world = wholeWorld();
     world.member('etcd-2').up = false;
     for (let step = 0; step < 3; step += 1) world.step();
@@ -610,7 +612,7 @@ describe('the cleanup of unknown members, tasks and reservations', () => {
     world.until(() => world.story.includes('release seat-99'));
   });
 
-  it('releases a reservation for a slot beyond the cluster size only while every voter serves', () => {
+  it('releases a reservation for a slot beyond the cluster size only while every voter is healthy', () => {
     const world = wholeWorld();
     world.member('etcd-2').up = false;
     for (let step = 0; step < 3; step += 1) world.step();
@@ -638,7 +640,7 @@ describe('a scheduler that takes over', () => {
     expect(world.member('etcd-0').fence).toEqual({ epoch: 1, generation: 7 });
   });
 
-  it('sends its generation to a silent supervisor as soon as that answers, so that it rejects older schedulers', () => {
+  it('fences an unresponsive supervisor as soon as it responds, so that it rejects older schedulers', () => {
     const world = wholeWorld();
     world.record = { ...world.record, generation: 7 };
     world.member('etcd-2').up = false;

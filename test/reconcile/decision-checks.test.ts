@@ -7,7 +7,7 @@ import type { Action } from '../../src/reconcile/decision.ts';
 import { type Proposal, violationOf } from '../../src/reconcile/decision-checks.ts';
 import { SmallWorld } from './small-world.ts';
 
-/* SmallWorld checks every decision, so the other tests of this folder show that valid ones are accepted. */
+/* SmallWorld checks every decision, so the other tests in this directory show that valid decisions are accepted. */
 
 const world = new SmallWorld();
 world.until(() => world.isWhole());
@@ -86,7 +86,7 @@ describe('a decision', () => {
       /^reasons: .* order/,
     ],
     [
-      'reports a problem without a text',
+      'reports a problem without a message',
       planted({ blocked: [{ code: 'unsafe', slot: null, message: '' }] }),
       /^reasons: /,
     ],
@@ -98,9 +98,9 @@ describe('a decision', () => {
     [
       'changes the member list twice',
       planted({ actions: [removal, promotion], record: { intent } }),
-      /^S2: .* at once/,
+      /^S2: .* at the same time/,
     ],
-    ['removes a member that no intent names', planted({ actions: [removal] }), /^S2: member-remove/],
+    ['removes a member without a matching intent', planted({ actions: [removal] }), /^S2: member-remove/],
     [
       'promotes a learner that lags behind the leader',
       {
@@ -112,11 +112,15 @@ describe('a decision', () => {
       },
       /^S3: /,
     ],
-    ['starts a member that was removed', planted({ actions: [start({}, stranger)] }), /^S4: .* not listed/],
     [
-      'starts a member that is lost for good',
+      'starts a member that was removed',
+      planted({ actions: [start({}, stranger)] }),
+      /^S4: .* not in the member list/,
+    ],
+    [
+      'starts a permanently lost member',
       planted({ actions: [start({}, { ...first, lost })] }),
-      /^S4: .* lost for good/,
+      /^S4: .* permanently lost/,
     ],
     [
       'prepares a seat again',
@@ -140,11 +144,11 @@ describe('a decision', () => {
       /^seats: /,
     ],
     [
-      'uses a seat again that is lost for good',
+      'reuses a permanently lost seat',
       { ...sound, before: { ...sound.before, ...seats((seat) => ({ ...seat, lost })) } },
       /^seats: /,
     ],
-    ['forgets a seat', planted({ record: seats(() => []) }), /^S8: .* forgotten/],
+    ['forgets a seat', planted({ record: seats(() => []) }), /^S8: .* dropped from the record/],
     [
       'releases the seat of a member',
       planted({ record: { ...seats(() => []), leaving: [{ seat: first, reason: 'a bug', sinceMs: 0 }] } }),

@@ -35,8 +35,8 @@ function open(
   return seat;
 }
 
-/** The story without member IDs. */
-const deeds = (world: SmallWorld): string[] =>
+/** The action log without member IDs. */
+const actionLog = (world: SmallWorld): string[] =>
   world.story.map((line) => line.split(' ').slice(0, 2).join(' '));
 const kills = (world: SmallWorld): string[] => world.story.filter((line) => line.startsWith('kill'));
 const isOver = (world: SmallWorld) => () => world.record.disruption === null;
@@ -49,13 +49,13 @@ describe('a restart', () => {
     const before = open(world, 'etcd-1');
     world.applied = 200n;
     for (const member of world.members.values()) member.applied = 200n;
-    world.until(() => deeds(world).includes('start etcd-1'));
+    world.until(() => actionLog(world).includes('start etcd-1'));
     world.member('etcd-1').applied = 150n;
     world.step();
     expect(world.record.disruption).not.toBeNull();
     world.member('etcd-1').applied = 200n;
     world.until(isOver(world));
-    expect(deeds(world)).toEqual([`kill ${before.task}`, 'relaunch etcd-1', 'start etcd-1']);
+    expect(actionLog(world)).toEqual([`kill ${before.task}`, 'relaunch etcd-1', 'start etcd-1']);
     const after = world.seat('etcd-1');
     expect(after).toMatchObject({ id: before.id, pinned: before.pinned, launches: 2 });
     expect(world.isWhole()).toBe(true);
@@ -73,7 +73,7 @@ describe('a restart', () => {
     expect(world.story[1]).toMatch(/^kill etcd-2/);
   });
 
-  it('continues without a handover of leadership that takes too long', () => {
+  it('continues if the leadership transfer times out', () => {
     const world = wholeWorld();
     world.leader = world.member('etcd-2').memberId;
     world.refuse.add('move-leader');
@@ -133,7 +133,7 @@ describe('a restart', () => {
     world.step();
     world.step();
     expect(world.last?.health).toMatchObject({ state: 'degraded', healthyVoters: 2 });
-    expect(objection(world, 'etcd-0')).toContain('the restart of etcd-1 is under way');
+    expect(objection(world, 'etcd-0')).toContain('the restart of etcd-1 is in progress');
   });
 
   it.each(['handover', 'kill', 'launch', 'start'])(
@@ -163,7 +163,7 @@ describe('a restart', () => {
     open(world, 'etcd-1');
     world.end('etcd-1', 'ended');
     world.until(isOver(world));
-    expect(deeds(world)).toEqual(['relaunch etcd-1', 'start etcd-1']);
+    expect(actionLog(world)).toEqual(['relaunch etcd-1', 'start etcd-1']);
   });
 
   it('ends if the seat is lost, and the member is replaced', () => {
@@ -199,7 +199,7 @@ describe('a restart', () => {
     world.until(() => world.record.intent !== null);
     open(world, 'etcd-1');
     world.until(isOver(world));
-    const changes = deeds(world).filter((line) => /^(member|kill|relaunch)/.test(line));
+    const changes = actionLog(world).filter((line) => /^(member|kill|relaunch)/.test(line));
     expect(changes.map((line) => line.split(' ')[0])).toEqual([
       'member-remove',
       'member-add',
@@ -222,7 +222,7 @@ describe('a restart', () => {
 
   it('is possible for the only member if it is forced', () => {
     const world = wholeWorld(1);
-    expect(objection(world, 'etcd-0')).toContain('0 of 1 voters are healthy');
+    expect(objection(world, 'etcd-0')).toContain('0 of 1 voters would be healthy');
     open(world, 'etcd-0', { forced: true });
     world.until(isOver(world));
     expect(world.story).toContain('relaunch etcd-0');
@@ -234,7 +234,7 @@ describe('a restart', () => {
     world.step();
     open(world, 'etcd-1', { forced: true });
     world.until(isOver(world));
-    expect(deeds(world).at(-1)).toBe('start etcd-1');
+    expect(actionLog(world).at(-1)).toBe('start etcd-1');
   });
 });
 
@@ -316,19 +316,19 @@ describe('a member', () => {
     const world = wholeWorld(5);
     world.loseAgent('etcd-4');
     world.until(() => world.record.intent !== null);
-    expect(objection(world, 'etcd-1')).toContain('the member of etcd-4 is being changed');
+    expect(objection(world, 'etcd-1')).toContain('a membership change for etcd-4 is in progress');
   });
 
   it('may be disrupted if it is down itself', () => {
     const world = wholeWorld();
     world.member('etcd-1').up = false;
-    expect(objection(world, 'etcd-0')).toContain('1 of 3 voters are healthy');
+    expect(objection(world, 'etcd-0')).toContain('1 of 3 voters would be healthy');
     expect(objection(world, 'etcd-1')).toBeNull();
   });
 
-  it('may not be disrupted while no quorum answers', () => {
+  it('may not be disrupted without a quorum', () => {
     const world = wholeWorld();
     for (const slot of ['etcd-0', 'etcd-2']) world.member(slot).up = false;
-    expect(objection(world, 'etcd-1')).toContain('no member completes a linearizable read');
+    expect(objection(world, 'etcd-1')).toContain('no member can complete a linearizable read');
   });
 });

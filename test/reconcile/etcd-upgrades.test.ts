@@ -33,34 +33,34 @@ test.for([
     'first to 3.5, then to 3.6.16',
   ],
   [
-    'an upgrade before the cluster version has followed the last one',
+    'an upgrade before the cluster version reflects the previous upgrade',
     step('3.5.30', '3.6.16', '3.4.0'),
-    "the cluster's version is still 3.4",
+    'the cluster version is still 3.4',
   ],
   [
     'the next minor version from an unsafe patch version',
     step('3.5.16', '3.6.16', '3.5.0'),
-    'first to 3.5.26 or',
+    'first upgrade to 3.5.26 or',
   ],
   [
     'a downgrade after the cluster version has changed',
     step('3.5.30', '3.4.23', '3.5.0'),
-    'a downgrade takes a backup',
+    'To downgrade, restore a pre-upgrade backup',
   ],
   [
     'a downgrade while the cluster version is unknown',
     step('3.5.30', '3.4.23'),
-    'a downgrade takes a backup',
+    'To downgrade, restore a pre-upgrade backup',
   ],
   ['a version with a serious defect', step('3.5.30', '3.6.2', '3.5.0'), 'use 3.6.4 or a later 3.6'],
   ['another version with the same defect', step('3.6.0', '3.6.3', '3.6.0'), 'use 3.6.4 or a later 3.6'],
-  ['a downgrade by two minor versions', step('3.7.1', '3.5.36', '3.7.0'), 'first to 3.6'],
+  ['a downgrade by two minor versions', step('3.7.1', '3.5.36', '3.7.0'), 'first downgrade to 3.6'],
   ['an unknown version', step('3.5.30', null, '3.5.0'), '--artifact-etcd-version'],
 ] as const)('%s is rejected', ([, of, why]) => {
   expect(objectionToVersion(of)).toContain(why);
 });
 
-test('exactly the patch versions that warn of the upgrade to 3.6 cannot be upgraded to it', () => {
+test('an upgrade to 3.6 is rejected for exactly those patch versions that have a warning about it', () => {
   const warned = (patch: number): boolean =>
     judgeVersion(parseEtcdVersion(`etcd Version: 3.5.${patch}`)).warnings.some((text) =>
       text.includes('an upgrade to 3.6'),
@@ -71,14 +71,14 @@ test('exactly the patch versions that warn of the upgrade to 3.6 cannot be upgra
   }
 });
 
-test('a rejected downgrade names the full backup from before the upgrade', () => {
+test('a rejected downgrade refers to the full backup from before the upgrade', () => {
   const full = { rollout: 'rollout-1', etcd: '3.4.23', atMs: Date.UTC(2026, 0, 2) };
   expect(objectionToVersion({ ...step('3.5.30', '3.4.23', '3.5.0'), full })).toContain(
-    'etcd-mesos restore --to 2026-01-02T00:00:00.000Z, when a full of etcd 3.4.23 was taken',
+    'etcd-mesos restore --to 2026-01-02T00:00:00.000Z (the full backup of etcd 3.4.23)',
   );
 });
 
 test('a member whose etcd version is missing is not started with an older minor version', () => {
   const substitute = { ...step('3.6.16', '3.5.36', '3.6.0'), isUpdate: false };
-  expect(objectionToVersion(substitute)).toContain('does not serve it');
+  expect(objectionToVersion(substitute)).toContain('does not support');
 });

@@ -28,7 +28,7 @@ function wholeWorld(size = 3): BusyHosts {
   return world;
 }
 
-/** Every task on the slot's seat ends at once with this message, until the returned function is called. */
+/** Makes every task on the slot's seat fail immediately with this message, until the returned function is called. */
 function failAlways(world: BusyHosts, slot: string, message: string): () => void {
   let isFailing = true;
   const { id } = world.seat(slot);
@@ -98,7 +98,7 @@ describe('a member with data whose tasks end soon after each launch', () => {
     failAlways(world, 'etcd-1', 'Command exited with status 7');
     world.until(() => blockOf(world, 'launch-backs-off') !== undefined, 50, 500);
     expect(blockOf(world, 'launch-backs-off')).toMatch(
-      /^its task ended \d times soon after launch on host-2: Command exited with status 7; next try in \d+ s; after 8 times it moves to another host$/,
+      /^the task terminated \d times shortly after launch on host-2: Command exited with status 7; retrying in \d+ s; the member moves to another host after 8 failures$/,
     );
     const sinceMs = world.nowMs;
     world.until(() => world.isWhole(), 400, 1_000);
@@ -107,7 +107,7 @@ describe('a member with data whose tasks end soon after each launch', () => {
     expect(world.voters()).toHaveLength(3);
   });
 
-  it('is relaunched less and less often while no other host has room, and stays once it runs', () => {
+  it('is relaunched with backoff while no other host has capacity, and stays if a launch succeeds', () => {
     const world = wholeWorld();
     world.offersFit = false;
     const { id } = world.seat('etcd-1');
@@ -128,7 +128,7 @@ describe('a member with data whose tasks end soon after each launch', () => {
     failAlways(world, 'etcd-1', PORT_TAKEN);
     for (let step = 0; step < 600; step += 1) world.step(1_000);
     expect(world.record.seats.every(({ lost }) => lost === null)).toBe(true);
-    expect(blockOf(world, 'launch-backs-off')).toContain('it stays, as no quorum could replace it');
+    expect(blockOf(world, 'launch-backs-off')).toContain('the member cannot be moved without a quorum');
   });
 
   it('stays if no other member runs its tarball, because another host might not help', () => {
@@ -140,14 +140,12 @@ describe('a member with data whose tasks end soon after each launch', () => {
     failAlways(world, 'etcd-1', 'Command exited with status 7');
     for (let step = 0; step < 600; step += 1) world.step(1_000);
     expect(world.record.seats.every(({ lost }) => lost === null)).toBe(true);
-    expect(blockOf(world, 'launch-backs-off')).toContain(
-      'no other member shows that its tarball runs elsewhere',
-    );
+    expect(blockOf(world, 'launch-backs-off')).toContain('its tarball is not running on any other host');
   });
 });
 
 describe('a member whose etcd cannot run on its data', () => {
-  it('is replaced as early if its supervisor sometimes misses a status request', () => {
+  it('is replaced without extra delay if its supervisor sometimes misses a status request', () => {
     const world = wholeWorld();
     world.offersFit = false;
     const { id } = world.seat('etcd-1');
@@ -175,7 +173,7 @@ describe('a member whose etcd cannot run on its data', () => {
     expect(world.record.seats.every(({ lost }) => lost === null)).toBe(true);
     for (let step = 0; step < 5; step += 1) world.step(5_000);
     expect(world.record.seats.find(({ slot }) => slot === 'etcd-1')?.lost).toMatchObject({
-      message: expect.stringMatching(/^its etcd could not run on host-2 for 12\d s/),
+      message: expect.stringMatching(/^etcd could not run on host-2 for 12\d s/),
     });
   });
 });

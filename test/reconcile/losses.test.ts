@@ -13,7 +13,7 @@ function wholeWorld(): SmallWorld {
   return world;
 }
 
-/** The supervisor runs, and reports this problem, or that the data is intact. */
+/** Makes the supervisor report the given data problem, or intact data if `null`. */
 function find(world: SmallWorld, slot: string, dataProblem: 'corrupt' | null): void {
   const member = world.members.get(world.record.seats.find((seat) => seat.slot === slot)?.id ?? '');
   if (member === undefined) throw new Error(`${slot} never ran`);
@@ -61,7 +61,7 @@ describe('without a quorum', () => {
     world.until(() => world.isWhole());
   });
 
-  it('members that an older release gave up return on their intact data, even after their tasks have ended', () => {
+  it('members abandoned by an older release are restarted with their intact data, even after their tasks have ended', () => {
     const world = wholeWorld();
     const before = world.record.seats.map(({ id }) => id);
     for (const slot of SLOTS) {
@@ -143,7 +143,7 @@ describe('without a quorum', () => {
     expect(world.record.seats.length).toBeLessThanOrEqual(5);
   });
 
-  it('a member whose disk is gone for good counts as lost', () => {
+  it('a member whose disk is permanently gone counts as lost', () => {
     const world = wholeWorld();
     for (const slot of ['etcd-1', 'etcd-2']) world.loseAgent(slot);
     world.offersFit = false;
@@ -165,7 +165,7 @@ describe('with a quorum', () => {
     expect(world.seat('etcd-1').id).toBe(id);
   });
 
-  it('a healthy member that an older release gave up because of .touch returns', () => {
+  it('a healthy member is reinstated if an older release abandoned it because of .touch', () => {
     const world = wholeWorld();
     world.offersFit = false;
     world.member('etcd-1').dataProblem = 'corrupt';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { TaskEnd } from '../../src/protocol/record/seat.ts';
 import { SmallWorld } from './small-world.ts';
 
-/** Which members have a name task, and for how long. */
+/** Tests when name tasks are launched and killed. */
 
 function named(size = 3): SmallWorld {
   const world = new SmallWorld(size);
@@ -133,7 +133,7 @@ describe('a name task', () => {
     expect(nameOf(world, 'etcd-0')).not.toBe(before);
   });
 
-  it('is not relaunched before the master has reported the last one', () => {
+  it('is not relaunched before the master has reported the state of the previous name task', () => {
     const world = named();
     endName(world, 'etcd-0', 'asserted');
     world.unanswered.add(nameOf(world, 'etcd-0'));
@@ -174,7 +174,7 @@ describe('a name task', () => {
     expect(Math.max(...names.map((name) => at(`kill ${name}`)))).toBeLessThan(firstRelease);
   });
 
-  it('is killed if the record does not know it, and never counts as a member', () => {
+  it('is killed if it is not in the record, and never counts as a member', () => {
     const world = named();
     world.member('etcd-2').up = false;
     const alive = { kind: 'alive', state: 'TASK_RUNNING', agentId: 'agent-9', healthy: null } as const;

@@ -3,7 +3,7 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import { SmallWorld } from './small-world.ts';
 
 /** A healthy cluster, and the records that it had before the first member was started. */
-function born(): { world: SmallWorld; preparing: ClusterRecord; go: ClusterRecord } {
+function bootstrapped(): { world: SmallWorld; preparing: ClusterRecord; go: ClusterRecord } {
   const world = new SmallWorld();
   let preparing = world.record;
   let go = world.record;
@@ -21,8 +21,8 @@ const clusterIdsOf = (world: SmallWorld) =>
   new Set([...world.members.values()].map(({ identity }) => identity?.clusterId));
 
 describe('an older copy of the record', () => {
-  it('from before the start is completed from the volumes, and nothing is prepared again', () => {
-    const { world, preparing } = born();
+  it('taken before bootstrap is rebuilt from the volumes, and nothing is prepared again', () => {
+    const { world, preparing } = bootstrapped();
     const before = clusterIdsOf(world);
     world.record = preparing;
     world.story.length = 0;
@@ -38,16 +38,16 @@ describe('an older copy of the record', () => {
     expect(clusterIdsOf(world)).toEqual(before);
   });
 
-  it('from the start itself leads to the existing cluster', () => {
-    const { world, go } = born();
+  it('taken during bootstrap finds the existing cluster', () => {
+    const { world, go } = bootstrapped();
     world.record = go;
     world.step();
     world.until(() => world.isWhole());
     expect(world.record.epoch).toMatchObject({ phase: 'formed', source: { kind: 'bootstrap' } });
   });
 
-  it('from a failed attempt is completed from the volumes of the next attempt', () => {
-    const { world, go } = born();
+  it('taken during a failed bootstrap attempt is rebuilt from the volumes of the next attempt', () => {
+    const { world, go } = bootstrapped();
     for (const one of world.members.values()) {
       if (one.identity !== null) one.identity = { ...one.identity, attempt: go.epoch.attempt + 1 };
     }
@@ -57,8 +57,8 @@ describe('an older copy of the record', () => {
     expect(world.record.epoch).toMatchObject({ source: { kind: 'adopted' }, attempt: go.epoch.attempt + 1 });
   });
 
-  it('gets a generation above all that the supervisors have accepted', () => {
-    const { world } = born();
+  it('gets a higher generation than any that the supervisors have accepted', () => {
+    const { world } = bootstrapped();
     for (const one of world.members.values()) one.fence = { epoch: 1, generation: 7 };
     expect(world.record.generation).toBeLessThan(7);
     world.step();
@@ -66,8 +66,8 @@ describe('an older copy of the record', () => {
     world.until(() => [...world.members.values()].every(({ fence }) => fence.generation === 8));
   });
 
-  it('gets the task that has been launched on a seat since then', () => {
-    const { world } = born();
+  it('adopts a task that was launched after the copy was taken', () => {
+    const { world } = bootstrapped();
     const before = world.record;
     const [first] = before.seats;
     const end = { standing: 'ended', state: 'TASK_FAILED', source: '', reason: '', message: '' } as const;
@@ -88,7 +88,7 @@ describe('an older copy of the record', () => {
   });
 
   it('is not confused with the current record of a new cluster', () => {
-    const { world } = born();
+    const { world } = bootstrapped();
     expect(world.record).toMatchObject({ generation: 1, epoch: { source: { kind: 'bootstrap' } } });
   });
 });

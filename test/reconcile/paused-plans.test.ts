@@ -73,6 +73,6 @@ it('a paused recovery plan moves no member, neither for maintenance nor for pod 
   const { answer } = applyCommand(world.record, command, { spec: world.spec, seen: world.observe(0) });
   expect(answer).toMatchObject({
     outcome: 'refused',
-    message: 'etcd-2 is not replaced: the plan recovery is paused',
+    message: 'cannot replace etcd-2: the recovery plan is paused',
   });
 });

@@ -48,17 +48,17 @@ describe('pod restart', () => {
     pod(world, 'restart', 'etcd-1');
     expect(pod(world, 'restart', 'etcd-2', true)).toMatchObject({
       outcome: 'refused',
-      message: 'etcd-2 is not touched: the restart of etcd-1 is under way',
+      message: 'cannot restart etcd-2: the restart of etcd-1 is in progress',
     });
   });
 
-  it('is rejected if it would cost the quorum, with the consequences of --force', () => {
+  it('is rejected if it would break quorum, and explains the risk of --force', () => {
     const world = wholeWorld();
     world.member('etcd-0').up = false;
     expect(pod(world, 'restart', 'etcd-1')).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining('1 of 3 voters are healthy') as string,
-      hint: expect.stringContaining('takes no writes until it is back') as string,
+      message: expect.stringContaining('1 of 3 voters would be healthy') as string,
+      hint: expect.stringContaining('will not accept writes until the member has restarted') as string,
     });
     expect(pod(world, 'restart', 'etcd-1', true)).toMatchObject({ outcome: 'done' });
     expect(world.record.disruption?.forced).toBe(true);
@@ -115,11 +115,11 @@ describe('pod replace', () => {
     world.member('etcd-0').up = false;
     expect(pod(world, 'replace', 'etcd-1')).toMatchObject({
       outcome: 'refused',
-      message: 'etcd-1 is not replaced: 4 of 5 voters are healthy, and all have to be',
+      message: 'cannot replace etcd-1: all voters must be healthy, but only 4 of 5 are',
     });
     world.member('etcd-0').up = true;
     pod(world, 'restart', 'etcd-2');
-    expect(pod(world, 'replace', 'etcd-1').message).toContain('the restart of etcd-2 is under way');
+    expect(pod(world, 'replace', 'etcd-1').message).toContain('the restart of etcd-2 is in progress');
     world.until(() => world.record.disruption === null);
     pod(world, 'replace', 'etcd-3');
     expect(pod(world, 'replace', 'etcd-1').message).toContain('etcd-3 is being replaced');
@@ -134,7 +134,7 @@ describe('pod replace', () => {
     expect(world.record.seats.every((seat) => seat.lost === null)).toBe(true);
     expect(pod(world, 'replace', 'etcd-1')).toMatchObject({
       outcome: 'done',
-      message: expect.stringContaining('they hold all that was acknowledged') as string,
+      message: expect.stringContaining('have every acknowledged write') as string,
     });
     world.until(() => world.last?.health.state === 'healthy' && world.seat('etcd-1').id !== id);
     expect(changes(world)).toEqual(['member-remove', 'member-add', 'member-promote']);
@@ -162,7 +162,7 @@ describe('pod replace', () => {
     for (const slot of ['etcd-0', 'etcd-2']) world.member(slot).up = false;
     expect(pod(world, 'replace', 'etcd-0', true)).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining('its disk may hold what others lack') as string,
+      message: expect.stringContaining('its disk may contain data that the other members lack') as string,
     });
   });
 
@@ -217,8 +217,8 @@ describe('pod pause', () => {
     world.until(() => world.record.disruption === null);
     expect(pod(world, 'pause', 'etcd-2')).toMatchObject({
       outcome: 'refused',
-      message: 'etcd-2 is not touched: etcd-1 is paused',
-      hint: expect.stringContaining('the next member that fails may take the quorum') as string,
+      message: 'cannot pause etcd-2: etcd-1 is paused',
+      hint: expect.stringContaining('One more failure could break the quorum') as string,
     });
     expect(pod(world, 'pause', 'etcd-2', true).outcome).toBe('done');
     world.until(() => world.record.disruption === null);
@@ -241,7 +241,7 @@ describe('leader move', () => {
     world.leader = world.member('etcd-0').memberId;
     expect(moveLeader(world, 'etcd-2')).toMatchObject({
       outcome: 'done',
-      message: 'etcd-0 hands leadership to etcd-2',
+      message: 'transferring leadership from etcd-0 to etcd-2',
     });
     world.until(() => world.record.disruption === null);
     expect(world.last?.health.leader).toBe(world.member('etcd-2').memberId);
@@ -252,7 +252,7 @@ describe('leader move', () => {
     const world = wholeWorld();
     world.leader = world.member('etcd-0').memberId;
     world.member('etcd-1').applied -= 5n;
-    expect(moveLeader(world, null).message).toBe('etcd-0 hands leadership to etcd-2');
+    expect(moveLeader(world, null).message).toBe('transferring leadership from etcd-0 to etcd-2');
   });
 
   it('is cancelled if it takes longer than 15 s', () => {
@@ -265,22 +265,22 @@ describe('leader move', () => {
   });
 
   it.each([
-    ['a member that is down', 'etcd-1', 'etcd-1 is no healthy voter'],
-    ['a slot that does not exist', 'etcd-9', 'etcd-9 is no healthy voter'],
+    ['a member that is down', 'etcd-1', 'etcd-1 is not a healthy voter'],
+    ['a slot that does not exist', 'etcd-9', 'etcd-9 is not a healthy voter'],
   ])('to %s is rejected', (_what, to, why) => {
     const world = wholeWorld();
     world.leader = world.member('etcd-0').memberId;
     world.member('etcd-1').up = false;
     expect(moveLeader(world, to)).toMatchObject({
       outcome: 'refused',
-      message: `leadership is not moved: ${why}`,
+      message: `cannot transfer leadership: ${why}`,
     });
   });
 
   it('is rejected while there is no leader', () => {
     const world = wholeWorld();
     for (const slot of ['etcd-0', 'etcd-2']) world.member(slot).up = false;
-    expect(moveLeader(world, null).message).toContain('nobody leads');
+    expect(moveLeader(world, null).message).toContain('the cluster has no leader');
   });
 
   it('changes neither the member list nor a task', () => {

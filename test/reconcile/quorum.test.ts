@@ -8,7 +8,7 @@ import {
   quorumOf,
 } from '../../src/reconcile/quorum.ts';
 
-/** A simple count to compare with: the healthy voters have to outnumber the others. */
+/** Reference implementation: there is a quorum if healthy voters outnumber unhealthy voters. */
 function canDecide(voters: readonly string[], healthy: readonly string[]): boolean {
   const yes = voters.filter((id) => healthy.includes(id)).length;
   return yes > voters.length - yes;
@@ -49,9 +49,9 @@ describe('quorum arithmetic', () => {
     );
   });
 
-  it('names the reason for a rejection', () => {
+  it('reports the reason for a rejection', () => {
     const set = { voters: new Set(['a', 'b', 'c']), healthy: new Set(['a']) };
-    expect(objectionToRemoval(set, 'c')).toBe('only 1 of 3 voters are healthy, a quorum is 2');
+    expect(objectionToRemoval(set, 'c')).toBe('only 1 of 3 voters are healthy, but a quorum needs 2');
     expect(objectionToRemoval({ voters: new Set(['a']), healthy: new Set(['a']) }, 'a')).toBe(
       'no voter would be left',
     );

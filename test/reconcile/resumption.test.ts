@@ -12,7 +12,7 @@ function moveUntil(kind: string, done: (world: SmallWorld) => boolean): SmallWor
   return world;
 }
 
-/** Mesos removes the framework: every task ends, and every volume is offered. */
+/** Simulates Mesos removing the framework, which terminates every task and offers every volume. */
 function endAll(world: SmallWorld): void {
   for (const { id, task, agentId } of world.record.seats) {
     const how = { state: 'TASK_UNKNOWN', source: 'SOURCE_MASTER', reason: '', message: '' };

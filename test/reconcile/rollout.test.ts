@@ -12,7 +12,7 @@ const NEW = served('b', '3.6.16');
 const kept = new Map(['a', 'b', 'c'].map((digit) => [digit.repeat(64), `http://scheduler/${digit}`]));
 
 /** A healthy cluster that runs 3.5.30, led by etcd-0. */
-function wholeWorld(size = 3): SmallWorld {
+function healthyWorld(size = 3): SmallWorld {
   const world = new SmallWorld(size);
   world.clusterVersion = '3.5.0';
   world.spec = { ...world.spec, artifact: OLD, kept };
@@ -39,7 +39,7 @@ const artifacts = (world: SmallWorld): string[] =>
   ['etcd-0', 'etcd-1', 'etcd-2'].map((slot) => world.seat(slot).pinned.artifact);
 const blockedBy = (world: SmallWorld, code: string): string | undefined =>
   world.last?.blocked.find((one) => one.code === code)?.message;
-/** Steps until `done`, and checks that never more than one member is down. */
+/** Steps until `done`, and checks that at most one member is down at any time. */
 function run(world: SmallWorld, done: () => boolean, stepsMax = 1500): void {
   world.until(
     () => {
@@ -60,7 +60,7 @@ const idle = (world: SmallWorld, steps = 150): void => {
 
 describe('changed etcd options', () => {
   it('are applied immediately, to one member after the other, the leader last', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     const etcd = { ...world.spec.etcd, snapshotCount: 5_000 };
     restartWith(world, { etcd });
     world.step();
@@ -72,7 +72,7 @@ describe('changed etcd options', () => {
   });
 
   it('wait for a confirmation with `canary`, and for a second one after the first member', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     restartWith(world, { etcd: { ...world.spec.etcd, snapshotCount: 5_000 }, updateStrategy: 'canary' });
     idle(world);
     expect(killed(world)).toEqual([]);
@@ -86,7 +86,7 @@ describe('changed etcd options', () => {
   });
 
   it('wait for a confirmation in an adopted cluster, because the options of its members are unknown', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     world.record = { ...world.record, epoch: { ...world.record.epoch, source: { kind: 'adopted' } } };
     restartWith(world, { etcd: { ...world.spec.etcd, snapshotCount: 5_000 } });
     idle(world);
@@ -97,12 +97,12 @@ describe('changed etcd options', () => {
   });
 
   it('are applied to no member while another is down, and continue when it is back', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     world.end('etcd-2', 'asserted', 'TASK_UNREACHABLE');
     restartWith(world, { etcd: { ...world.spec.etcd, snapshotCount: 5_000 } });
     idle(world);
     expect(killed(world)).toEqual([]);
-    expect(blockedBy(world, 'update-waits')).toContain('until the whole cluster has been well');
+    expect(blockedBy(world, 'update-waits')).toContain('for the entire cluster to be healthy and stable');
     world.offered.set(world.seat('etcd-2').id, { volume: true, complete: true });
     run(world, isOver(world));
     expect(killed(world)).toHaveLength(3);
@@ -111,7 +111,7 @@ describe('changed etcd options', () => {
 
 describe('an update to another tarball', () => {
   it('waits for a confirmation, then updates one member after the other', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     restartWith(world, { artifact: NEW });
     idle(world);
     expect(world.record.rollout).toBeNull();
@@ -126,52 +126,52 @@ describe('an update to another tarball', () => {
     expect(killed(world)).toEqual(['etcd-1', 'etcd-2', 'etcd-0']);
   });
 
-  it('is rejected if it skips a minor version of etcd, or goes back after the cluster version has changed', () => {
-    const world = wholeWorld();
+  it('is rejected if it skips a minor version of etcd, or downgrades after the cluster version has changed', () => {
+    const world = healthyWorld();
     world.clusterVersion = '3.4.0';
     restartWith(world, { artifact: NEW });
     expect(tell(world, 'start')).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining("the cluster's version is still 3.4"),
+      message: expect.stringContaining('the cluster version is still 3.4'),
     });
     restartWith(world, { artifact: served('c', '3.4.23') });
     world.clusterVersion = '3.5.0';
-    expect(tell(world, 'start').message).toContain('a downgrade takes a backup');
+    expect(tell(world, 'start').message).toContain('To downgrade, restore a pre-upgrade backup');
     expect(killed(world)).toEqual([]);
   });
 
   it('is rejected if the etcd version of the tarball is unknown', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     restartWith(world, { artifact: tarballId('d'.repeat(64)) });
     expect(tell(world, 'start').message).toContain('--artifact-etcd-version');
   });
 
   it('stops if a member fails, and the previous options repair that member without a confirmation', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     world.failing = (seat) => seat.pinned.artifact === NEW;
     restartWith(world, { artifact: NEW });
     tell(world, 'start');
     run(world, () => world.record.rollout?.failed != null);
     expect(world.record.rollout?.failed).toMatchObject({
       slot: 'etcd-1',
-      message: expect.stringContaining('its task ended 5 times soon after its launch'),
+      message: expect.stringContaining('the task terminated 5 times shortly after launch'),
     });
     idle(world, 300);
     expect(artifacts(world)).toEqual([OLD, NEW, OLD]);
-    expect(blockedBy(world, 'update-failed')).toContain('put the former options back');
+    expect(blockedBy(world, 'update-failed')).toContain('restore the previous options');
     restartWith(world, { artifact: OLD });
     run(world, isOver(world));
     expect(artifacts(world)).toEqual([OLD, OLD, OLD]);
     expect(world.isWhole()).toBe(true);
   });
 
-  it('stops if a member does not serve in time, and tries again after a confirmation', () => {
-    const world = wholeWorld();
+  it('stops if a member is not healthy in time, and retries after a confirmation', () => {
+    const world = healthyWorld();
     restartWith(world, { artifact: NEW, updateStepTimeoutMs: 20_000 });
     world.refuse.add('start');
     tell(world, 'start');
     run(world, () => world.record.rollout?.failed != null);
-    expect(world.record.rollout?.failed?.message).toContain('it did not serve again in 20 s');
+    expect(world.record.rollout?.failed?.message).toContain('the member did not become healthy within 20 s');
     idle(world);
     expect(killed(world)).toEqual(['etcd-1']);
     world.refuse.clear();
@@ -188,9 +188,9 @@ describe('an update to another tarball', () => {
 
 describe('members whose etcd cannot start', () => {
   const [BROKEN, FIXED] = [served('a', '3.6.2'), served('b', '3.6.16')];
-  /** An earlier release has started the broken version, which runs until a member is restarted. */
+  /** Creates a cluster on a broken etcd version, whose members keep running but cannot restart. */
   function brokenWorld(...restarted: readonly string[]): SmallWorld {
-    const world = wholeWorld();
+    const world = healthyWorld();
     world.clusterVersion = '3.6.0';
     world.record = {
       ...world.record,
@@ -240,14 +240,14 @@ describe('members whose etcd cannot start', () => {
     tell(world, 'start', { force: true });
     idle(world, 300);
     expect(killed(world)).toEqual([]);
-    expect(blockedBy(world, 'update-waits')).toContain('until the whole cluster has been well');
+    expect(blockedBy(world, 'update-waits')).toContain('for the entire cluster to be healthy and stable');
   });
 });
 
 describe('a downgrade to the previous minor version of etcd', () => {
-  /** A healthy cluster of 3.6 whose scheduler brings 3.5, with the update confirmed. */
-  function goingBack(): SmallWorld {
-    const world = wholeWorld();
+  /** A healthy etcd 3.6 cluster with a confirmed downgrade to 3.5. */
+  function downgrading(): SmallWorld {
+    const world = healthyWorld();
     world.clusterVersion = '3.6.0';
     world.record = {
       ...world.record,
@@ -261,10 +261,12 @@ describe('a downgrade to the previous minor version of etcd', () => {
     world.story.filter((line) => line.startsWith('downgrade')).length;
 
   it('is an ordinary update after etcd has prepared all members for it', () => {
-    const world = goingBack();
+    const world = downgrading();
     run(world, () => world.downgrade !== null);
     const preparedMs = world.nowMs;
-    expect(blockedBy(world, 'update-waits')).toContain('etcd prepares the cluster to go back to 3.5');
+    expect(blockedBy(world, 'update-waits')).toContain(
+      'etcd is preparing the cluster for a downgrade to 3.5',
+    );
     run(world, () => killed(world).length > 0);
     expect(world.nowMs - preparedMs).toBeGreaterThan(4_000);
     run(world, isOver(world));
@@ -274,7 +276,7 @@ describe('a downgrade to the previous minor version of etcd', () => {
   });
 
   it.each([0, 1, 2])('can be cancelled after %i members have been updated', (updated) => {
-    const world = goingBack();
+    const world = downgrading();
     run(
       world,
       () => world.downgrade !== null && artifacts(world).filter((one) => one === OLD).length >= updated,
@@ -286,7 +288,7 @@ describe('a downgrade to the previous minor version of etcd', () => {
   });
 
   it('needs no preparation from 3.5 to 3.4', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     const older = served('c', '3.4.45');
     restartWith(world, { artifact: older });
     tell(world, 'start');
@@ -295,12 +297,12 @@ describe('a downgrade to the previous minor version of etcd', () => {
     expect(downgrades(world)).toBe(0);
   });
 
-  it('is reported as still prepared in etcd until an update to another version cancels it', () => {
-    const world = goingBack();
+  it('is reported as still enabled in etcd until an update to another version cancels it', () => {
+    const world = downgrading();
     run(world, () => world.downgrade !== null);
     restartWith(world, { artifact: served('c', '3.6.17') });
     idle(world);
-    expect(blockedBy(world, 'downgrade-enabled')).toContain('prepared to go back to 3.5.0');
+    expect(blockedBy(world, 'downgrade-enabled')).toContain('a downgrade to etcd 3.5.0 is enabled');
     expect(killed(world)).toEqual([]);
     tell(world, 'start');
     run(world, isOver(world));
@@ -308,7 +310,7 @@ describe('a downgrade to the previous minor version of etcd', () => {
   });
 
   it('waits until the supervisors are new enough to prepare it', () => {
-    const world = goingBack();
+    const world = downgrading();
     world.knowsProgram = false;
     idle(world);
     expect(blockedBy(world, 'update-waits')).toContain('first update the members to this etcd-mesos');
@@ -333,7 +335,9 @@ describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {
     world.step();
     expect(tell(world, 'start')).toMatchObject({
       outcome: 'refused',
-      message: expect.stringMatching(/a password that is changed becomes empty.*etcdctl auth disable/),
+      message: expect.stringMatching(
+        /passwords changed in a mixed 3\.4\/3\.5 cluster become empty.*etcdctl auth disable/,
+      ),
     });
     idle(world, 300);
     expect(artifacts(world)).toEqual([FROM, FROM, FROM]);
@@ -351,7 +355,7 @@ describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {
     world.asksForUser = 'for-changes';
     idle(world, 300);
     expect(killed(world)).toEqual([]);
-    expect(blockedBy(world, 'update-refused')).toContain('becomes empty');
+    expect(blockedBy(world, 'update-refused')).toContain('become empty');
   });
 
   it('is completed if a member is already upgraded, because mixed versions can lose passwords', () => {
@@ -367,7 +371,7 @@ describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {
 
 describe('an operator', () => {
   it('can pause and resume an update between two members', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     restartWith(world, { artifact: NEW });
     tell(world, 'start');
     run(world, () => killed(world).length === 1);
@@ -383,7 +387,7 @@ describe('an operator', () => {
   });
 
   it('can skip a member, and update it later', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     restartWith(world, { artifact: NEW });
     tell(world, 'start');
     const step = 'etcd-2:[server]';
@@ -400,12 +404,12 @@ describe('an operator', () => {
   });
 
   it('needs --force to update a cluster with one member', () => {
-    const world = wholeWorld(1);
+    const world = healthyWorld(1);
     restartWith(world, { artifact: NEW });
     expect(tell(world, 'start')).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining('a quorum is 1'),
-      hint: expect.stringContaining('no write is acknowledged'),
+      message: expect.stringContaining('a quorum needs 1'),
+      hint: expect.stringContaining('will not accept writes'),
     });
     expect(tell(world, 'start', { force: true }).outcome).toBe('done');
     run(world, isOver(world));
@@ -415,12 +419,12 @@ describe('an operator', () => {
 
 describe('an upgrade to the next minor version, in a cluster with an archive,', () => {
   const WANTED = 'before the upgrade to etcd 3.6.16';
-  /** A full backup is taken now, and read back. */
+  /** Simulates taking and verifying a full backup. */
   const takeFull = (world: SmallWorld): void => {
     world.archive = { archivedRevision: '90', verifiedFullAtMs: world.nowMs };
   };
   function upgrading(): SmallWorld {
-    const world = wholeWorld();
+    const world = healthyWorld();
     // An older backup does not count.
     takeFull(world);
     idle(world, 1);
@@ -428,7 +432,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     return world;
   }
 
-  it('waits for a new full backup that was read back, and then updates every member', () => {
+  it('waits for a new verified full backup, and then updates every member', () => {
     const world = upgrading();
     expect(tell(world, 'start').message).toContain('a full backup is taken first');
     idle(world);
@@ -443,8 +447,8 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     expect(artifacts(world)).toEqual([NEW, NEW, NEW]);
   });
 
-  it('records its full backup, which is named if etcd cannot be downgraded', () => {
-    const world = wholeWorld();
+  it('records its full backup, which is suggested if etcd cannot be downgraded', () => {
+    const world = healthyWorld();
     const [old, next] = [served('a', '3.4.23'), served('b', '3.5.36')];
     world.clusterVersion = '3.4.0';
     world.record = {
@@ -460,7 +464,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     run(world, isOver(world));
     expect(world.record.upgradeFull).toMatchObject({ etcd: '3.4.23', atMs });
     world.clusterVersion = '3.5.0';
-    // A later backup is not from before the upgrade.
+    // A later backup must not replace the pre-upgrade backup.
     takeFull(world);
     restartWith(world, { artifact: old });
     expect(tell(world, 'start').message).toContain(`restore --to ${new Date(atMs).toISOString()}`);
@@ -510,11 +514,14 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     const world = upgrading();
     expect(tell(world, 'forceComplete', { step: 'full-backup' })).toMatchObject({
       outcome: 'refused',
-      message: 'no update is under way',
+      message: 'no update is in progress',
     });
     tell(world, 'start');
     const word = tell(world, 'forceComplete', { step: 'full-backup' });
-    expect(word).toMatchObject({ outcome: 'done', message: expect.stringContaining('as alice says') });
+    expect(word).toMatchObject({
+      outcome: 'done',
+      message: expect.stringContaining('as requested by alice'),
+    });
     expect(tell(world, 'forceComplete', { step: 'full-backup' }).outcome).toBe('already');
     expect(world.record.plans.forced).toMatchObject([
       { plan: 'update', step: 'full-backup', by: 'alice', atMs: world.nowMs },
@@ -557,7 +564,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
   });
 
   it('waits for a full backup, but an update to another patch version does not', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     world.archive = { archivedRevision: '0', verifiedFullAtMs: null };
     restartWith(world, { artifact: served('b', '3.5.31') });
     expect(tell(world, 'start').message).not.toContain('full');
@@ -570,7 +577,7 @@ describe('changed resources', () => {
   const MORE = { cpus: 2, memMb: 1024, diskMb: 1024 };
 
   it('are applied on the same seats if the agents have room', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     const before = world.record.seats.map(({ id }) => id).sort();
     restartWith(world, { resources: MORE });
     world.step();
@@ -581,7 +588,7 @@ describe('changed resources', () => {
 
   it('move members to other agents if theirs have no room, or if the disk has to be larger', () => {
     for (const resources of [MORE, { ...MORE, cpus: 1, memMb: 512, diskMb: 4096 }]) {
-      const world = wholeWorld();
+      const world = healthyWorld();
       world.hasRoom = false;
       const before = world.record.seats.map(({ id }) => id);
       restartWith(world, { resources });
@@ -594,7 +601,7 @@ describe('changed resources', () => {
   });
 
   it('do not move a member if they are reverted before an agent has room', () => {
-    const world = wholeWorld();
+    const world = healthyWorld();
     world.offersFit = false;
     restartWith(world, { resources: { ...MORE, diskMb: 4096 } });
     world.step();

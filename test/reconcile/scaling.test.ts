@@ -17,7 +17,7 @@ const removals = (world: SmallWorld) => world.story.filter((line) => line.starts
 const blocks = (world: SmallWorld) => world.last?.blocked.map(({ code }) => code) ?? [];
 const slots = (world: SmallWorld) => world.record.seats.map(({ slot }) => slot).sort();
 const idOf = (world: SmallWorld, slot: string) => world.member(slot).memberId ?? '';
-/** The member does not answer, but its task runs. */
+/** Makes the member unresponsive while its task keeps running. */
 function silence(world: SmallWorld, slot: string): void {
   world.member(slot).up = false;
 }
@@ -25,8 +25,8 @@ function silence(world: SmallWorld, slot: string): void {
 describe('a command to change the cluster size', () => {
   test.each([
     [0, '1, 3, 5 or 7'],
-    [2, 'survive no more failures than 1'],
-    [4, 'survive no more failures than 3'],
+    [2, 'tolerate no more failures than 1'],
+    [4, 'tolerate no more failures than 3'],
     [8, '1, 3, 5 or 7'],
     [2.5, '1, 3, 5 or 7'],
   ])('is rejected with the reason for a size of %s', (size, reason) => {
@@ -49,7 +49,7 @@ describe('a command to change the cluster size', () => {
     });
   });
 
-  it('is rejected while no quorum answers', () => {
+  it('is rejected without a quorum', () => {
     const world = wholeWorld();
     silence(world, 'etcd-0');
     silence(world, 'etcd-1');
@@ -67,7 +67,7 @@ describe('a command to change the cluster size', () => {
     world.step();
     expect(scaled(world, 3)).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining('of which 1 are healthy; a quorum of 3 is 2'),
+      message: expect.stringContaining('(1 healthy), but a quorum needs 2 of 3'),
     });
   });
 
@@ -220,7 +220,7 @@ describe('growing', () => {
     world.until(() => world.isWhole(), 60, 1_000);
   });
 
-  it('waits while the plan deploy is paused', () => {
+  it('waits while the deploy plan is paused', () => {
     const world = wholeWorld();
     world.record = {
       ...world.record,
@@ -280,7 +280,7 @@ describe('shrinking', () => {
     expect(world.story.filter((line) => line.startsWith('place'))).toEqual([]);
   });
 
-  it('waits while a member that stays does not answer', () => {
+  it('waits while one of the remaining members is unresponsive', () => {
     const world = wholeWorld(5);
     silence(world, 'etcd-1');
     world.step();
@@ -292,7 +292,7 @@ describe('shrinking', () => {
     world.until(() => world.isWhole(), 200);
   });
 
-  it('replaces a lost member that stays before it removes a healthy one', () => {
+  it('replaces a lost member before it removes a healthy surplus member', () => {
     const world = wholeWorld(5);
     const [lost, fourth] = [idOf(world, 'etcd-1'), idOf(world, 'etcd-4')];
     world.loseAgent('etcd-1');
@@ -302,7 +302,7 @@ describe('shrinking', () => {
     expect(removals(world).map((line) => line.split(' ').at(-1))).toEqual([lost, fourth, expect.any(String)]);
   });
 
-  it('removes surplus members although a member that stays is lost, if no agent has room for its successor', () => {
+  it('removes surplus members even if another member is lost and no agent has capacity for its replacement', () => {
     const world = wholeWorld(5);
     world.offersFit = false;
     world.loseAgent('etcd-1');
@@ -310,7 +310,7 @@ describe('shrinking', () => {
     scaled(world, 3);
     world.until(() => world.voters().length === 4);
     for (let step = 0; step < 20; step += 1) world.step();
-    // Three of four serve. One of them is surplus, but stays in place of the lost member.
+    // Three of the four voters are healthy. The surplus voter is kept for now to cover for the lost member.
     expect(world.voters()).toHaveLength(4);
     expect(blocks(world)).toEqual(expect.arrayContaining(['decommission-waits', 'waits-for-offers']));
     world.until(() => world.voters().length === 3, 60, 5_000);
@@ -363,7 +363,7 @@ describe('shrinking', () => {
     world.nameShares = true;
     world.until(() => world.record.seats.every(({ nameTask }) => nameTask !== null));
     scaled(world, 3);
-    // Its DNS name is removed first.
+    // The member's DNS name is removed first.
     world.step();
     expect(world.record.intent).toMatchObject({ slot: 'etcd-4', committed: false });
     scaled(world, 5);
@@ -373,7 +373,7 @@ describe('shrinking', () => {
     expect(world.record.seats.every(({ lost }) => lost === null)).toBe(true);
   });
 
-  it('waits while the plan decommission is paused', () => {
+  it('waits while the decommission plan is paused', () => {
     const world = wholeWorld(5);
     const paused = [{ plan: 'decommission' as const, by: 'alice', atMs: 0 }];
     world.record = { ...world.record, plans: { paused, forced: [] } };
@@ -385,7 +385,7 @@ describe('shrinking', () => {
     world.until(() => world.isWhole(), 200);
   });
 
-  it('destroys no volume before all other members serve', () => {
+  it('destroys no volume before all other members are healthy', () => {
     const world = wholeWorld(5);
     scaled(world, 3);
     world.until(() => world.story.some((line) => line.startsWith('kill etcd-4')));

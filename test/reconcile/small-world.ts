@@ -29,25 +29,25 @@ import { nameLaunched, seatPlaced, seatRelaunched, seatReleased } from '../../sr
  */
 export interface SmallMember {
   seat: Seat;
-  /** The supervisor answers. */
+  /** Whether the supervisor responds. */
   up: boolean;
   phase: MemberStatus['phase'];
   identity: MemberStatus['identity'];
   fence: MemberStatus['fence'];
   memberId: string | null;
   applied: bigint;
-  /** The highest log position that is stored on its volume. */
+  /** The highest log position stored on the member's volume. */
   floor: MemberStatus['floor'];
   dataProblem: MemberStatus['dataProblem'];
   servesPeers: boolean;
-  /** The version of the protocol that its supervisor speaks. */
+  /** The supervisor's protocol version. */
   protocol: number;
   space: MemberStatus['space'];
-  /** Its etcd refuses to start, because its data differs from its peers'. */
+  /** Whether etcd refuses to start because its data is inconsistent with its peers. */
   differs: boolean;
   sizeBytes: number;
   inUseBytes: number;
-  /** The hash of its data. */
+  /** The hash of the member's data. */
   hash: number;
 }
 
@@ -83,28 +83,28 @@ export class SmallWorld {
   record: ClusterRecord;
   nowMs = 1_000_000;
   passes = 0;
-  /** Members as etcd lists them. */
+  /** etcd's member list. */
   listed: EtcdMember[] = [];
   applied = 100n;
   /** The cluster version that every etcd reports. */
   clusterVersion = '3.4.0';
-  /** Supervisors report the version of the etcd program, and know the orders that were added with that. */
+  /** Whether supervisors are new enough to report the etcd binary's version and support downgrades. */
   knowsProgram = true;
-  /** The downgrade that etcd was asked to prepare, which takes some seconds. */
+  /** The requested downgrade, which takes a few seconds to become effective. */
   downgrade: { readonly to: string; readonly atMs: number } | null = null;
-  /** The ID of the leader. If it is no running voter, the first running voter leads. */
+  /** The leader's ID. If that member is not a running voter, the first running voter is the leader. */
   leader: string | null = null;
   /** Whether a new etcd serves its peers. */
   servePeers = true;
   /** The storage of new seats. */
   storage: Seat['storage'] = 'persistent';
-  /** Agents have room to add resources to a seat. */
+  /** Whether agents have capacity to add resources to a seat. */
   hasRoom = true;
-  /** Whether a task that is launched on this seat ends immediately. */
+  /** Whether a task launched on this seat fails immediately. */
   failing: (seat: Seat) => boolean = () => false;
   /** Whether the etcd of this seat exits soon after each start. */
   cannotStart: (seat: Seat) => boolean = () => false;
-  /** There are offers for new seats. */
+  /** Whether suitable offers exist for new seats. */
   offersFit = true;
   readonly members = new Map<string, SmallMember>();
   readonly tasks = new Map<string, TaskEvidence>();
@@ -114,16 +114,16 @@ export class SmallWorld {
   /** Tasks that the master has not reported in this subscription. */
   readonly unanswered = new Set<string>();
   strays: Stray[] = [];
-  /** How long the members that do not answer have been silent. */
+  /** How long the unresponsive members have been unresponsive. */
   silentMs = 1_000;
-  /** How long the members that answer have reported that they do not serve. */
+  /** How long the responsive members have been reporting that they are not serving clients. */
   notServingMs = 0;
   /** Mesos accepts kills, but they never arrive. */
   killsAreLost = false;
   archive: Observation['archive'] = null;
   expiredRevision: string | null = null;
   alarms: { memberId: string; alarm: string }[] = [];
-  /** What etcd requires a user for: only changes, as 3.4 does, or also its status. */
+  /** Which requests require authentication: none, only changes (as in etcd 3.4), or status requests too. */
   asksForUser: 'no' | 'for-changes' | 'always' = 'no';
   /** The bytes in use after a compaction. */
   compactedBytes: number | null = null;
@@ -133,7 +133,7 @@ export class SmallWorld {
   nameShares = false;
   /** The kinds of orders that supervisors reject. */
   readonly refuse = new Set<string>();
-  /** All actions as text, in their order. */
+  /** A chronological log of all actions. */
   readonly story: string[] = [];
   last: Decision | null = null;
 
@@ -179,7 +179,7 @@ export class SmallWorld {
     this.record = decision.record;
     this.last = decision;
     for (const want of decision.wants) this.fulfil(want);
-    // The scheduler sees only in its next pass that a seat was released.
+    // The scheduler does not notice a released seat until its next pass.
     const after = { ...this.record, leaving: decision.record.leaving };
     const violation = violationOf({ before, seen, decision, after });
     if (violation !== null) throw new Error(`the decision breaks ${violation}`);
@@ -187,7 +187,7 @@ export class SmallWorld {
     return decision;
   }
 
-  /** Steps until `done`, at most `stepsMax` times; throws an error with what blocks the cluster. */
+  /** Steps until `done`. After `stepsMax` steps, throws an error that explains why the cluster is blocked. */
   until(done: () => boolean, stepsMax = 60, elapsedMs = 100): void {
     for (let step = 0; step < stepsMax; step += 1) {
       if (done()) return;
@@ -215,7 +215,7 @@ export class SmallWorld {
     return member;
   }
 
-  /** Ends the slot's task; `standing` says how certain that is. */
+  /** Terminates the slot's task. `standing` specifies how reliable the termination report is. */
   end(slot: string, standing: TaskEnd['standing'], state = 'TASK_FAILED'): void {
     const seat = this.seat(slot);
     const source = standing === 'ended' ? 'SOURCE_EXECUTOR' : 'SOURCE_MASTER';
@@ -288,7 +288,7 @@ export class SmallWorld {
   private needsUser(member: SmallMember): MemberStatus['needsUser'] {
     if (member.phase !== 'running' || this.asksForUser === 'no') return null;
     const quorum = this.probe(member).leaderId !== null;
-    // If only changes need a user, a member without a quorum does not show it.
+    // If only changes require authentication, a member without a quorum does not report that it is enabled.
     return quorum || this.asksForUser === 'always' ? { quorum } : null;
   }
 

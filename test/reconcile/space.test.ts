@@ -25,8 +25,8 @@ const defragment = (slot: string | null = null, force = false): OperatorCommand 
   force,
 });
 
-/** The story without member IDs. */
-const deeds = (world: SmallWorld): string[] =>
+/** The action log without member IDs. */
+const actionLog = (world: SmallWorld): string[] =>
   world.story.map((line) => line.split(' ').slice(0, 2).join(' '));
 const isIdle = (world: SmallWorld) => () => world.record.space === null && world.record.disruption === null;
 const blocked = (world: SmallWorld): string[] =>
@@ -38,10 +38,10 @@ describe('a defragment command', () => {
     const world = wholeWorld();
     expect(tell(world, defragment())).toMatchObject({
       outcome: 'done',
-      message: 'etcd-0, etcd-1, etcd-2: defragmented one at a time, the leader last',
+      message: 'defragmenting etcd-0, etcd-1, etcd-2 (one at a time, leader last)',
     });
     world.until(isIdle(world));
-    expect(deeds(world)).toEqual([
+    expect(actionLog(world)).toEqual([
       'defragment etcd-1',
       'defragment etcd-2',
       expect.stringMatching(/^move-leader etcd-0/),
@@ -50,11 +50,11 @@ describe('a defragment command', () => {
     expect(world.isWhole()).toBe(true);
   });
 
-  it('touches no other member if it names one', () => {
+  it('defragments only the specified member', () => {
     const world = wholeWorld();
     expect(tell(world, defragment('etcd-2')).outcome).toBe('done');
     world.until(isIdle(world));
-    expect(deeds(world)).toEqual(['defragment etcd-2']);
+    expect(actionLog(world)).toEqual(['defragment etcd-2']);
   });
 
   it('counts a member as unavailable until its defragmentation has finished', () => {
@@ -68,7 +68,7 @@ describe('a defragment command', () => {
       tell(world, { kind: 'pod', verb: 'restart', slot: 'etcd-1', by: 'bob', force: false }),
     ).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining('the defragmentation of etcd-3 is under way'),
+      message: expect.stringContaining('the defragmentation of etcd-3 is in progress'),
     });
   });
 
@@ -77,25 +77,25 @@ describe('a defragment command', () => {
     tell(world, defragment());
     world.member('etcd-2').phase = 'backing-off';
     for (let step = 0; step < 5; step += 1) world.step();
-    expect(deeds(world)).toEqual([]);
-    expect(blocked(world).join()).toMatch(/defragment-waits: .* 1 of 3 voters are healthy/);
+    expect(actionLog(world)).toEqual([]);
+    expect(blocked(world).join()).toMatch(/defragment-waits: .* 1 of 3 voters would be healthy/);
     world.member('etcd-2').phase = 'running';
     world.until(isIdle(world));
-    expect(deeds(world).filter((deed) => deed.startsWith('defragment'))).toHaveLength(3);
+    expect(actionLog(world).filter((deed) => deed.startsWith('defragment'))).toHaveLength(3);
   });
 
-  it('is rejected if it would cost the quorum, unless it is forced', () => {
+  it('is rejected if it would break quorum, unless it is forced', () => {
     const world = wholeWorld();
     world.member('etcd-2').phase = 'backing-off';
     world.step();
     expect(tell(world, defragment('etcd-1'))).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining('without it 1 of 3 voters are healthy'),
-      hint: expect.stringContaining('takes no writes'),
+      message: expect.stringContaining('1 of 3 voters would be healthy without this member'),
+      hint: expect.stringContaining('will not accept writes'),
     });
     expect(tell(world, defragment('etcd-1', true)).outcome).toBe('done');
     world.until(isIdle(world));
-    expect(deeds(world)).toEqual(['defragment etcd-1']);
+    expect(actionLog(world)).toEqual(['defragment etcd-1']);
   });
 
   it('is rejected if a supervisor is too old for the order', () => {
@@ -103,9 +103,7 @@ describe('a defragment command', () => {
     world.member('etcd-1').protocol = 1;
     expect(tell(world, defragment())).toMatchObject({
       outcome: 'refused',
-      message: expect.stringMatching(
-        /the supervisor of etcd-1 is of an older build .* roll this release out/,
-      ),
+      message: expect.stringMatching(/the supervisor of etcd-1 .* is too old .* upgrade the supervisor/),
     });
     expect(tell(world, defragment('etcd-2')).outcome).toBe('done');
   });
@@ -118,7 +116,7 @@ describe('a defragment command', () => {
     expect(tell(world, defragment('etcd-2'))).toMatchObject({ outcome: 'refused' });
     expect(tell(world, defragment('etcd-7'))).toMatchObject({
       outcome: 'refused',
-      message: 'nothing is defragmented: etcd-7 holds no member',
+      message: 'cannot defragment: etcd-7 has no member',
     });
   });
 
@@ -134,11 +132,11 @@ describe('a defragment command', () => {
   it('continues with the remaining members after a crash, and repeats none', () => {
     const world = wholeWorld();
     tell(world, defragment());
-    world.until(() => deeds(world).filter((deed) => deed.startsWith('defragment')).length === 2);
+    world.until(() => actionLog(world).filter((deed) => deed.startsWith('defragment')).length === 2);
     // A scheduler that takes over knows only the record.
     world.record = structuredClone(world.record);
     world.until(isIdle(world));
-    expect(deeds(world).filter((deed) => deed.startsWith('defragment'))).toHaveLength(3);
+    expect(actionLog(world).filter((deed) => deed.startsWith('defragment'))).toHaveLength(3);
   });
 
   it('is cancelled if it fails repeatedly', () => {
@@ -151,7 +149,7 @@ describe('a defragment command', () => {
   });
 });
 
-/** Sets the size and the used part of every database, as shares of the quota, and raises the alarm. */
+/** Sets each database's size and bytes in use, as fractions of the quota, and raises the NOSPACE alarm. */
 function fill(world: SmallWorld, part: number, inUse: number): void {
   for (const member of world.members.values()) {
     member.sizeBytes = Math.floor(part * QUOTA_BYTES);
@@ -166,7 +164,7 @@ describe('a NOSPACE alarm', () => {
     fill(world, 1, 0.3);
     world.until(() => world.alarms.length === 0);
     world.until(isIdle(world));
-    expect(deeds(world).map((deed) => deed.replace(/ .*/, ''))).toEqual([
+    expect(actionLog(world).map((deed) => deed.replace(/ .*/, ''))).toEqual([
       'defragment',
       'defragment',
       'move-leader',
@@ -181,7 +179,7 @@ describe('a NOSPACE alarm', () => {
     world.compactedBytes = 0.2 * QUOTA_BYTES;
     world.until(() => world.alarms.length === 0);
     world.until(isIdle(world));
-    const done = deeds(world).map((deed) => deed.replace(/^(to revision.*|\S+).*/, '$1'));
+    const done = actionLog(world).map((deed) => deed.replace(/^(to revision.*|\S+).*/, '$1'));
     expect(done).toEqual([
       'compact',
       'to revision',
@@ -204,7 +202,7 @@ describe('a NOSPACE alarm', () => {
     expect(world.story).toContain('to revision 1234');
   });
 
-  it('waits briefly for an archive that is behind, and then causes the same compaction as without one', () => {
+  it('waits briefly for a lagging archive, and then compacts as far as it would without an archive', () => {
     const world = wholeWorld();
     world.archive = { archivedRevision: '1234', verifiedFullAtMs: null };
     fill(world, 1, 0.95);
@@ -254,7 +252,7 @@ describe('a NOSPACE alarm', () => {
     fill(world, 1, 0.3);
     world.alarms.push({ memberId: idOf(world, 'etcd-1'), alarm: 'CORRUPT' });
     for (let step = 0; step < 10; step += 1) world.step(1_000);
-    expect(deeds(world).filter((deed) => deed.startsWith('defragment'))).toEqual([]);
+    expect(actionLog(world).filter((deed) => deed.startsWith('defragment'))).toEqual([]);
   });
 
   it('causes no compaction if all revisions are to be kept', () => {
@@ -262,7 +260,7 @@ describe('a NOSPACE alarm', () => {
     world.spec = { ...world.spec, compactKeepRevisions: 60_000 };
     fill(world, 1, 0.95);
     world.until(() => world.record.space?.relief?.stage === 'fruitless');
-    expect(deeds(world)).toEqual([]);
+    expect(actionLog(world)).toEqual([]);
   });
 
   it('is not resolved before a member that was down is defragmented too', () => {
@@ -274,7 +272,7 @@ describe('a NOSPACE alarm', () => {
     );
     world.member('etcd-4').phase = 'running';
     world.until(() => world.alarms.length === 0);
-    expect(deeds(world)).toContain('defragment etcd-4');
+    expect(actionLog(world)).toContain('defragment etcd-4');
   });
 
   it('does not defragment a member that will be moved for maintenance, unless that is cancelled', () => {
@@ -286,11 +284,11 @@ describe('a NOSPACE alarm', () => {
     fill(world, 1, 0.3);
     for (let step = 0; step < 60; step += 1) world.step(1_000);
     expect(world.record.space?.relief?.stage).toBe('settled');
-    expect(deeds(world)).not.toContain('defragment etcd-1');
+    expect(actionLog(world)).not.toContain('defragment etcd-1');
     expect(blocked(world).join()).toContain('no-space');
     world.maintenance.clear();
     world.until(() => world.alarms.length === 0);
-    expect(deeds(world)).toContain('defragment etcd-1');
+    expect(actionLog(world)).toContain('defragment etcd-1');
   });
 
   it('causes no defragmentation while a member is down', () => {
@@ -298,14 +296,14 @@ describe('a NOSPACE alarm', () => {
     fill(world, 1, 0.3);
     world.member('etcd-2').phase = 'backing-off';
     for (let step = 0; step < 10; step += 1) world.step();
-    expect(deeds(world)).toEqual([]);
+    expect(actionLog(world)).toEqual([]);
     expect(blocked(world).join()).toContain('defragment-waits');
   });
 
   it('can be disarmed by an operator', () => {
     const world = wholeWorld();
     const disarm: OperatorCommand = { kind: 'disarm', alarm: 'NOSPACE', by: 'alice' };
-    expect(tell(world, disarm)).toMatchObject({ outcome: 'already', message: 'no alarm NOSPACE stands' });
+    expect(tell(world, disarm)).toMatchObject({ outcome: 'already', message: 'no NOSPACE alarm is active' });
     fill(world, 1, 0.95);
     world.spec = { ...world.spec, compactKeepRevisions: 60_000 };
     world.until(() => world.record.space?.relief?.stage === 'fruitless');
@@ -326,7 +324,7 @@ describe('the handling of corrupt data', () => {
     const id = idOf(world, 'etcd-1');
     raise(world, 'etcd-1');
     world.until(() => world.alarms.length === 0 && world.isWhole(), 200);
-    const changes = deeds(world).filter((deed) => /member-|place|disarm/.test(deed));
+    const changes = actionLog(world).filter((deed) => /member-|place|disarm/.test(deed));
     expect(changes[0]).toBe('place etcd-1');
     expect(changes.indexOf('disarm etcd-0')).toBeGreaterThan(changes.indexOf('member-remove etcd-0'));
     expect(changes.indexOf('member-add etcd-0')).toBeGreaterThan(changes.indexOf('member-remove etcd-0'));
@@ -334,7 +332,7 @@ describe('the handling of corrupt data', () => {
     expect(world.record.space).toBeNull();
   });
 
-  it('replaces the member that differs, even if the alarm names another or if it leads', () => {
+  it('replaces the corrupt member even if it is the leader or the alarm blames another member', () => {
     const world = wholeWorld();
     world.member('etcd-0').hash = 8;
     const [leader, named] = [idOf(world, 'etcd-0'), idOf(world, 'etcd-2')];
@@ -355,7 +353,9 @@ describe('the handling of corrupt data', () => {
     raise(world, 'etcd-1');
     for (let step = 0; step < 30; step += 1) world.step(1_000);
     expect(world.record.seats.every(({ lost }) => lost === null)).toBe(true);
-    expect(blocked(world).join()).toMatch(/corrupt: a CORRUPT alarm names member .* no majority of hashes/);
+    expect(blocked(world).join()).toMatch(
+      /corrupt: a CORRUPT alarm was raised for member .* until a majority of the hashes match/,
+    );
   });
 
   it('leaves it to the operator to disarm the alarm if all hashes agree', () => {
@@ -364,7 +364,7 @@ describe('the handling of corrupt data', () => {
     for (let step = 0; step < 30; step += 1) world.step(1_000);
     expect(world.alarms).toHaveLength(1);
     expect(blocked(world).join()).toMatch(
-      /all voters hold the same at revision 50000: .*alarm disarm CORRUPT/,
+      /all voters have identical data at revision 50000; .*alarm disarm CORRUPT/,
     );
     expect(tell(world, { kind: 'disarm', alarm: 'CORRUPT', by: 'alice' }).outcome).toBe('done');
     world.until(isIdle(world));
@@ -392,7 +392,7 @@ describe('the handling of corrupt data', () => {
     damaged.hash = 8;
     Object.assign(sound, { phase: 'backing-off', differs: true });
     world.until(() => world.voters().length === 3 && !world.voters().includes(damaged.memberId ?? ''), 200);
-    expect(deeds(world).filter((deed) => deed.startsWith('start'))[0]).toBe('start etcd-2');
+    expect(actionLog(world).filter((deed) => deed.startsWith('start'))[0]).toBe('start etcd-2');
     expect(world.voters()).toContain(sound.memberId);
   });
 
@@ -408,10 +408,10 @@ describe('the handling of corrupt data', () => {
     waiting.member('etcd-1').up = false;
     Object.assign(waiting.member('etcd-2'), { phase: 'backing-off', differs: true });
     for (let step = 0; step < 10; step += 1) waiting.step(1_000);
-    expect(deeds(waiting).filter((deed) => deed.startsWith('start'))).toEqual([]);
+    expect(actionLog(waiting).filter((deed) => deed.startsWith('start'))).toEqual([]);
   });
 
-  it('replaces only the corrupt member of five, not one that refuses to start because of it', () => {
+  it('replaces only the corrupt member, not an intact member that fails its startup check', () => {
     const world = wholeWorld(5);
     const [damaged, sound] = [world.member('etcd-1'), world.member('etcd-4')];
     damaged.hash = 8;

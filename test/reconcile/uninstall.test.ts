@@ -17,7 +17,7 @@ function wholeWorld(changes: Partial<Pick<SmallWorld, 'storage' | 'nameShares'>>
   return world;
 }
 
-/** Starts a scheduler with `--uninstall`, or without (`null`). SDK_UNINSTALL=true also confirms it. */
+/** Starts a scheduler with the given uninstall options, or with none if `request` is `null`. */
 function start(world: SmallWorld, request: Parameters<typeof withOptions>[1]): void {
   world.record = withOptions(world.record, request, world.nowMs);
 }
@@ -29,7 +29,7 @@ const blockedBy = (world: SmallWorld, code: string): string | undefined =>
   world.step().blocked.find((entry) => entry.code === code)?.message;
 
 describe('uninstall without --destroy-data', () => {
-  it('stops nothing and blocks no command, and says so, and how to confirm or cancel', () => {
+  it('stops nothing and blocks no command, and explains how to confirm or cancel', () => {
     const world = wholeWorld();
     const answer = world.tell(REQUEST);
     expect(answer.message).toContain('nothing is stopped, and no command is blocked');
@@ -61,14 +61,14 @@ describe('uninstall without --destroy-data', () => {
 
   const archive = { id: 'a1', place: '/mnt/archive', made: true };
   it.each([
-    ['no archive', null, null, 'there is no archive of it'],
-    ['an archive', '100', archive, 'its archive has all up to revision 100, the newest is 100'],
-    ['an archive that is not open yet', '0', archive, 'it is not known yet what its archive has'],
+    ['no archive', null, null, 'there is no archive'],
+    ['an archive', '100', archive, 'the archive ends at revision 100 (current revision: 100)'],
+    ['an archive that is not open yet', '0', archive, 'the state of the archive is not known yet'],
     [
       'an archive that is no longer written',
       null,
       archive,
-      'nothing is archived any more; older data is in /mnt/archive',
+      'archiving is no longer enabled; older data is in /mnt/archive',
     ],
   ] as const)('shows in the status what is archived, with %s', (_, archivedRevision, known, text) => {
     const world = wholeWorld();
@@ -113,7 +113,7 @@ describe('uninstall --destroy-data', () => {
   it('refuses all other commands, and says how long it can be cancelled', () => {
     const world = wholeWorld();
     world.tell(CONFIRMED);
-    const hint = '`etcd-mesos uninstall --cancel` keeps the data until the first of it is destroyed.';
+    const hint = 'You can cancel with `etcd-mesos uninstall --cancel` until the first volume is destroyed.';
     expect(world.tell(SCALE)).toEqual({
       outcome: 'refused',
       message: 'the service is being uninstalled',
@@ -129,7 +129,7 @@ describe('uninstall --destroy-data', () => {
     });
     expect(resumed.outcome).toBe('already');
     world.until(() => released(world).length > 0);
-    expect(world.tell(SCALE).hint).toContain('cannot be cancelled any more');
+    expect(world.tell(SCALE).hint).toContain('can no longer be cancelled');
     expect(world.tell(CONFIRMED).outcome).toBe('already');
   });
 
@@ -174,7 +174,7 @@ describe('uninstall --cancel', () => {
   it.each([
     ['a volume was destroyed', 'persistent'],
     ['a member was stopped whose data was in its sandbox', 'sandbox'],
-  ] as const)('comes too late once %s', (_, storage) => {
+  ] as const)('is rejected once %s', (_, storage) => {
     const world = wholeWorld({ storage });
     world.tell(CONFIRMED);
     const isOver = () => released(world).length > 0 || world.story.some((line) => line.startsWith('kill'));
@@ -184,16 +184,16 @@ describe('uninstall --cancel', () => {
     expect(world.tell(CANCEL)).toEqual({
       outcome: 'refused',
       message: 'it is too late to cancel: data is being destroyed',
-      hint: 'There is no archive of it.',
+      hint: 'There is no archive of the data.',
     });
     expect(world.record).toBe(record);
     world.until(isGone(world));
   });
 
-  it('holds for SDK_UNINSTALL too: a scheduler that is started again with it keeps the service', () => {
+  it('stays in effect if the scheduler restarts with SDK_UNINSTALL still set', () => {
     const world = wholeWorld();
     start(world, SDK_UNINSTALL);
-    expect(world.tell(CANCEL).hint).toContain('remove SDK_UNINSTALL or --uninstall');
+    expect(world.tell(CANCEL).hint).toContain('Remove SDK_UNINSTALL or --uninstall');
     start(world, SDK_UNINSTALL);
     expect(blockedBy(world, 'uninstall-cancelled')).toContain('alice has cancelled the uninstall');
     expect(world.story).toEqual([]);
@@ -202,7 +202,7 @@ describe('uninstall --cancel', () => {
     world.tell(CANCEL);
     start(world, SDK_UNINSTALL);
     expect(world.record.uninstall).toBeNull();
-    // After a start without the option, the next start with it is a new request.
+    // Removing the option and then setting it again counts as a new request.
     start(world, null);
     start(world, SDK_UNINSTALL);
     world.until(isGone(world));

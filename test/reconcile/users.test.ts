@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { decide } from '../../src/reconcile/decide.ts';
 import { SmallWorld } from './small-world.ts';
 
-/** With etcd's authentication on, the scheduler reports that, and changes no member. */
+/** While etcd authentication is enabled, the scheduler reports the problem and makes no membership changes. */
 
 function named(changes: Partial<SmallWorld['spec']> = {}): SmallWorld {
   const world = new SmallWorld();
@@ -47,8 +47,8 @@ describe('members that require a user even for their status', () => {
     expect(world.last?.health).toEqual({ state: 'needs-user', voters: 3, healthyVoters: 3, leader: null });
     expect(codes(world)).toEqual(['needs-user']);
     expect(reasonOf(world)).toBe(
-      'etcd’s authentication is on (told by etcd-0, etcd-1, etcd-2), and no user is known here: ' +
-        '`etcdctl auth disable` turns it off; until then no member is changed',
+      'etcd authentication is enabled (reported by etcd-0, etcd-1, etcd-2), but etcd-mesos has no credentials; ' +
+        'run `etcdctl auth disable`; membership changes are suspended until then',
     );
     world.asksForUser = 'no';
     world.step();
@@ -94,7 +94,7 @@ describe('members that require a user even for their status', () => {
     world.until(() => world.seat('etcd-2').nameTask !== null);
   });
 
-  it('are not replaced if one is lost, before authentication is off', () => {
+  it('are not replaced until authentication is disabled, even if they are lost', () => {
     const world = named();
     world.asksForUser = 'always';
     world.loseAgent('etcd-2');
