@@ -4,13 +4,13 @@ import type { CommandAnswer, CommandContext } from '../reconcile/command-answers
 import { applyCommand, type OperatorCommand } from '../reconcile/commands.ts';
 import { SchedulerError } from './scheduler-error.ts';
 
-/** Commands of operators wait here for the next pass. They are answered when their result is stored. */
+/** Queues operator commands for the next scheduler pass. A command completes once its result is stored. */
 export interface CommandQueue {
-  /** Resolves when the result is stored. Rejects with a {@link SchedulerError} `command-not-stored`. */
+  /** Resolves once the result is stored. Otherwise rejects with a {@link SchedulerError} (`command-not-stored`). */
   submit(command: OperatorCommand): Promise<CommandAnswer>;
-  /** Applies the waiting commands to the record. `stored` answers them, after `lost` they wait for the next pass. */
+  /** Applies the queued commands to the record. Call `stored()` to complete them, or `lost()` to requeue them. */
   take(record: ClusterRecord, context: CommandContext): TakenCommands;
-  /** Rejects all commands, those that wait too. */
+  /** Rejects all queued and future commands. */
   close(why: string): void;
 }
 export interface TakenCommands {
@@ -18,14 +18,13 @@ export interface TakenCommands {
   readonly commands: readonly OperatorCommand[];
   stored(): void;
   lost(): void;
-  /** Nothing comes of these commands, and whoever waits is told why. */
+  /** Rejects these commands with the given reason. */
   refused(why: string): void;
 }
 
-/** Commands that can wait at the same time. */
-const WAITING_MAX = 32;
-/** How long a command can wait. Clients of the API wait a little longer, so that they get the reason. */
-const ANSWER_MS = 6_000;
+const QUEUE_LENGTH_MAX = 32;
+/** The command timeout. API clients wait slightly longer, so that they receive the error message. */
+const TIMEOUT_MS = 6_000;
 
 interface Waiting {
   readonly command: OperatorCommand;
@@ -36,7 +35,7 @@ interface Waiting {
 export function createCommandQueue(options: {
   readonly clock: Clock;
   readonly onCommand: () => void;
-  /** Why commands have to wait, for people; `null` where no reason is known. */
+  /** Returns a human-readable reason why commands are delayed, or `null` if no reason is known. */
   readonly obstacle: () => string | null;
 }): CommandQueue {
   let waiting: readonly Waiting[] = [];
@@ -45,8 +44,8 @@ export function createCommandQueue(options: {
 
   return {
     async submit(command) {
-      if (closed !== null || waiting.length >= WAITING_MAX) {
-        throw notStored(closed ?? 'too many commands wait already');
+      if (closed !== null || waiting.length >= QUEUE_LENGTH_MAX) {
+        throw notStored(closed ?? 'too many commands are already queued');
       }
       const over = new AbortController();
       const answer = new Promise<CommandAnswer>((answered, refused) => {
@@ -95,14 +94,14 @@ async function tooLate(
   { clock, obstacle }: { readonly clock: Clock; readonly obstacle: () => string | null },
   signal: AbortSignal,
 ): Promise<never> {
-  await clock.sleep(ANSWER_MS, signal);
+  await clock.sleep(TIMEOUT_MS, signal);
   const why = obstacle();
-  const late = `it was not stored in ${ANSWER_MS / 1000} s, and may still be`;
+  const late = `it was not stored within ${TIMEOUT_MS / 1000} s, but may still take effect`;
   throw notStored(why === null ? late : `${late}: ${why}`);
 }
 
 function notStored(why: string): SchedulerError {
-  return new SchedulerError('command-not-stored', `the command was not taken: ${why}`, {
-    hint: 'See etcd-mesos status, then give it again: to give a command twice does no harm.',
+  return new SchedulerError('command-not-stored', `the command did not complete: ${why}`, {
+    hint: 'Check etcd-mesos status, then try again. It is safe to repeat a command.',
   });
 }

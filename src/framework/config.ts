@@ -2,10 +2,10 @@ import type { FrameworkInfo } from '../mesos/wire.ts';
 import type { PlacementConstraint } from '../protocol/options/placement-constraint.ts';
 import type { Spec } from '../reconcile/observation.ts';
 
-/** The configuration of a scheduler, made from its options when it starts. It contains no secrets. */
+/** The scheduler configuration, built from the options at startup. It contains no secrets. */
 export interface SchedulerConfig {
   readonly framework: FrameworkConfig;
-  /** Milliseconds to wait for a master that accepts the first subscription; 0: without end. */
+  /** How long to wait for a master to accept the first subscription. 0 disables the timeout. */
   readonly masterTimeoutMs: number;
   readonly placement: PlacementRules;
   readonly storage: StorageConfig;
@@ -17,31 +17,30 @@ export interface SchedulerConfig {
   readonly uninstall: { readonly destroyData: boolean } | null;
 }
 
-/** Where members may go: the placement constraints, and what applies without any. */
+/** The placement constraints and defaults that determine where members may run. */
 export interface PlacementRules {
-  /** With the default for hosts, where none is given. */
+  /** Includes the default hostname constraint if the operator did not specify a hostname constraint. */
   readonly constraints: readonly PlacementConstraint[];
-  /** The agents' attributes that the constraints name. */
+  /** The agent attributes that the constraints refer to. */
   readonly attributes: readonly string[];
-  /** Whether a constraint decides about regions. Otherwise members stay in the master's region. */
+  /** Whether any constraint refers to the region. If not, members stay in the master's region. */
   readonly namesRegion: boolean;
-  /** Whether no host may have two members. */
   readonly isOnePerHost: boolean;
 }
 
 export interface FrameworkConfig {
-  /** Every cluster needs a name of its own: reservations carry it, and a cluster is adopted by it. */
+  /** Must be unique per cluster, because the name is used to label reservations and to find an existing cluster. */
   readonly name: string;
-  /** Operating system user of the tasks. */
+  /** The operating system user that the tasks run as. */
   readonly user: string;
   readonly role: string;
   /**
-   * A role above {@link role}. Members are placed only on agents with reservations for it, which are refined. `null`: on
-   * all agents.
+   * An ancestor of {@link role}. If set, members run only on agents with reservations for this ancestor role, and the
+   * scheduler refines those reservations. If `null`, any agent may be used.
    */
   readonly preReservedRole: string | null;
   readonly principal?: string;
-  /** Milliseconds that Mesos keeps the members alive without a scheduler. */
+  /** How long Mesos keeps the members running while no scheduler is connected. */
   readonly failoverTimeoutMs: number;
   readonly webuiUrl?: string;
   readonly hostname?: string;
@@ -53,37 +52,36 @@ export interface MemberResources {
   readonly diskMb: number;
 }
 
-/** Where a member stores its data. */
 export interface StorageConfig {
-  /** `sandbox`: nothing is reserved, and the data ends with the task. */
+  /** With `sandbox`, nothing is reserved and the data is lost when the task terminates. */
   readonly kind: 'persistent' | 'sandbox';
-  /** `mount`: a separate disk, of which Mesos only gives the whole. */
+  /** A `mount` disk is a dedicated disk that Mesos cannot split. */
   readonly diskType: 'root' | 'mount';
-  /** A separate volume for etcd's log; `null`: the log is on the volume of the database. */
+  /** A separate volume for etcd's WAL, or `null` to keep the WAL on the data volume. */
   readonly wal: { readonly diskMb: number; readonly diskType: 'root' | 'mount' } | null;
 }
 
-/** The same ports for every member; `null`: any offered port. */
+/** Ports that every member must use. A `null` value allows any offered port. */
 export interface FixedPorts {
   readonly peer: number | null;
   readonly client: number | null;
   readonly supervisor: number | null;
 }
 
-/** How an agent gets the programs of a member. */
+/** Where an agent gets the binaries that a member needs. */
 export type Artifact =
-  /** A tarball with `etcd-mesos/` (Node, our code, etcd), whose checksum is verified before anything in it runs. */
+  /** A tarball that contains Node.js, etcd-mesos and etcd. The checksum is verified before unpacking. */
   | { readonly kind: 'uri'; readonly uri: string; readonly sha256: string }
-  /** Absolute paths of a checkout on the agent's disk, for agents on the scheduler's machine. */
+  /** Absolute paths in a local checkout. Used when the agents run on the same machine as the scheduler. */
   | { readonly kind: 'checkout'; readonly node: string; readonly entry: string; readonly etcdBinary: string };
 
 /**
- * What to do without a stored record. `auto` adopts an existing cluster, and begins a new one if there is none. `adopt`
- * fails if there is none. `new` always begins a new one.
+ * Controls startup when no cluster record is stored. `auto` adopts an existing cluster or else creates a new cluster.
+ * `adopt` fails if no cluster exists. `new` always creates a new cluster.
  */
 export type BootstrapMode = 'auto' | 'adopt' | 'new';
 
-/** The framework as the scheduler registers it. The connection adds the ID. */
+/** Builds the FrameworkInfo to register with. The Mesos connection adds the framework ID. */
 export function frameworkInfoOf(config: FrameworkConfig): FrameworkInfo {
   return {
     user: config.user,

@@ -4,19 +4,19 @@ import { type Proposal, violationOf } from '../reconcile/decision-checks.ts';
 import type { TakenCommands } from './command-queue.ts';
 import type { Monitor } from './view/monitor.ts';
 
-/** Refuses decisions that break an invariant. Only a bug makes such a decision, and doing nothing is safer. */
+/** Blocks decisions that violate an invariant. Such a decision indicates a bug, so it is safer to do nothing. */
 export interface DecisionGuard {
   /**
-   * Resolves with `false` if the decision may be stored and carried out. If not, it logs the violation with the input of
-   * the decision, rejects the commands of this pass, and resolves with `true` after a pause that grows each time.
+   * Resolves with `false` if the decision is safe to store and execute. Otherwise logs the violation and the decision's
+   * input, rejects this pass's commands, and resolves with `true` after a backoff delay.
    */
   refuses(proposal: Proposal, commands: TakenCommands, signal: AbortSignal): Promise<boolean>;
 }
 
-/** The pause after a decision that was refused. */
+/** Bounds of the exponential backoff after a rejected decision. */
 const REFUSED_FIRST_MS = 1_000;
 const REFUSED_MAX_MS = 60_000;
-/** Of the record, and of what was observed, no more is logged. */
+/** The cluster record and the observation are each truncated to this length in the log. */
 const INPUT_CHARS_MAX = 200_000;
 
 export function createDecisionGuard(options: {
@@ -40,7 +40,7 @@ export function createDecisionGuard(options: {
       const waitMs = backoffMs(refusals, REFUSED_FIRST_MS, REFUSED_MAX_MS);
       const input = isRepeated ? {} : inputOf(proposal);
       log.error('a decision was refused because it breaks an invariant', { violation, waitMs, ...input });
-      const message = `the scheduler changes nothing, because its decision would break an invariant (${violation})`;
+      const message = `the scheduler is making no changes because its decision would break an invariant (${violation})`;
       commands.refused(message);
       monitor.onRefusal(`${message}. This is a bug: report it with the scheduler's log`);
       await clock.sleep(waitMs, signal);
@@ -57,7 +57,7 @@ function textOf(value: unknown): string {
   return JSON.stringify(value, toPlain).slice(0, INPUT_CHARS_MAX);
 }
 
-/** Writes maps and sets as JSON can, and leaves out cluster tokens: no value of that name is logged. */
+/** A JSON replacer that serializes maps and sets, and omits `token` fields to keep cluster tokens out of the log. */
 function toPlain(key: string, value: unknown): unknown {
   if (key === 'token') return undefined;
   if (value instanceof Map) return Object.fromEntries(value);

@@ -10,12 +10,12 @@ export interface LoopParts extends Pick<PassParts, 'config' | 'clock' | 'log' | 
   readonly onPassed: () => void;
 }
 
-/** If the record cannot be stored, the next pass begins after this time. */
+/** The delay before the next pass if the cluster record could not be stored. */
 const STORE_RETRY_MS = 1_000;
 
 /**
- * Makes one pass after the other until `signal` aborts or Mesos has removed the framework for good. Rejects
- * with a {@link SchedulerError} `no-master` if no master accepts the framework in time.
+ * Runs passes in a loop until `signal` aborts or Mesos permanently removes the framework. Rejects with a
+ * {@link SchedulerError} (`no-master`) if no master accepts the framework in time.
  */
 export async function runPasses(parts: LoopParts, signal: AbortSignal): Promise<void> {
   const { clock, log, wake, mesos, monitor } = parts;
@@ -28,19 +28,19 @@ export async function runPasses(parts: LoopParts, signal: AbortSignal): Promise<
       if (!(error instanceof StateStoreError)) throw error;
       const problem = describeError(error);
       monitor.onStoreFailure(problem);
-      log.error('the cluster record could not be stored; nothing is done until it can', { error: problem });
+      log.error('the cluster record could not be stored; pausing until a write succeeds', { error: problem });
       waitMs = STORE_RETRY_MS;
       await clock.sleep(STORE_RETRY_MS, signal);
     }
     parts.onPassed();
     if (mesos.isRemoved) return;
-    if (mesos.view.subscriptions === 0) waitMs = Math.min(waitMs, patienceMs(parts, startMs));
+    if (mesos.view.subscriptions === 0) waitMs = Math.min(waitMs, timeLeftMs(parts, startMs));
     await wake.next(waitMs, signal);
   }
 }
 
-/** Milliseconds that are left to find a master that accepts the framework. */
-function patienceMs({ config, clock, mesos }: LoopParts, startMs: number): number {
+/** Returns the time left for a master to accept the framework. Throws if the timeout has expired. */
+function timeLeftMs({ config, clock, mesos }: LoopParts, startMs: number): number {
   const { masterTimeoutMs } = config;
   if (masterTimeoutMs === 0) return Number.POSITIVE_INFINITY;
   const leftMs = startMs + masterTimeoutMs - clock.monotonicMs();
@@ -49,26 +49,26 @@ function patienceMs({ config, clock, mesos }: LoopParts, startMs: number): numbe
   throw new SchedulerError(
     'no-master',
     `no Mesos master has accepted the framework in ${seconds} s: ${mesos.view.problem}`,
-    { hint: 'Check --master, or give it longer with --master-timeout.' },
+    { hint: 'Check --master, or increase --master-timeout.' },
   );
 }
 
-/** Ends the pause between two passes. */
+/** Wakes the scheduler loop while it is sleeping between passes. */
 export interface Wake {
-  /** Something has happened. Everything that happens until the next pass is seen together. */
+  /** Requests a pass. Multiple calls before the next pass are coalesced. */
   mark(): void;
-  /** Resolves when marked, after `waitMs`, or when `signal` aborts; but not before {@link SPACING_MS}. */
+  /** Resolves when `mark` is called, `waitMs` elapses or `signal` aborts. Keeps passes {@link SPACING_MS} apart. */
   next(waitMs: number, signal: AbortSignal): Promise<void>;
 }
 
-/** Between two passes. */
+/** The minimum delay between passes. */
 const SPACING_MS = 5;
-/** After so many passes without a rest something is wrong, and the pause is longer. */
+/** The loop is throttled after this many back-to-back passes, because it is probably spinning. */
 const BURST_MAX = 200;
 const BURST_SPACING_MS = 250;
-/** A pause of this length is a rest. */
+/** A sleep of at least this length resets the count of back-to-back passes. */
 const REST_MS = 50;
-/** The longest pause. */
+/** The maximum delay between passes. */
 const WAIT_MS_MAX = 60_000;
 
 export function createWake(clock: Clock): Wake {

@@ -24,25 +24,25 @@ import { NOTHING_MISSING, type ReleaseState, settleReleases } from './placement/
 import { withNewAgents } from './placement/seats-with-new-agent.ts';
 import type { RecordKeeper } from './record-keeper.ts';
 
-/** Everything that is known at the start of a pass. */
+/** The scheduler's inputs at the start of a pass. */
 export interface Observed {
-  /** The record that the pass before has stored. */
+  /** The cluster record stored by the previous pass. */
   readonly before: ClusterRecord;
-  /** The same record, corrected by what Mesos shows now. */
+  /** The cluster record, updated with the current state in Mesos. */
   readonly record: ClusterRecord;
   readonly view: MesosView;
   readonly offers: readonly AgentOffer[];
-  /** Offered seats under our framework's name that belong to other clusters. */
+  /** Offered seats that have our framework name but belong to other clusters. */
   readonly foreign: readonly Ownership[];
   readonly seen: Observation;
   readonly releases: ReleaseState;
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly atMs: number;
 }
 
 export interface Observer {
   observe(): Observed;
-  /** To be called when the pass has stored its record. A pass that could not do so does not count. */
+  /** Commits the observation. Call this only after the pass has stored the cluster record. */
   stored(observed: Observed, record: ClusterRecord): void;
 }
 
@@ -60,7 +60,7 @@ export interface ObserverParts {
 export function createObserver(parts: ObserverParts): Observer {
   const { config, clock, ids, keeper, mesos, watch, archiving, firstStartCheck } = parts;
   const history = createRevisionHistory(clock, config.spec.autoCompactionRetentionMs);
-  /** Monotonic. */
+  /** Monotonic time. */
   let lastMs: number | null = null;
   let clockOffsetMs = clock.wallMs() - clock.monotonicMs();
   let releases = NOTHING_MISSING;
@@ -116,7 +116,7 @@ export function createObserver(parts: ObserverParts): Observer {
 export interface CorrectionInput {
   readonly view: MesosView;
   readonly offers: readonly AgentOffer[];
-  /** IDs of seats that the record does not have any more. */
+  /** IDs of seats that were removed from the cluster record. */
   readonly forgotten: readonly string[];
   readonly releases: ReleaseState;
   readonly pinned: ClusterRecord['seats'][number]['pinned'];
@@ -126,8 +126,8 @@ export interface CorrectionInput {
 }
 
 /**
- * Corrects the stored record by what Mesos shows, step by step: the framework ID, agents with another ID, their
- * attributes, seats that the record does not know, and seats that are released. Pure.
+ * Returns the cluster record updated with the current state in Mesos. This covers the framework ID, changed agent IDs,
+ * agent attributes, newly discovered seats and released seats. Pure.
  */
 export function recordAsSeen(
   stored: ClusterRecord,
@@ -147,18 +147,18 @@ function withFrameworkId(record: ClusterRecord, view: MesosView): ClusterRecord 
   return id === stored ? record : { ...record, framework: { ...record.framework, id } };
 }
 
-/** Everything that is known, as the one value on which the core decides. Pure. */
+/** Combines all inputs into the single observation that the decision logic uses. Pure. */
 export function observe(input: {
   readonly record: ClusterRecord;
   readonly view: MesosView;
   readonly offers: readonly AgentOffer[];
-  /** Offered seats of this cluster that the record does not know. */
+  /** Offered seats that belong to this cluster but are missing from the cluster record. */
   readonly strays: readonly Ownership[];
   readonly members: ReadonlyMap<string, MemberView>;
   readonly role: string;
   readonly wallMs: number;
   readonly monotonicMs: number;
-  /** Since the previous observation, however long; `null` for the first. */
+  /** The uncapped time since the previous observation, or `null` for the first observation. */
   readonly elapsedMs: number | null;
   readonly freshId: string;
   readonly archive: ArchiveSight | null;
@@ -184,7 +184,7 @@ export function observe(input: {
   };
 }
 
-/** Smaller jumps are normal corrections of a clock. */
+/** Smaller jumps are treated as normal clock adjustments. */
 const JUMP_MS_MIN = 1_000;
 
 function isClockJump(byMs: number): boolean {
@@ -192,8 +192,8 @@ function isClockJump(byMs: number): boolean {
 }
 
 /**
- * Keeps the age of open work right when the wall clock jumps. Otherwise a restart that has just begun would be given up
- * as too old, or one that hangs would block all other work for as long as the clock went back.
+ * Shifts the start times of operations in progress when the wall clock jumps. Otherwise a forward jump would time out a
+ * restart too early, and a backward jump would let a stuck restart block other work for too long.
  */
 function withoutClockJump(record: ClusterRecord, byMs: number): ClusterRecord {
   if (!isClockJump(byMs)) return record;

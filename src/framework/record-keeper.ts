@@ -3,24 +3,24 @@ import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { parseRecord, serializeRecord } from '../protocol/record/stored-record.ts';
 import { SchedulerError } from './scheduler-error.ts';
 
-/** Stores the cluster record. Changes that can wait are stored with later ones. */
+/** Stores the cluster record. Minor changes are batched with later writes. */
 export interface RecordKeeper {
-  /** The newest record, stored or not. Only after {@link open}. */
+  /** The latest record, which may not be stored yet. Available only after {@link open}. */
   readonly current: ClusterRecord;
-  /** Reads the stored record; `null`: there is none. Rejects with a `StateStoreError` or `RecordError`. */
+  /** Reads the stored record, or returns `null` if none exists. Rejects with a `StateStoreError` or `RecordError`. */
   open(): Promise<ClusterRecord | null>;
   /**
-   * Makes `next` the current record. It is stored when this resolves, unless only counters of time differ: these are
-   * stored once in {@link MINOR_SAVE_MS}. Rejects with a {@link SchedulerError} `record-conflict` if another scheduler
-   * has written the record, and with a `StateStoreError` if it could not be stored. Then the current record stays.
+   * Stores `next` and makes it the current record. Changes that affect only elapsed-time counters are written at most
+   * once per {@link MINOR_SAVE_MS}. Rejects with a {@link SchedulerError} (`record-conflict`) if another scheduler has
+   * written the record, or with a `StateStoreError` if the write fails. On failure, the current record is unchanged.
    */
   keep(next: ClusterRecord): Promise<Kept>;
   readonly saves: number;
 }
-/** `deferred`: only counters differ, and they were stored a moment ago. */
+/** `deferred` means that the write was postponed because only elapsed-time counters changed. */
 export type Kept = 'saved' | 'deferred' | 'unchanged';
 
-/** Between two writes of counters alone. */
+/** The minimum interval between writes when only elapsed-time counters have changed. */
 const MINOR_SAVE_MS = 1_000;
 
 export function createRecordKeeper(store: StateStore, clock: Clock): RecordKeeper {
@@ -35,7 +35,7 @@ export function createRecordKeeper(store: StateStore, clock: Clock): RecordKeepe
     try {
       return await store.save(bytes, version);
     } catch (error) {
-      // A write that seemed to fail may have been carried out.
+      // The write may have succeeded despite the error.
       const found = await store.load().catch(() => null);
       if (found !== null && sameBytes(found.bytes, bytes)) return found.version;
       if (error instanceof StateStoreError && error.code === 'conflict') throw conflict(error);
@@ -82,7 +82,7 @@ export function createRecordKeeper(store: StateStore, clock: Clock): RecordKeepe
   };
 }
 
-/** The record without counters of time. */
+/** Serializes the record without its elapsed-time counters. */
 function majorText(record: ClusterRecord): string {
   return JSON.stringify(record, (key, value: unknown) => (MINOR_KEYS.has(key) ? undefined : value));
 }
@@ -102,6 +102,6 @@ function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 function conflict(cause: StateStoreError): SchedulerError {
   return new SchedulerError('record-conflict', 'another scheduler has written the cluster record', {
     cause,
-    hint: 'Only one scheduler of a cluster may run. If the other one is meant to run, leave this one stopped.',
+    hint: 'Run only one scheduler per cluster. To keep using the other scheduler, leave this scheduler stopped.',
   });
 }

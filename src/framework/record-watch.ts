@@ -4,12 +4,12 @@ import type { Clock, Logger, StateStore } from '../base/ports.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { parseRecord } from '../protocol/record/stored-record.ts';
 
-/** Between two reads: less than it takes to uninstall a service. */
-const LOOK_MS = 1_000;
+/** The poll interval. It must be short enough to notice an uninstall before the record is deleted. */
+const POLL_MS = 1_000;
 
-/** Reads the record until `signal` aborts, and reports each change. Never rejects: after an error it tries again. */
+/** Polls the cluster record until `signal` aborts, and reports each change. Retries on errors and never rejects. */
 export async function watchRecord(
-  of: {
+  options: {
     readonly store: StateStore;
     readonly clock: Clock;
     readonly log: Logger;
@@ -20,15 +20,15 @@ export async function watchRecord(
   let seen: string | null = null;
   while (!signal.aborted) {
     try {
-      const stored = await orAborted(signal, of.store.load());
+      const stored = await orAborted(signal, options.store.load());
       if (stored !== null && stored.version !== seen && !signal.aborted) {
-        await of.onRecord(parseRecord(stored.bytes));
+        await options.onRecord(parseRecord(stored.bytes));
         seen = stored.version;
       }
     } catch (error) {
       if (signal.aborted) return;
-      of.log.debug('the record cannot be read', { error: describeError(error) });
+      options.log.debug('the record cannot be read', { error: describeError(error) });
     }
-    await of.clock.sleep(LOOK_MS, signal);
+    await options.clock.sleep(POLL_MS, signal);
   }
 }

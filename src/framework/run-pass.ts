@@ -31,14 +31,14 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly audit: (entry: object) => Promise<void>;
 }
 
-/** Offers that Mesos makes at the subscription have arrived by then. */
+/** How long to allow for the first offers to arrive after subscribing. */
 const FIRST_OFFERS_MS = 3_000;
 
 /**
- * A pass observes, decides, matches offers, stores the record and acts, in this order. So the record explains
- * everything that a scheduler was doing when it died, and the next one finishes the work.
- * @returns a function that resolves with the milliseconds until the next pass is due. It rejects with a
- * `StateStoreError` where the record could not be stored. Then nothing was done.
+ * Each pass observes, decides, matches offers, stores the cluster record, and only then acts. Because the record is
+ * stored first, the next scheduler can finish any work that a crash interrupts.
+ * @returns a function that runs one pass and resolves with the milliseconds until the next pass is due. If the record
+ * cannot be stored, the function takes no action and rejects with a `StateStoreError`.
  */
 export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<number> {
   const { config, clock, commands, mesos, firstStartCheck, monitor } = parts;
@@ -66,7 +66,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
     const taken = commands.take(observed.record, { spec: config.spec, seen });
     const decision = decide(config.spec, taken.record, seen);
 
-    // A first start launches nothing until it is certain that no such cluster exists.
+    // On a first start, launch nothing until we are sure that no cluster with this name exists.
     const checkMs = firstStartCheck.check({ ...observed, record: taken.record, signal });
     const wants = view.subscribed && firstStartCheck.isConfirmed ? decision.wants : [];
     const match = matcher.match({ ...observed, wants, record: decision.record }, signal);
@@ -97,7 +97,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
   };
 }
 
-/** Stores the record, and answers the commands that changed it. */
+/** Stores the cluster record, then completes the operator commands that were applied to it. */
 async function store(
   { keeper, audit }: PassParts,
   record: ClusterRecord,
@@ -112,7 +112,7 @@ async function store(
   return kept;
 }
 
-/** Does what was decided. The record that explains it is stored. */
+/** Executes the decision. The cluster record must already be stored. */
 function act(parts: PassParts, decision: Decision, match: Match, { seen, view }: Observed): void {
   const { mesos, watch, orders, comparison, archiving, monitor } = parts;
   const { record } = match;
@@ -135,7 +135,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
   archiving.passed({ record, seen, decision });
 }
 
-/** Supervisors are asked as long as their task may run. */
+/** A supervisor is polled for as long as its task might be running. */
 function watchTargetsOf({ seats }: ClusterRecord): readonly WatchTarget[] {
   return seats
     .filter(({ taskEnd }) => taskEnd === null || taskEnd.standing === 'asserted')

@@ -1,18 +1,18 @@
 import { CodedError } from '../base/errors.ts';
 
-/** What ends a scheduler for good: running it again as it is would end the same way. */
+/** A scheduler error. Most codes are fatal and would recur after a restart with the same configuration. */
 export class SchedulerError extends CodedError<
   /** Another scheduler has written the record. */
   | 'record-conflict'
-  /** The record belongs to another framework name. */
+  /** The cluster record belongs to a framework with a different name. */
   | 'wrong-record'
-  /** An option that may not change while there are members has. */
+  /** An option was changed that must stay the same while the cluster has members. */
   | 'option-frozen'
-  /** No record, and what was found in Mesos contradicts a first start and cannot be adopted. */
+  /** No cluster record is stored, but a cluster may already exist and cannot be adopted. */
   | 'not-a-first-start'
-  /** `adopt` was asked for and there is nothing to adopt. */
+  /** `--bootstrap=adopt` was specified, but there is no cluster to adopt. */
   | 'nothing-to-adopt'
-  /** Another scheduler of that name is connected. */
+  /** Another scheduler with the same framework name is connected. */
   | 'already-running'
   /** No master has accepted a subscription in time. */
   | 'no-master'

@@ -37,45 +37,44 @@ import { createMonitor, type Monitor } from './view/monitor.ts';
 import type { SchedulerSnapshot } from './view/snapshot.ts';
 
 /**
- * Supervises the cluster, pass after pass. It remembers nothing that is not in the record or can be observed again, so
- * it may be killed at any point and started again.
+ * Manages the cluster in a reconciliation loop. All state is either in the cluster record or can be observed again, so
+ * the scheduler can safely be killed and restarted at any time.
  */
 export interface Scheduler {
   /**
-   * Runs until `signal` aborts or the service is uninstalled. Rejects with a {@link SchedulerError} or a final
-   * `MesosError` if this scheduler must not continue, and with a `StateStoreError` or `RecordError` if it cannot read the
-   * record at its start. To be called once.
+   * Runs until `signal` aborts or the service is uninstalled. Rejects with a {@link SchedulerError} or a `MesosError`
+   * on a fatal error. Rejects with a `StateStoreError` or `RecordError` if the cluster record cannot be read at
+   * startup. Call this method only once.
    */
   run(signal: AbortSignal): Promise<SchedulerEnd>;
-  /** Rejects with a {@link SchedulerError} `command-not-stored`. */
+  /** Rejects with a {@link SchedulerError} (`command-not-stored`) if the command cannot be stored. */
   submit(command: OperatorCommand): Promise<CommandAnswer>;
-  /** Has a member measure the space that its keys take. Never rejects. */
+  /** Asks a member to measure the space used by each key prefix. Never rejects. */
   measure(): Promise<SpaceMeasurement>;
   /**
-   * Takes a full backup and reads all of it back. Rejects when that one try fails, and with an `ArchiveError` `missing`
-   * where no archive is configured or nothing can be archived now.
-   * @param reason for people. It is stored with the backup.
+   * Takes a full backup and verifies it by reading it back. Does not retry on failure. Rejects with an `ArchiveError`
+   * (`missing`) if no archive is configured or the archiver is not running.
+   * @param reason a human-readable note that is stored with the backup.
    */
   fullNow(reason: string): Promise<Full>;
   snapshot(): SchedulerSnapshot;
 }
 
-/** `uninstalled`: nothing of the service is left, not even the record. */
+/** `uninstalled` means that the service was removed completely, including the cluster record. */
 export type SchedulerEnd = 'stopped' | 'uninstalled';
 
 export interface SchedulerOptions {
   readonly config: SchedulerConfig;
   readonly ports: SchedulerPorts;
-  /** After every pass. */
+  /** Called after every pass. */
   readonly onChange?: () => void;
-  /** For each line of the activity log. */
   readonly onActivity?: (activity: Activity) => void;
 }
 
 export interface SchedulerPorts {
   readonly transport: HttpTransport;
   readonly masters: MasterSource;
-  /** Headers that authenticate us to the master. Default none. */
+  /** Optional authentication headers for requests to the master. */
   readonly masterHeaders?: MasterHeaders;
   readonly clock: Clock;
   readonly random: Random;
@@ -84,7 +83,7 @@ export interface SchedulerPorts {
   readonly store: StateStore;
   readonly members: Members;
   readonly orderKey: OrderKey;
-  /** Where the cluster is archived; `null`: nowhere. */
+  /** The cluster's archive, or `null` if no archive is configured. */
   readonly archive: ArchiveAccess | null;
 }
 
@@ -117,7 +116,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     ports,
     frameworkInfo: frameworkInfoOf(config.framework),
     record: () => keeper.current,
-    mayRegisterAgain: () => !isGivenUp(keeper.current),
+    mayRegisterAgain: () => !hasReleasedAll(keeper.current),
     onEvent: (event) => {
       monitor.onMesosEvent(event);
       if (event.kind === 'event' && event.event.type === 'UPDATE') {
@@ -202,24 +201,23 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
 }
 
 /**
- * Whether everything was given back. If Mesos then removes the framework, the uninstall is finished, also for a
- * scheduler that was started again in between.
+ * Whether an uninstall has released all seats. From then on, removal of the framework by Mesos completes the uninstall,
+ * even if the scheduler has restarted in the meantime.
  */
-function isGivenUp(record: ClusterRecord): boolean {
+function hasReleasedAll(record: ClusterRecord): boolean {
   return isUninstalling(record) && record.seats.length + record.leaving.length === 0;
 }
 
-/** After a failed try to remove the state. */
 const CLEAR_RETRY_MS = 1_000;
 
-/** The last step of an uninstall. Tries until it succeeds or `signal` aborts. */
+/** Deletes the stored state as the last step of an uninstall. Retries until it succeeds or `signal` aborts. */
 async function removeState({ ports, monitor }: RunParts, signal: AbortSignal): Promise<SchedulerEnd> {
   const { store, clock, log } = ports;
   while (!signal.aborted) {
     try {
       await store.clear();
-      const text = 'the service is uninstalled: nothing of it is left in Mesos or in the state';
-      monitor.report({ slot: null, text, reason: 'uninstalling was asked for' });
+      const text = 'the service is uninstalled: its Mesos resources and stored state have been removed';
+      monitor.report({ slot: null, text, reason: 'an uninstall was requested' });
       return 'uninstalled';
     } catch (error) {
       if (!(error instanceof StateStoreError)) throw error;
@@ -230,7 +228,7 @@ async function removeState({ ports, monitor }: RunParts, signal: AbortSignal): P
   return 'stopped';
 }
 
-/** The audit log is for people: the scheduler itself does not read it. */
+/** The audit log is only for operators. The scheduler never reads it. */
 function createAuditLog({ store, clock, log }: SchedulerPorts): PassParts['audit'] {
   return async (entry) => {
     try {
@@ -246,9 +244,9 @@ function reportOrder(result: OrderResult, log: Logger, monitor: Pick<Monitor, 'r
   const { body, reason, seat } = action;
   const fields = { slot: seat.slot, order: body.kind, outcome, message, reason };
   if (outcome === 'done') log.info('order carried out', fields);
-  else if (repeated) log.debug('order not carried out again', fields);
+  else if (repeated) log.debug('order still not carried out', fields);
   else log.warn('order not carried out', fields);
-  // Every new scheduler fences every supervisor.
+  // Successful fence orders are not reported, because every new scheduler sends one to every supervisor.
   if (repeated || (body.kind === 'fence' && outcome === 'done')) return;
   const what = describeOrder(body);
   const text = outcome === 'done' ? what : `${what}: ${outcome}: ${message}`;

@@ -19,8 +19,8 @@ export interface TakeOverInput {
 }
 
 /**
- * The start of a scheduler. It reads the record, or makes the first one, and stores it with a higher generation than all
- * schedulers before it had. `uninstalled`: nothing is left to schedule.
+ * Loads or creates the cluster record at startup, and stores it with a higher generation than any previous scheduler
+ * used. Resolves with `uninstalled` if the service has already been uninstalled.
  */
 export async function takeOver(input: TakeOverInput, signal: AbortSignal): Promise<'ready' | 'uninstalled'> {
   const start = await startOf(input, signal);
@@ -40,7 +40,7 @@ async function startOf(
   const { config, ports, log } = input;
   const stored = await input.keeper.open();
   if (stored === null) {
-    // Without a record the uninstall is finished: nothing registers with Mesos to find out more.
+    // A missing record means that the uninstall has finished, so there is no need to register with Mesos.
     if (config.uninstall !== null) return null;
     const first = await firstStart(input, signal);
     if (first.record.epoch.phase === 'preparing') await input.archiving.assertNothingThere(signal);
@@ -49,7 +49,7 @@ async function startOf(
   }
   await refuseFrozen(stored, { config, store: ports.store, log });
   const instead = await adoptedInstead(input, stored, signal);
-  if (instead !== null) return { ...instead, reason: 'the stored record is older and does not know them' };
+  if (instead !== null) return { ...instead, reason: 'the stored cluster record is out of date' };
   const record = { ...stored, generation: stored.generation + 1 };
   const text = `scheduler generation ${record.generation} takes over`;
   return { record, text, reason: 'a cluster record is stored' };

@@ -7,47 +7,47 @@ import { MembersError } from '../protocol/members-port.ts';
 import type { ArchiveAccess } from './archiving/archive-access.ts';
 import type { SchedulerPorts } from './scheduler.ts';
 
-/** The time in which a scheduler may act. */
+/** A scheduler's term: the period during which it is the active scheduler. */
 export interface ActingTime {
-  /** Aborts at its end. */
+  /** Aborts when the term ends. */
   readonly over: AbortSignal;
-  /** Whether it lasts, by the clock. A process that was paused runs for a moment before {@link over} aborts. */
+  /** Checks against the clock that the term is still valid. {@link over} can abort late if the process was paused. */
   holds(): boolean;
   /**
-   * Whether no other scheduler acts, by the clock. This is still so while a scheduler stops that still leads: it may
-   * write the rest of what it has for the archive.
+   * Checks against the clock that no other scheduler can be active yet. Unlike `holds`, this stays true during a
+   * graceful shutdown, so that the scheduler can flush buffered data to the archive.
    */
   leads(): boolean;
 }
 
 export interface TermPorts {
   readonly ports: SchedulerPorts;
-  /** Resolves when everything that was begun through the ports has ended. */
+  /** Resolves when all operations started through `ports` have finished. */
   settled(): Promise<void>;
 }
 
 /**
- * Ports that send no call, no order and no write after the time is over, and abort those that have begun. A process that
- * is paused behind this check may still send something when it continues. Its receiver rejects that: see
+ * Wraps the scheduler's I/O so that, once its term ends, new operations fail and pending operations are aborted. A
+ * process that is paused just after the check may still send a late request, which the receiver rejects. See
  * `docs/contributing/decisions/0005-one-scheduler-acts.md`.
  *
- * The record is read before each subscription. If our session has ended and we do not know it yet, this fails, and the
- * framework is not taken from the scheduler that leads now.
+ * The cluster record is read before each Mesos subscription. The read fails if our ZooKeeper session has expired, which
+ * prevents a stale scheduler from taking the framework away from the active scheduler.
  */
 export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts {
   const { over } = time;
   const { transport, members, store, archive } = ports;
-  const underWay = new Set<Promise<unknown>>();
+  const inFlight = new Set<Promise<unknown>>();
   const beginIf =
     (may: () => boolean): Begin =>
     async (error, work) => {
-      if (!may()) throw error('this scheduler does not lead any more');
+      if (!may()) throw error('this scheduler is no longer active');
       const begun = work();
-      underWay.add(begun);
+      inFlight.add(begun);
       try {
         return await begun;
       } finally {
-        underWay.delete(begun);
+        inFlight.delete(begun);
       }
     };
   const begin = beginIf(() => !over.aborted && time.holds());
@@ -85,14 +85,14 @@ export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts 
             ),
     },
     async settled() {
-      while (underWay.size > 0) await Promise.allSettled(underWay);
+      while (inFlight.size > 0) await Promise.allSettled(inFlight);
     },
   };
 }
 
 const either = (signal: AbortSignal, over: AbortSignal): AbortSignal => AbortSignal.any([signal, over]);
 
-/** SUBSCRIBE is the only call that does not belong to a stream. */
+/** SUBSCRIBE is the only call without a stream ID. */
 function isSubscription(request: HttpRequest): boolean {
   return request.url.endsWith(SCHEDULER_PATH) && request.headers['mesos-stream-id'] === undefined;
 }
@@ -101,17 +101,17 @@ async function assertStoreAnswers(store: StateStore, signal: AbortSignal): Promi
   try {
     await orAborted(signal, store.load());
   } catch (cause) {
-    const why = `the record cannot be read, so it is not certain that we lead: ${describeError(cause)}`;
+    const why = `the record cannot be read, so this scheduler may no longer be active: ${describeError(cause)}`;
     throw new HttpTransportError(signal.aborted ? 'aborted' : 'connect-failed', why, { cause });
   }
 }
 
-/** Begins `work` only while that is allowed, and keeps account of it until it has ended. */
+/** Starts `work` only if this scheduler is still active, and tracks the work until it finishes. */
 type Begin = <T>(error: (message: string) => Error, work: () => Promise<T>) => Promise<T>;
 
 /**
- * An archive that is written only within the time. It can be read afterwards. A process that is paused behind the check
- * does no harm: only one writer gets the name of a log segment, see `docs/contributing/archive.md`.
+ * Wraps the archive so that it becomes read-only when the term ends. A late write from a paused process is harmless,
+ * because only one writer can create a log segment with a given name. See `docs/contributing/archive.md`.
  */
 function archiveWithin(archive: ArchiveAccess, begin: Begin): ArchiveAccess {
   return {

@@ -13,56 +13,49 @@ import type { SchedulerEnd } from './scheduler.ts';
 import { SchedulerError } from './scheduler-error.ts';
 import type { ActingTime } from './term-ports.ts';
 
-/** One of several schedulers. It acts while it leads, and stands by otherwise. */
+/** Options for a scheduler that takes part in an election with other schedulers. */
 export interface TermsOptions {
   readonly leadership: Leadership;
   readonly clock: Clock;
   readonly log: Logger;
   /**
-   * Acts until the time is over, because the term or the process ends, or until the service is uninstalled. Everything
-   * that it has begun has ended when it settles. Rejects with the error that ended it earlier.
+   * Runs the scheduler until its term ends, the process shuts down or the service is uninstalled. Settles only after
+   * all operations that it started have finished. Rejects if an error stops the scheduler early.
    */
   readonly act: (time: ActingTime) => Promise<SchedulerEnd>;
-  /** Runs while this process stands by, until `signal` aborts. Never rejects. */
+  /** Runs while this process is a standby, until `signal` aborts. Never rejects. */
   readonly standBy: (signal: AbortSignal) => Promise<void>;
-  /**
-   * Whether another scheduler of this election has taken over: the stored record has a later generation than ours, or is
-   * gone.
-   */
+  /** Whether another scheduler has taken over, meaning that the stored record has a newer generation or is gone. */
   readonly isOvertaken: () => Promise<boolean>;
-  /** Whether Mesos has ever registered this framework: then a master that is away will come back. */
+  /** Whether this framework has ever registered with Mesos. If so, an unreachable master is expected to return. */
   readonly isRegistered: () => boolean;
-  /** At every change: the term that has begun, or `null` while this process stands by. */
+  /** Called with the new term when this process becomes active, and with `null` when it becomes a standby. */
   readonly onTerm: (term: LeadershipTerm | null) => void;
 }
 
-/** After a term that failed, before the next election: doubles up to the longest. */
-const PAUSE_FIRST_MS = 1_000;
-const PAUSE_MAX_MS = 30_000;
-/** A term of this length has not failed. */
+/** Bounds of the exponential backoff before rejoining the election after a failure. */
+const RETRY_FIRST_MS = 1_000;
+const RETRY_MAX_MS = 30_000;
+/** The backoff is reset if the scheduler was active for at least this long. */
 const STEADY_MS = 60_000;
-/**
- * The scheduler that led before may stay subscribed for this long. One that stays longer does not take part in our
- * election.
- */
+/** How long to wait for the previous scheduler to disconnect from Mesos before treating it as a fatal conflict. */
 const RIVAL_MS = 60_000;
-/** How long resigning may take. */
-const RESIGN_MS = 5_000;
+const RESIGN_TIMEOUT_MS = 5_000;
 
 /**
- * Leads whenever this process is elected, until `signal` aborts or the service is uninstalled. Rejects with the error of
- * `act` if no scheduler of this election may continue after it. Between two terms nothing of this process acts.
+ * Runs `act` each time this process is elected, until `signal` aborts or the service is uninstalled. Rejects if `act`
+ * fails with a fatal error. The process makes no changes while it is a standby.
  */
 export async function actInTerms(options: TermsOptions, signal: AbortSignal): Promise<SchedulerEnd> {
   const { leadership, clock, log } = options;
   let failures = 0;
   let rivalSinceMs: number | null = null;
   while (!signal.aborted) {
-    log.info('stands by', { leader: leadership.leaderUrl() });
+    log.info('running as a standby', { leader: leadership.leaderUrl() });
     const term = await termOf(options, signal);
     if (term === null) break;
     const startMs = clock.monotonicMs();
-    log.info('leads');
+    log.info('became the active scheduler');
     const end = await oneTerm(options, term, signal);
     if (end.kind === 'uninstalled') return 'uninstalled';
     if (signal.aborted) break;
@@ -71,20 +64,20 @@ export async function actInTerms(options: TermsOptions, signal: AbortSignal): Pr
     rivalSinceMs = end.kind === 'rival' ? (rivalSinceMs ?? startMs) : null;
     if (end.kind === 'rival' && nowMs - (rivalSinceMs ?? nowMs) >= RIVAL_MS) throw end.error;
     failures = end.kind === 'over' || nowMs - startMs >= STEADY_MS ? 0 : failures + 1;
-    log.warn('does not lead any more', { reason: end.reason });
-    if (failures > 0) await clock.sleep(backoffMs(failures, PAUSE_FIRST_MS, PAUSE_MAX_MS), signal);
+    log.warn('no longer the active scheduler', { reason: end.reason });
+    if (failures > 0) await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
   }
   return 'stopped';
 }
 
-/** How a term ended. `over`: by itself. `failed`, `rival`: because of an error that may be temporary. */
+/** How a term ended. `over` is a normal end. `failed` and `rival` indicate errors that may be temporary. */
 type TermEnd =
   | { readonly kind: 'over' | 'failed'; readonly reason: string }
   | { readonly kind: 'rival'; readonly reason: string; readonly error: unknown }
   | { readonly kind: 'final'; readonly error: unknown }
   | { readonly kind: 'uninstalled' };
 
-/** The next term; `null` when `signal` aborted first. */
+/** Waits until this process is elected. Returns `null` if `signal` aborts first. */
 async function termOf(
   { leadership, standBy }: TermsOptions,
   signal: AbortSignal,
@@ -122,13 +115,13 @@ async function oneTerm(options: TermsOptions, term: LeadershipTerm, signal: Abor
 async function endOf(error: unknown, options: TermsOptions, term: LeadershipTerm): Promise<TermEnd> {
   const reason = describeError(error);
   if (term.over.aborted) return { kind: 'over', reason: 'the term is over' };
-  // The next term reads the record of the other scheduler.
+  // A conflict is not fatal, because the record is reloaded when this scheduler is elected again.
   if (error instanceof SchedulerError && error.code === 'record-conflict') return { kind: 'failed', reason };
   if (error instanceof StateStoreError && error.code === 'unavailable') return { kind: 'failed', reason };
   if (error instanceof SchedulerError && error.code === 'no-master' && options.isRegistered()) {
     return { kind: 'failed', reason };
   }
-  // The scheduler that led before may be about to disconnect.
+  // The previously active scheduler may be about to disconnect.
   if (error instanceof SchedulerError && error.code === 'already-running') {
     return { kind: 'rival', reason, error };
   }
@@ -140,8 +133,15 @@ async function endOf(error: unknown, options: TermsOptions, term: LeadershipTerm
 
 async function resign({ clock, log }: TermsOptions, term: LeadershipTerm): Promise<void> {
   try {
-    await withDeadline(clock, RESIGN_MS, new AbortController().signal, async () => await term.resign());
+    await withDeadline(
+      clock,
+      RESIGN_TIMEOUT_MS,
+      new AbortController().signal,
+      async () => await term.resign(),
+    );
   } catch (error) {
-    log.warn('leadership was not given up; it ends with the session', { error: describeError(error) });
+    log.warn('failed to resign; a standby can take over once the ZooKeeper session ends', {
+      error: describeError(error),
+    });
   }
 }

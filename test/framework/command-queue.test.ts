@@ -3,9 +3,12 @@ import { createCommandQueue } from '../../src/framework/command-queue.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 
 test.for([
-  ['not subscribed with a Mesos master: not connected yet', /may still be: not subscribed with a Mesos/],
-  [null, /it was not stored in 6 s, and may still be$/],
-] as const)('a command that waits too long is told why: %s', async ([obstacle, message]) => {
+  [
+    'not subscribed with a Mesos master: not connected yet',
+    /may still take effect: not subscribed with a Mesos/,
+  ],
+  [null, /it was not stored within 6 s, but may still take effect$/],
+] as const)('a command that times out reports the reason: %s', async ([obstacle, message]) => {
   const clock = createVirtualClock();
   const queue = createCommandQueue({ clock, onCommand: () => undefined, obstacle: () => obstacle });
   const told = expect(queue.submit({ kind: 'scale', size: 5, by: 'test' })).rejects.toThrow(message);

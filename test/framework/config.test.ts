@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { frameworkInfoOf } from '../../src/framework/config.ts';
 import { CONFIG } from './fixtures.ts';
 
-describe('what the scheduler registers as', () => {
-  it('has a host, which Mesos-DNS publishes, and a web address without a slash at its end', () => {
+describe('the registered FrameworkInfo', () => {
+  it('has a host name for Mesos-DNS and a web UI URL without a trailing slash', () => {
     const info = frameworkInfoOf({
       ...CONFIG.framework,
       name: '/prod/k8s-a/etcd',

@@ -11,7 +11,7 @@ import { createFakeMaster, createFakeMembers } from './fake-master.ts';
 import { CONFIG, offers, record, seat } from './fixtures.ts';
 import { bug } from './forgetful-core.ts';
 
-/** A scheduler whose modules are its own, so that none of them is one that other tests use, with the forgetful core. */
+/** Loads a private copy of the scheduler's modules, so that the injected bug cannot affect other tests. */
 const { createScheduler } = await (async () => {
   const mine = '?forgetful';
   const hooks = registerHooks({
@@ -30,7 +30,7 @@ const { createScheduler } = await (async () => {
   return module;
 })();
 
-it('a decision that breaks an invariant is neither stored nor carried out, and the next one comes later each time', async () => {
+it('a decision that breaks an invariant is neither stored nor executed, and the scheduler backs off', async () => {
   const clock = createVirtualClock({ settleTurns: 3 });
   const [master, store] = [createFakeMaster(), createMemoryStore()];
   const data = { epoch: 1, attempt: 1, started: true, memberId: 'a1', floor: null };
@@ -69,7 +69,7 @@ it('a decision that breaks an invariant is neither stored nor carried out, and t
   expect(errors.map(({ waitMs }) => waitMs)).toEqual([
     1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000, 60_000, 60_000,
   ]);
-  expect(errors[0]).toMatchObject({ violation: expect.stringMatching(/^S8: .* is forgotten/) as string });
+  expect(errors[0]).toMatchObject({ violation: expect.stringMatching(/^S8: .* would be dropped/) as string });
   expect(errors[0]?.['record']).toContain('etcd-0-seat');
   expect(JSON.stringify(errors)).not.toContain('token');
   expect(errors[1]).not.toHaveProperty('record');

@@ -6,24 +6,24 @@ import { type Members, MembersError } from '../../src/protocol/members-port.ts';
 import { type Order, orderSchema, type Receipt } from '../../src/protocol/orders.ts';
 import { type ByteStream, createByteStream, createMemoryTransport } from '../sim/memory-transport.ts';
 
-/** A master that does nothing by itself: it takes subscriptions and calls, and says what a test tells it to. */
+/** A passive Mesos master that records subscriptions and calls, and sends the events that a test specifies. */
 export interface FakeMaster {
   readonly transport: HttpTransport;
-  /** Every call since the start, SUBSCRIBE left out. */
+  /** All calls received so far, except SUBSCRIBE. */
   readonly calls: readonly Call[];
-  /** Framework ids of the subscriptions; `null` for a first one. */
+  /** The framework ID of each subscription, or `null` for an initial registration. */
   readonly subscriptions: readonly (string | null)[];
-  /** Sends to the present subscriber. */
+  /** Sends an event to the current subscriber. */
   say(event: SchedulerEvent): void;
-  /** Ends the present stream. */
+  /** Closes the current event stream. */
   hangUp(): void;
-  /** Removes a framework, as a teardown does: whoever is subscribed under its id is told, now or at the next try. */
+  /** Tears down a framework. Its scheduler is notified immediately or on its next subscription attempt. */
   remove(frameworkId: string): void;
-  /** What the operator API answers, by call type, and `/roles`. */
+  /** Sets the response for an operator API call type or for `/roles`. */
   answer(type: string, body: unknown): void;
-  /** Registers whoever subscribes next, and ends the stream before it says so. */
+  /** Registers the next subscriber, but closes the stream before sending SUBSCRIBED. */
   loseAnswer(): void;
-  /** Status that calls of this type are answered with from now on; 200 for SUBSCRIBE, 202 for others takes them. */
+  /** Sets the HTTP status for calls of this type. To accept calls, use 200 for SUBSCRIBE and 202 otherwise. */
   refuse(type: Call['type'] | 'SUBSCRIBE', status: number): void;
 }
 
@@ -49,7 +49,7 @@ export function createFakeMaster(): FakeMaster {
     const json = JSON.stringify(event);
     stream?.push(`${Buffer.byteLength(json)}\n${json}`);
   };
-  /** A master shows a framework itself, unless it has removed it. */
+  /** By default, the master lists a framework unless it has been removed. */
   const known = (type: string): unknown => {
     if (type !== 'GET_FRAMEWORKS' || subscribed === null || removed.has(subscribed)) return undefined;
     const framework_info = { ...info, id: { value: subscribed } };
@@ -111,7 +111,7 @@ function answerOperator(type: string, body: unknown) {
   return { status: 200, headers, body: JSON.stringify({ type, [type.toLowerCase()]: body ?? {} }) };
 }
 
-/** The tasks that were sent for launch, oldest first. */
+/** Returns the launched tasks, oldest first. */
 export function launchesOf(master: FakeMaster): readonly TaskInfo[] {
   return operationsOf(master).flatMap((operation) =>
     operation.type === 'LAUNCH' ? operation.launch.task_infos : [],
@@ -121,12 +121,12 @@ export function operationsOf(master: FakeMaster): readonly Operation[] {
   return master.calls.flatMap((call) => (call.type === 'ACCEPT' ? call.accept.operations : []));
 }
 
-/** Supervisors that answer with what a test puts there, and remember what they are told. */
+/** Fake supervisors that return preset statuses and record the orders they receive. */
 export interface FakeMembers extends Members {
-  /** By URL; a URL without a status does not answer. */
+  /** Keyed by URL. A URL without a status is unreachable. */
   readonly statuses: Map<string, MemberStatus>;
   readonly orders: { readonly url: string; readonly order: Order }[];
-  /** Orders to be answered; by default each is done at once. */
+  /** Handles orders. By default, every order succeeds immediately. */
   respond: (order: Order, url: string) => Promise<Receipt>;
 }
 
@@ -157,7 +157,7 @@ export function done(order: Order): Receipt {
   return { id: order.id, outcome: 'done', problem: null, message: '', memberId: null, finding: null };
 }
 
-/** What a voter says that follows `a1` and is level with it. */
+/** Builds the probe of a voter that is in sync with the leader `a1`. */
 export function probe(changes: Partial<Probe> = {}): Probe {
   return {
     ageMs: 0,

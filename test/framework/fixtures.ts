@@ -5,7 +5,7 @@ import { type ClusterRecord, newRecord } from '../../src/protocol/record/cluster
 import type { Disruption } from '../../src/protocol/record/open-changes.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 
-/** Values that the framework's tests are made of. */
+/** Shared fixtures for the framework tests. */
 
 export const ROLE = 'etcd-role';
 
@@ -43,10 +43,10 @@ export const CONFIG: SchedulerConfig = {
   uninstall: null,
 };
 
-/** What members of these tests run. */
+/** The artifact and etcd options that test members are pinned to. */
 export const RUN: Seat['pinned'] = { artifact: CONFIG.spec.artifact, etcd: CONFIG.spec.etcd };
 
-/** A restart of the member on {@link seat}, as an operator asked, that was begun. */
+/** Builds an in-progress, operator-requested restart of the member on {@link seat}. */
 export function disruption(changes: Partial<Disruption> = {}): Disruption {
   return {
     id: 'd-1',
@@ -125,7 +125,7 @@ export interface OfferShape {
   readonly more?: readonly Resource[];
 }
 
-/** An offer of one agent; what is not given is plenty. */
+/** Builds an offer from one agent. Unspecified resources default to ample amounts. */
 export function offer(shape: OfferShape = {}): Offer {
   const { id = 'O1', agent = 'S1', hostname = 'agent-1', ip = '10.0.0.1', port = 5051, reservations } = shape;
   const common = {
@@ -163,7 +163,7 @@ export function offer(shape: OfferShape = {}): Offer {
   };
 }
 
-/** The offers of `count` agents on hosts of their own. */
+/** Builds offers from `count` agents, each on a separate host. */
 export function offers(count: number): readonly Offer[] {
   return Array.from({ length: count }, (_, at) =>
     offer({ id: `O${at + 1}`, agent: `S${at + 1}`, hostname: `agent-${at + 1}`, ip: `10.0.0.${at + 1}` }),

@@ -1,6 +1,6 @@
 import { decide as soundDecide } from '../../src/reconcile/decide.ts';
 
-/** The core with a bug, while that is planted: its decisions forget the seats that there are. */
+/** While `isPlanted` is true, the decision logic has a deliberate bug that drops the existing seats. */
 export const bug = { isPlanted: false };
 
 export const decide: typeof soundDecide = (...input) => {

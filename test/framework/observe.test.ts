@@ -24,7 +24,7 @@ describe('the stored record', () => {
       ...NOW,
     }).record;
 
-  it('stays the same object where Mesos shows nothing new', () => {
+  it('stays the same object if nothing has changed in Mesos', () => {
     const stored = record({ seats: [seat()] });
     expect(seenAs(stored, EMPTY_VIEW, offer())).toBe(stored);
   });
@@ -36,7 +36,7 @@ describe('the stored record', () => {
     expect(seenAs(record(), { ...EMPTY_VIEW, removedFrameworkId: 'framework-1' }).framework.id).toBeNull();
   });
 
-  it('gets what offers show of agents, and loses the seats that Mesos has released', () => {
+  it('is updated with agent details from offers, and drops released seats', () => {
     const gone = { ...seat({ id: 'old', agentId: 'S2' }), task: 'etcd-0__old' };
     const stored = record({ seats: [seat()], leaving: [{ seat: gone, reason: 'r', sinceMs: 0 }] });
     const operations = new Map([['old:unreserve:1', { state: 'OPERATION_FINISHED', message: '' }]]);
@@ -70,7 +70,7 @@ describe('an observer', () => {
     return { clock, pass };
   }
 
-  it('keeps the age of a restart right whatever the wall clock does, also when a record was not stored', async () => {
+  it('preserves the age of a restart across clock jumps, even if the record was not stored', async () => {
     const { clock, pass } = observing(record({ disruption: disruption({ openedAtMs: 0 }) }));
     const ageMs = (isStored = true) => clock.wallMs() - (pass(isStored).record.disruption?.openedAtMs ?? 0);
     const firstMs = ageMs();
@@ -82,7 +82,7 @@ describe('an observer', () => {
     expect(ageMs() - firstMs).toBe(4 * 60_000 + 20);
   });
 
-  it('counts the time since the last look whose record was stored', async () => {
+  it('measures elapsed time from the last pass that stored its record', async () => {
     const { clock, pass } = observing(record());
     expect(pass().seen.elapsedMs).toBe(0);
     await clock.advance(1_000);

@@ -28,7 +28,7 @@ function world() {
 }
 const generation = (number: number) => serializeRecord(record({ generation: number }));
 
-test('every record that is another is told of, once', async () => {
+test('each change to the record is reported once', async () => {
   const { clock, store, seen, start } = world();
   void start();
   await clock.advance(3_000);
@@ -39,7 +39,7 @@ test('every record that is another is told of, once', async () => {
   expect(seen).toEqual([1, 2]);
 });
 
-test('what could not be read, or not be taken, comes later', async () => {
+test('a failed read or callback is retried', async () => {
   const { clock, store, seen, start, fail } = world();
   await store.save(generation(1), null);
   fail();
@@ -52,7 +52,7 @@ test('what could not be read, or not be taken, comes later', async () => {
   expect(seen).toEqual([1]);
 });
 
-test('it ends at once, though the store does not answer', async () => {
+test('the watch stops immediately even if the store hangs', async () => {
   const { clock, store, stop, start } = world();
   store.load = () => new Promise(() => undefined);
   const watching = start();

@@ -5,7 +5,7 @@ import {
   publishedViewSchema,
 } from '../../src/protocol/api/view.ts';
 
-/** A view of three members as the scheduler publishes it, `changes` laid over it. */
+/** Builds a published view of a three-member cluster, with `changes` applied. */
 export function sampleView(changes: Partial<PublishedView> = {}): PublishedView {
   const members = [0, 1, 2].map((index) => sampleMember(index));
   return publishedViewSchema.parse({
@@ -107,7 +107,7 @@ export function sampleMember(index: number, changes: Partial<PublishedMember> = 
   };
 }
 
-/** An archive that all is well with, seen at the time of {@link sampleView}. */
+/** Builds the status of a healthy archive at the same point in time as {@link sampleView}. */
 export function sampleArchive(changes: Partial<PublishedArchive> = {}): PublishedArchive {
   return {
     place: '/mnt/archive',
@@ -140,7 +140,7 @@ export function sampleArchive(changes: Partial<PublishedArchive> = {}): Publishe
   };
 }
 
-/** A slot that waits for a seat. */
+/** Builds a slot that is waiting for a seat. */
 export function emptySlot(slot: string): PublishedMember {
   return {
     ...sampleMember(0),

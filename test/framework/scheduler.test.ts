@@ -27,7 +27,7 @@ import {
 } from './fake-master.ts';
 import { CONFIG, offer, offers, ROLE, record, seat } from './fixtures.ts';
 
-/** The scheduler's loop against a master and supervisors that do only what a test says. */
+/** These tests run the scheduler loop against a fake master and fake supervisors. */
 
 const { key } = createOrderKey();
 const running: AbortController[] = [];
@@ -238,7 +238,7 @@ describe('a first start', () => {
     ['rejects requests', 403],
     ['does not list our own framework', { frameworks: [] }],
   ])(
-    'ends if the operator API %s and offers show no reservation, because a cluster may exist',
+    'fails if the operator API %s and offers show no reservation, because a cluster may exist',
     async (_, answer) => {
       const { clock, master, start } = world();
       master.answer('GET_FRAMEWORKS', answer);
@@ -257,7 +257,7 @@ describe('a first start', () => {
   );
 
   it.each(['auto', 'new'] as const)(
-    'ends if the archive belongs to a cluster, with --bootstrap=%s',
+    'fails if the archive belongs to a cluster, with --bootstrap=%s',
     async (bootstrap) => {
       const { clock, store, start } = world();
       const archives = createMemoryArchiveStore();
@@ -290,7 +290,7 @@ describe('a first start', () => {
     expect(store.history).toEqual([]);
     expect(scheduler.snapshot().archive).toMatchObject({
       state: 'away',
-      problem: 'whether this is a first start is not known: no route',
+      problem: 'cannot determine whether this is a first start: no route',
     });
     isThere = true;
     await clock.runUntil(isSubscribed(scheduler), 60_000);
@@ -343,7 +343,7 @@ describe('a first start', () => {
     expect(scheduler.snapshot().blocked).toContainEqual(expect.objectContaining({ code: 'adopting' }));
   });
 
-  it('ends if offers show the reservations of two other clusters under its name', async () => {
+  it('fails if offers show reservations of two other clusters with the same name', async () => {
     const { clock, master, start } = world();
     master.answer('GET_FRAMEWORKS', 403);
     const { scheduler, run } = start();
@@ -398,7 +398,7 @@ describe('a scheduler that takes over', () => {
     expect(master.subscriptions).toEqual([FRAMEWORK_ID]);
   });
 
-  it('ends if another scheduler has written the record, and acknowledges no status update', async () => {
+  it('exits if another scheduler has written the record, and acknowledges no status update', async () => {
     const { clock, master, store, start } = world(await storeOf(record({ seats: [seat()] })));
     const { scheduler, run } = start();
     await clock.runUntil(isSubscribed(scheduler), 1_000);
@@ -498,7 +498,7 @@ describe('a framework that Mesos has removed', () => {
       const before = master.subscriptions.length;
       master.remove(scheduler.snapshot().mesos.frameworkId ?? '');
       await clock.runUntil(() => !scheduler.snapshot().mesos.subscribed, 5_000);
-      expect(scheduler.snapshot().mesos.problem).toContain('it registers anew');
+      expect(scheduler.snapshot().mesos.problem).toContain('registering again');
       await clock.runUntil(() => master.subscriptions.length > before, 100_000);
       pauses.push(Math.round((clock.monotonicMs() - at) / 1_000));
       await clock.runUntil(isSubscribed(scheduler), 1_000);
@@ -572,7 +572,7 @@ describe('a crash', () => {
     const first = world(store);
     const before = first.start();
     await first.clock.runUntil(isSubscribed(before.scheduler), 1_000);
-    // The scheduler ends as soon as the record with the seats is stored.
+    // Stop the scheduler as soon as it has stored the seats.
     store.onSave((bytes) => {
       if (parseRecord(bytes).seats.length > 0) before.stop.abort();
     });
@@ -596,7 +596,7 @@ describe('a crash', () => {
     }
     expect(launchesOf(second.master).map(({ name }) => name)).toEqual(Array(3).fill('etcd-server'));
     expect(launchesOf(second.master).some((task) => tasks.includes(task.task_id.value))).toBe(false);
-    // Seats that were never reserved leave the record once offers of their agents lack them.
+    // Seats that were never reserved are dropped once their agents send offers without the reservations.
     for (let round = 0; round < 40 && stored(store).leaving.length > 0; round += 1) {
       second.master.say(
         offersEvent(again.map((one) => ({ ...one, id: { value: `${one.id.value}+${round}` } }))),
@@ -649,7 +649,7 @@ describe('orders', () => {
     expect(supervisors.orders.map(({ order }) => order)).toMatchObject(
       [1, 2, 3].map((counter) => ({ counter, generation, cluster, epoch: 1, attempt: 1 })),
     );
-    // The orders were carried out, but the status does not show it yet: they are repeated after a while.
+    // The orders succeeded, but the status does not reflect them yet, so they are resent after a delay.
     for (const answer of pending.splice(0)) answer();
     await clock.advance(900);
     expect(supervisors.orders).toHaveLength(3);
@@ -657,7 +657,7 @@ describe('orders', () => {
     expect(supervisors.orders).toHaveLength(6);
   });
 
-  it('that fail are repeated after growing pauses, and shown in the status', async () => {
+  it('that fail are retried with backoff and shown in the status', async () => {
     const { clock, master, members: supervisors, start } = await preparing();
     const refusal = (order: Order) => ({ ...done(order), outcome: 'refused', problem: 'not-empty' }) as const;
     supervisors.respond = (order) => Promise.resolve(refusal(order));
@@ -733,12 +733,12 @@ describe('a lost connection to the master', () => {
     master.refuse('SUBSCRIBE', 503);
     master.hangUp();
     await clock.advance(60_000);
-    expect(told().filter((text) => text === 'the connection to the Mesos master is lost')).toHaveLength(1);
+    expect(told().filter((text) => text === 'lost the connection to the Mesos master')).toHaveLength(1);
     master.refuse('SUBSCRIBE', 200);
     await clock.runUntil(isSubscribed(scheduler), 20_000);
     master.hangUp();
     await clock.advance(100);
-    expect(told().filter((text) => text === 'the connection to the Mesos master is lost')).toHaveLength(2);
+    expect(told().filter((text) => text === 'lost the connection to the Mesos master')).toHaveLength(2);
   });
 });
 

@@ -76,7 +76,7 @@ const call = (headers: Record<string, string> = { 'mesos-stream-id': 'stream' })
 const ORDER = { order: '{}', signature: '' };
 
 describe('once the term is over', () => {
-  test('nothing goes out: no call, no order, no write', async () => {
+  test('no calls, orders or writes are sent', async () => {
     const { sent, store, over, ports } = world();
     over.abort(new Error('the session ended'));
     await expect(ports.transport.request(call())).rejects.toMatchObject({ code: 'aborted' });
@@ -91,7 +91,7 @@ describe('once the term is over', () => {
     expect(store.history).toEqual([]);
   });
 
-  test('nor does it when only the clock says so: a process that was paused has not been told yet', async () => {
+  test('a paused process sends nothing, even before it is notified that its term has expired', async () => {
     const { sent, clock, ports } = world();
     clock.isLate = true;
     await expect(ports.transport.request(call())).rejects.toMatchObject({ code: 'aborted' });
@@ -99,7 +99,7 @@ describe('once the term is over', () => {
     expect(sent).toEqual([]);
   });
 
-  test('an order that is under way is given up', async () => {
+  test('an order in progress is aborted', async () => {
     const { sent, over, ports } = world();
     const order = ports.members.order('http://member', ORDER, call().signal);
     over.abort(new Error('the session ended'));
@@ -107,7 +107,7 @@ describe('once the term is over', () => {
     expect(sent).toEqual(['http://member']);
   });
 
-  test('what was begun is waited for', async () => {
+  test('pending operations are awaited', async () => {
     const { over, ports, settled, release } = world();
     const answer = ports.transport.request(call());
     over.abort(new Error('the session ended'));
@@ -128,7 +128,7 @@ describe('an archive', () => {
   const never = new AbortController().signal;
   const bytes = Buffer.from('x');
 
-  test('is written to the end of what is under way when we were told to stop', async () => {
+  test('can still be written during a graceful shutdown', async () => {
     const { archive, over, ports } = world();
     const store = await ports.archive?.open(never);
     const object = await store?.growing?.create('log', bytes, never);
@@ -139,7 +139,7 @@ describe('an archive', () => {
     expect(archive.objects.get('log')?.toString()).toBe('xx');
   });
 
-  test('is not written any more once somebody else leads, and is still read', async () => {
+  test('becomes read-only once another scheduler is active', async () => {
     const { archive, clock, ports } = world();
     const store = await ports.archive?.open(never);
     const object = await store?.growing?.create('log', bytes, never);
@@ -157,14 +157,14 @@ describe('an archive', () => {
 });
 
 describe('before a subscription', () => {
-  test('the record is read, and where it cannot be, none is made', async () => {
+  test('the record is read, and the subscription is not sent if the read fails', async () => {
     const { sent, store, ports } = world();
     store.load = () => Promise.reject(new StateStoreError('unavailable', 'the session has expired'));
     await expect(ports.transport.request(call({}))).rejects.toMatchObject({ code: 'connect-failed' });
     expect(sent).toEqual([]);
   });
 
-  test('and of no other call is that asked', async () => {
+  test('other calls do not require the record to be readable', async () => {
     const { sent, store, ports, release } = world();
     store.load = () => Promise.reject(new StateStoreError('unavailable', 'the session has expired'));
     const answer = ports.transport.request(call());

@@ -7,11 +7,11 @@ import { silentLogger } from '../silent-logger.ts';
 import { createMemoryElection } from '../sim/memory-election.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 
-/** Candidates whose work is to be there until their signal aborts, or to end as they are told. */
+/** Fake schedulers that run until their signal aborts or a test stops them. */
 function world() {
   const clock = createVirtualClock({ settleTurns: 3 });
   const election = createMemoryElection();
-  /** Who acts at this moment: never more than one. */
+  /** The currently active schedulers. There must never be more than one. */
   const acting = new Set<string>();
   const terms: string[] = [];
 
@@ -84,7 +84,7 @@ describe('several schedulers', () => {
     expect(terms).toEqual(['a', 'b', 'c', 'a']);
   });
 
-  test('one that is told to end gives its term up at once, after its work has stopped', async () => {
+  test('a scheduler that is shutting down resigns as soon as its work has stopped', async () => {
     const { clock, election, acting, start } = world();
     const a = start('a', { lingerMs: 500 });
     start('b');
@@ -99,18 +99,18 @@ describe('several schedulers', () => {
     expect(a.run).toEqual({ ended: true, error: null });
   });
 
-  test('one whose session ends while its work lingers stands by only when that has stopped', async () => {
+  test('a scheduler whose session expires becomes a standby only after its work has stopped', async () => {
     const { clock, election, terms, start } = world();
     start('a', { lingerMs: 10_000 });
     await clock.settle();
     election.endSession();
     await clock.advance(9_000);
-    expect(terms, 'nobody else is there, and it has not stood again').toEqual(['a']);
+    expect(terms, 'the only scheduler has not rejoined the election').toEqual(['a']);
     await clock.advance(1_000);
     expect(terms).toEqual(['a', 'a']);
   });
 
-  test('one that has uninstalled the service gives its term up and never leads again', async () => {
+  test('a scheduler that has uninstalled the service resigns permanently', async () => {
     const { clock, election, terms, start } = world();
     const a = start('a', { uninstalls: true });
     start('b');
@@ -123,7 +123,7 @@ describe('several schedulers', () => {
     expect(terms).toEqual(['a', 'b', 'b']);
   });
 
-  test('a standby that is told to end ends at once', async () => {
+  test('a standby shuts down immediately', async () => {
     const { clock, start } = world();
     start('a');
     const b = start('b');
@@ -134,8 +134,8 @@ describe('several schedulers', () => {
   });
 });
 
-describe('a term that goes wrong', () => {
-  test('because somebody else wrote the record: the next one gets its turn, and so does it again', async () => {
+describe('an active scheduler that fails', () => {
+  test('resigns and rejoins the election after a record conflict', async () => {
     const { clock, election, terms, start } = world();
     const a = start('a');
     start('b');
@@ -149,7 +149,7 @@ describe('a term that goes wrong', () => {
     expect(a.run.ended).toBe(false);
   });
 
-  test('again and again: it waits longer each time', async () => {
+  test('backs off after repeated failures', async () => {
     const { clock, terms, start } = world();
     const a = start('a');
     for (const pauseMs of [1_000, 2_000, 4_000]) {
@@ -163,7 +163,7 @@ describe('a term that goes wrong', () => {
     }
   });
 
-  test('because its framework was taken by one of this election: it stands by', async () => {
+  test('becomes a standby if a scheduler in the same election took over the framework', async () => {
     const { clock, terms, start } = world();
     const a = start('a', { overtaken: true });
     await clock.settle();
@@ -173,17 +173,17 @@ describe('a term that goes wrong', () => {
     expect(terms).toEqual(['a', 'a']);
   });
 
-  test('because its framework was taken by somebody else: it ends, and says so', async () => {
+  test('exits with an error if an unrelated scheduler took over the framework', async () => {
     const { clock, election, start } = world();
     const a = start('a');
     await clock.settle();
     a.fail(failedOver);
     await clock.settle();
     expect(a.run).toEqual({ ended: true, error: failedOver });
-    expect(election.leader, 'the term is given up').toBeNull();
+    expect(election.leader, 'the scheduler has resigned').toBeNull();
   });
 
-  test('because no master is there: it ends before the framework was ever registered, and never after', async () => {
+  test('exits on an unreachable master only if the framework has never registered', async () => {
     const { clock, terms, start } = world();
     const noMaster = new SchedulerError('no-master', 'nobody answers');
     const known = start('a', { registered: true });
@@ -200,7 +200,7 @@ describe('a term that goes wrong', () => {
     expect(unknown.run).toEqual({ ended: true, error: noMaster });
   });
 
-  test('because another is still connected: that one gets a minute to let go', async () => {
+  test('waits one minute for another connected scheduler to disconnect', async () => {
     const { clock, terms, start } = world();
     const a = start('a');
     await clock.settle();
@@ -217,7 +217,7 @@ describe('a term that goes wrong', () => {
     expect(a.run).toEqual({ ended: true, error: rival });
   });
 
-  test('in a way that waiting does not change: it ends', async () => {
+  test('exits if the error is permanent', async () => {
     const { clock, start } = world();
     const a = start('a');
     await clock.settle();
@@ -227,7 +227,7 @@ describe('a term that goes wrong', () => {
     expect(a.run).toEqual({ ended: true, error: wrong });
   });
 
-  test('after its session ended: whatever it says, it stands by', async () => {
+  test('becomes a standby if its session has expired, regardless of the error', async () => {
     const { clock, election, terms, start } = world();
     const a = start('a');
     await clock.settle();

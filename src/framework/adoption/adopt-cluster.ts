@@ -17,12 +17,12 @@ export interface AdoptionPorts {
   readonly orderKey: OrderKey;
 }
 
-/** Time for all supervisors together, and for the answer to a single request. */
-const SUPERVISORS_MS = 15_000;
-const SUPERVISOR_ANSWER_MS = 3_000;
+/** The total time allowed for querying all supervisors. */
+const TOTAL_TIMEOUT_MS = 15_000;
+const REQUEST_TIMEOUT_MS = 3_000;
 const SUPERVISOR_RETRY_MS = 500;
 
-/** Asks the supervisors of a cluster that was found in Mesos, and makes its record. */
+/** Rebuilds a lost cluster record by querying the supervisors that were found in Mesos. */
 export async function adoptCluster(
   input: { readonly config: SchedulerConfig; readonly ports: AdoptionPorts; readonly findings: Findings },
   signal: AbortSignal,
@@ -46,27 +46,27 @@ export async function adoptCluster(
   return record;
 }
 
-/** Returns the statuses of the supervisors that answer in time. */
+/** Returns the statuses of the supervisors that respond in time. */
 async function askSupervisors(
   ports: AdoptionPorts,
   seats: readonly Seat[],
   signal: AbortSignal,
 ): Promise<Statuses> {
   const { clock } = ports;
-  const untilMs = clock.monotonicMs() + SUPERVISORS_MS;
+  const untilMs = clock.monotonicMs() + TOTAL_TIMEOUT_MS;
   const statuses = new Map<string, MemberStatus>();
   const ask = async (seat: Seat): Promise<void> => {
     while (clock.monotonicMs() < untilMs && !signal.aborted) {
       try {
-        const status = await withDeadline(clock, SUPERVISOR_ANSWER_MS, signal, (inner) =>
+        const status = await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, (inner) =>
           ports.members.status(supervisorUrlOf(seat), null, inner),
         );
         if (status.seat !== seat.id || status.task !== seat.task) return;
-        // A supervisor that has just started its etcd cannot name the cluster yet.
+        // Keep polling if etcd has only just started, because the supervisor does not know the cluster ID yet.
         statuses.set(seat.id, status);
         if (status.phase !== 'running' || status.probe !== null || status.needsUser !== null) return;
       } catch {
-        // It may be starting: ask again.
+        // The supervisor may still be starting, so retry.
       }
       await clock.sleep(SUPERVISOR_RETRY_MS, signal);
     }
@@ -76,7 +76,7 @@ async function askSupervisors(
   return statuses;
 }
 
-/** Supervisors only accept orders that are signed with the key that they were launched with. */
+/** Checks that the supervisors accept our signing key. A supervisor trusts only the key it was launched with. */
 async function checkOrderKey(
   ports: AdoptionPorts,
   record: ClusterRecord,
@@ -99,12 +99,12 @@ async function checkOrderKey(
       },
       ports.orderKey,
     );
-    const receipt = await withDeadline(clock, SUPERVISOR_ANSWER_MS, signal, (inner) =>
+    const receipt = await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, (inner) =>
       ports.members.order(supervisorUrlOf(seat), order, inner),
     ).catch(() => null);
     if (receipt?.problem === 'bad-signature') {
       throw notFirstStart(
-        `members that were launched with another order key: ${seat.slot} on ${seat.hostname} rejects ours. ` +
+        `members that were launched with a different order key (${seat.slot} on ${seat.hostname} rejects our key). ` +
           'Start this scheduler with the key file of those members',
       );
     }

@@ -15,14 +15,14 @@ import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { type Findings, type FoundSeat, isVisible, recordedSeat, type SeatOptions } from './found-seats.ts';
 
-/** Makes the record of a cluster from the seats that were found and what their supervisors report. Pure. */
+/** Pure functions that rebuild a cluster record from the seats found in Mesos and their supervisors' statuses. */
 
-/** By seat ID: the answers of the supervisors. */
+/** The supervisors' statuses, keyed by seat ID. */
 export type Statuses = ReadonlyMap<string, MemberStatus>;
 
 /**
- * The seats of the cluster that was found, before anything is known about their data. Throws a {@link SchedulerError}
- * if there are several clusters, or seats without ports.
+ * Converts the seats found in Mesos to cluster record entries, without any information about their data. Throws a
+ * {@link SchedulerError} if the seats belong to several clusters, or if a seat is missing a port.
  */
 export function adoptableSeats(findings: Findings, options: SeatOptions): readonly Seat[] {
   const clusters = [...new Set(findings.seats.map(({ owner }) => owner.cluster))];
@@ -52,8 +52,8 @@ export interface AdoptionInput {
 }
 
 /**
- * The record of an existing cluster. Throws a {@link SchedulerError} if the supervisors contradict each other, or if
- * too little is visible.
+ * Builds the cluster record for an existing cluster. Throws a {@link SchedulerError} if the supervisors contradict each
+ * other, or if too little of the cluster is reachable.
  */
 export function adoptRecord(input: AdoptionInput): ClusterRecord {
   const { config, findings, statuses } = input;
@@ -75,8 +75,8 @@ export function adoptRecord(input: AdoptionInput): ClusterRecord {
 const clusterOf = ({ seats }: Findings): string => seats[0]?.owner.cluster ?? '';
 
 /**
- * The supervisors of hidden seats cannot be asked. Without them the cluster can only be adopted if other members have a
- * quorum: then a hidden member is treated like any other that is unreachable.
+ * A seat is hidden if its agent is unreachable, so its supervisor cannot be queried. A cluster with hidden seats can be
+ * adopted only if the remaining members have a quorum. Hidden members are then treated as unreachable.
  */
 function rejectHiddenSeats(findings: Findings, statuses: Statuses): void {
   const hidden = findings.seats.filter((found) => !isVisible(found));
@@ -87,8 +87,8 @@ function rejectHiddenSeats(findings: Findings, statuses: Statuses): void {
 }
 
 /**
- * The size by the option, unless the found slots need a larger one: an operator may have scaled the cluster later, and
- * must confirm before members are removed.
+ * Returns the configured cluster size, or a larger size if more slots were found. An operator may have scaled the
+ * cluster up, and members must not be removed without confirmation.
  */
 function sizeOf(option: number, seats: readonly Seat[]): Pick<ClusterRecord, 'size' | 'sizeOption'> {
   const slots = Math.max(0, ...seats.map(({ slot }) => slotIndexOf(slot) + 1));
@@ -108,7 +108,7 @@ function partsOf(input: AdoptionInput): RecordParts {
   return { epoch: adoptingEpoch(findings.seats, wallMs), seats: [...seats], leaving: [] };
 }
 
-/** The contents of the volumes are not known yet. Supervisors will be launched on them to read them. */
+/** Returns a placeholder epoch, which is used until supervisors have been launched and have read the volumes. */
 export function adoptingEpoch(found: readonly FoundSeat[], wallMs: number): ClusterRecord['epoch'] {
   const number = Math.max(1, ...found.map(({ owner }) => owner.epoch));
   return {
@@ -118,7 +118,7 @@ export function adoptingEpoch(found: readonly FoundSeat[], wallMs: number): Clus
   };
 }
 
-/** No member was ever started, so the cluster is formed in another attempt on the same seats. */
+/** No member was ever started, so a new attempt to bootstrap the cluster can reuse the same seats. */
 function unstartedParts(
   { findings, seats, wallMs, freshId }: AdoptionInput,
   identities: readonly Identity[],
@@ -169,8 +169,8 @@ function formedParts(
     ...(stored.length > 0 ? stored : probes.map((probe) => probe.clusterId)),
   ]);
   const members = confirmed?.confirmedMembers ?? probes[0]?.localMembers ?? null;
-  // A seat that a quorum does not list has no member. Without a quorum no seat is given up. The data on such a seat is
-  // kept until the slot has another member that votes (S8).
+  // Abandon a seat only if a quorum confirms that its member is not in the member list. The data on an abandoned seat
+  // is kept until the replacement member is a voter (invariant S8).
   const notListed = { cause: 'data', message: PROVEN.notAdopted } as const;
   const withLoss = (seat: Seat): Seat =>
     confirmed === undefined || seat.data?.memberId != null ? seat : { ...seat, lost: notListed };
@@ -202,7 +202,7 @@ function withData(
     data: {
       epoch,
       attempt,
-      // The volume of a member that does not answer may hold data: it must never be prepared again.
+      // An unresponsive member may have data on its volume, so the volume must never be reinitialized.
       started: true,
       memberId: listed?.id ?? (members === null ? (identity?.memberId ?? null) : null),
       floor: status?.floor ?? null,
@@ -210,20 +210,21 @@ function withData(
   };
 }
 
-/** Throws a {@link SchedulerError} unless there is exactly one value. */
+/** Returns the value that all members agree on. Throws a {@link SchedulerError} if there is no such value. */
 function singleValue(what: string, values: readonly string[]): string {
   const different = [...new Set(values)];
   const [value] = different;
   if (value === undefined) {
-    throw notFirstStart(`members that were started, but none reports its ${what}`);
+    throw notFirstStart(`previously started members that do not report their ${what}`);
   }
   if (different.length > 1) throw notFirstStart(`members with different ${what}: ${different.join(', ')}`);
   return value;
 }
 
 /**
- * The framework under which tasks run. If none run, that of the ended tasks, because only the same framework can
- * acknowledge their updates; otherwise the newest registered one with our name.
+ * Chooses the framework ID to reuse, preferring the framework that owns the running tasks. The second choice is the
+ * framework that owns the terminated tasks, because no other framework can acknowledge their status updates. The last
+ * resort is the newest registered framework with our name.
  */
 export function frameworkIdOf({ seats, frameworks }: Findings): string | null {
   const running = [...new Set(seats.flatMap(({ live }) => live?.framework_id.value ?? []))];
@@ -241,7 +242,7 @@ export function frameworkIdOf({ seats, frameworks }: Findings): string | null {
   return id ?? registered.findLast((known) => ended.has(known)) ?? registered.at(-1) ?? null;
 }
 
-/** The error if a cluster was found that cannot be adopted. */
+/** Creates the error for an existing cluster that cannot be adopted. */
 export function notFirstStart(found: string): SchedulerError {
   return new SchedulerError('not-a-first-start', `no cluster record is stored, but Mesos has ${found}`, {
     hint:

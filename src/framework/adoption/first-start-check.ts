@@ -10,43 +10,42 @@ import { type FirstStartInput, MASTER_RETRY_MS } from './first-start.ts';
 import { isUnconfirmed } from './seats-found-in-offers.ts';
 
 /**
- * Whether the scheduler may act on its record. The record of a first start is only valid if no other cluster has our
- * framework's name. If the master shows us our own framework, it would also have shown us the other one. If it does
- * not, an operator must confirm the first start with `--bootstrap=new`.
+ * Prevents a scheduler from creating a new cluster if a cluster with the same framework name already exists. If the
+ * master lists our own framework, we can assume that it would also list the existing cluster's framework. Otherwise an
+ * operator must confirm the first start with `--bootstrap=new`.
  */
 export interface FirstStartCheck {
   readonly isConfirmed: boolean;
-  /** The record that a scheduler starts with. */
   begin(record: ClusterRecord): void;
   /**
-   * Returns the milliseconds until the check is over. Throws a {@link SchedulerError} if there is another cluster, or if
-   * neither master nor offers can exclude one.
+   * Returns the milliseconds until the check finishes. Throws a {@link SchedulerError} if another cluster exists or
+   * cannot be ruled out.
    */
   check(evidence: FirstStartEvidence): number;
 }
 export interface FirstStartEvidence {
   readonly view: MesosView;
   readonly record: ClusterRecord;
-  /** The owners of offered reservations that other clusters have under our name. */
+  /** The owners of offered reservations that have our framework name but belong to other clusters. */
   readonly foreign: readonly Ownership[];
   readonly signal: AbortSignal;
 }
 
-/** If only offers can show another cluster, the scheduler waits this long for them. */
-const LOOK_MS = 3_000;
+/** How long to wait for offers that could reveal an existing cluster, if the master hides its frameworks. */
+const OFFER_WAIT_MS = 3_000;
 
 export function createFirstStartCheck(input: FirstStartInput, onChange: () => void): FirstStartCheck {
   const { config, ports, log } = input;
   let isConfirmed = true;
-  let sight: 'unasked' | 'asked' | 'clear' | 'blind' = 'unasked';
+  let visibility: 'unasked' | 'asked' | 'clear' | 'blind' = 'unasked';
 
   const ask = async (frameworkId: string, signal: AbortSignal): Promise<void> => {
-    sight = 'asked';
+    visibility = 'asked';
     try {
-      sight = (await canSeeOwnFramework(input, frameworkId, signal)) ? 'clear' : 'blind';
+      visibility = (await canSeeOwnFramework(input, frameworkId, signal)) ? 'clear' : 'blind';
     } catch (error) {
-      sight = 'unasked';
-      if (!signal.aborted) log.warn('the master did not answer', { error: describeError(error) });
+      visibility = 'unasked';
+      if (!signal.aborted) log.warn('the master did not respond', { error: describeError(error) });
     }
     onChange();
   };
@@ -59,19 +58,20 @@ export function createFirstStartCheck(input: FirstStartInput, onChange: () => vo
       isConfirmed = !isUnconfirmed(record) || config.bootstrap === 'new';
     },
     check: ({ view, record, foreign, signal }) => {
-      if (record.epoch.phase === 'adopting' || sight === 'clear') isConfirmed = true;
+      if (record.epoch.phase === 'adopting' || visibility === 'clear') isConfirmed = true;
       if (isConfirmed || !view.subscribed || isUninstalling(record)) return Number.POSITIVE_INFINITY;
-      const [stranger] = foreign;
-      if (stranger !== undefined) throw strangerError(config.framework.name, stranger.cluster, stranger.slot);
-      if (sight === 'unasked') void ask(view.frameworkId ?? '', signal);
-      const leftMs = view.subscribedAtMs + LOOK_MS - ports.clock.monotonicMs();
-      if (leftMs <= 0 && sight === 'blind') throw blindError(config);
+      const [otherOwner] = foreign;
+      if (otherOwner !== undefined)
+        throw otherClusterError(config.framework.name, otherOwner.cluster, otherOwner.slot);
+      if (visibility === 'unasked') void ask(view.frameworkId ?? '', signal);
+      const leftMs = view.subscribedAtMs + OFFER_WAIT_MS - ports.clock.monotonicMs();
+      if (leftMs <= 0 && visibility === 'blind') throw hiddenFrameworksError(config);
       return leftMs > 0 ? leftMs : Number.POSITIVE_INFINITY;
     },
   };
 }
 
-function strangerError(name: string, cluster: string, slot: string): SchedulerError {
+function otherClusterError(name: string, cluster: string, slot: string): SchedulerError {
   return new SchedulerError(
     'not-a-first-start',
     `no cluster record is stored, but agents have reservations of framework '${name}' for cluster ${cluster} (${slot})`,
@@ -84,8 +84,9 @@ function strangerError(name: string, cluster: string, slot: string): SchedulerEr
 }
 
 /**
- * A master silently omits what we are not allowed to see. If it omits our own framework, it may also have omitted an
- * existing cluster. Asks until the master answers; rejects when `signal` aborts, and with a final `MesosError`.
+ * Checks whether the master lists our own framework. The master silently omits anything we are not authorized to view,
+ * so if our framework is missing, an existing cluster could be missing too. Retries until the master responds. Rejects
+ * if `signal` aborts or a non-retryable `MesosError` occurs.
  */
 async function canSeeOwnFramework(
   { ports, log }: FirstStartInput,
@@ -100,14 +101,14 @@ async function canSeeOwnFramework(
     } catch (error) {
       if (isHidden(error)) return false;
       if (!(error instanceof MesosError) || isFinal(error) || signal.aborted) throw error;
-      log.warn('no Mesos master answers yet', { error: describeError(error) });
+      log.warn('no Mesos master has responded yet', { error: describeError(error) });
     }
     await ports.clock.sleep(MASTER_RETRY_MS, signal);
   }
 }
 
-/** The error if neither the master nor the offers can show whether this is a first start. */
-function blindError({ bootstrap, framework }: SchedulerConfig): SchedulerError {
+/** Creates the error for when the scheduler cannot determine whether a cluster already exists. */
+function hiddenFrameworksError({ bootstrap, framework }: SchedulerConfig): SchedulerError {
   const code = bootstrap === 'adopt' ? 'nothing-to-adopt' : 'not-a-first-start';
   return new SchedulerError(
     code,

@@ -20,10 +20,9 @@ import { type AdoptionPorts, adoptCluster } from './adopt-cluster.ts';
 import { frameworkIdOf, notFirstStart } from './adopted-record.ts';
 import { type Findings, findOurs, type MasterFacts } from './found-seats.ts';
 
-/** The first record of a scheduler that has none: for a new cluster, or for one whose record was lost. */
+/** The initial cluster record, created either for a new cluster or for a cluster whose record was lost. */
 export interface FirstStart {
   readonly record: ClusterRecord;
-  /** For people. */
   readonly text: string;
 }
 
@@ -34,24 +33,24 @@ export interface FirstStartInput {
   readonly log: Logger;
 }
 
-/** Between two requests to a master that does not answer. */
+/** The delay before retrying a failed request to the master. */
 export const MASTER_RETRY_MS = 1_000;
-/** After its election a master waits for its agents. This is how long the scheduler waits for them. */
+/** How long the scheduler waits for agents to re-register with a newly elected master. */
 const AGENTS_AWAITED_MS = 120_000;
 
 /**
- * Looks for an existing cluster and makes the record, but does not store it. Rejects with a {@link SchedulerError} that
- * describes what was found, or with a final `MesosError`.
+ * Searches Mesos for an existing cluster and builds the cluster record, without storing it. Rejects with a
+ * {@link SchedulerError} if the scheduler cannot start safely, or with a non-retryable `MesosError`.
  */
 export async function firstStart(input: FirstStartInput, signal: AbortSignal): Promise<FirstStart> {
   const { config, ports } = input;
   const fresh = (frameworkId: string | null): ClusterRecord => freshRecord({ config, ports, frameworkId });
   if (config.bootstrap === 'new') {
-    return { record: fresh(null), text: 'a new cluster is created, because of --bootstrap=new' };
+    return { record: fresh(null), text: 'creating a new cluster because --bootstrap=new is set' };
   }
   const findings = await findInMesos(input, signal);
   if (findings === null) {
-    const text = 'the master does not allow us to look for an existing cluster: offers may show it';
+    const text = 'not authorized to search the master for an existing cluster; checking offers instead';
     return { record: fresh(null), text };
   }
   rejectRival(findings, config);
@@ -60,11 +59,14 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
     const { endedSandboxes } = findings;
     if (endedSandboxes.length > 0) {
       throw notFirstStart(
-        `only tasks that have ended, and whose data was lost with their sandboxes: ${endedSandboxes.join(', ')}`,
+        `only terminated tasks, whose data was lost with their sandboxes: ${endedSandboxes.join(', ')}`,
       );
     }
     const frameworkId = frameworkIdOf(findings);
-    return { record: fresh(frameworkId), text: 'a new cluster is created: Mesos has none of this name' };
+    return {
+      record: fresh(frameworkId),
+      text: 'no existing cluster found; creating a new cluster',
+    };
   }
   const record = await adoptCluster({ config, ports, findings }, signal);
   return { record, text: describeAdoption(record) };
@@ -76,9 +78,9 @@ function describeAdoption({ cluster, epoch, seats }: ClusterRecord): string {
 }
 
 /**
- * While a cluster is being formed, its record has every seat before Mesos does. If Mesos has another seat of that
- * cluster, somebody restored an older copy of the record, and the cluster may have formed since. Then it is adopted as
- * if no record were stored. `null`: the record is valid. Rejects like {@link firstStart}.
+ * Detects a stale cluster record that was restored from an old copy. During bootstrap, every seat is recorded before it
+ * is reserved, so an unknown seat in Mesos proves that the record is stale. The cluster is then adopted as if no record
+ * were stored. Returns `null` if the record is valid. Rejects with the same errors as {@link firstStart}.
  */
 export async function adoptedInstead(
   input: FirstStartInput,
@@ -98,7 +100,6 @@ export async function adoptedInstead(
   return { record: { ...adopted, generation }, text: describeAdoption(adopted) };
 }
 
-/** The record of a cluster that does not exist yet. */
 function freshRecord({
   config,
   ports,
@@ -118,7 +119,7 @@ function freshRecord({
   });
 }
 
-/** Waits for a master and its agents. `null`: the master does not allow the requests. */
+/** Waits for the master and its agents, then searches for our seats. Returns `null` if access is denied. */
 async function findInMesos(input: FirstStartInput, signal: AbortSignal): Promise<Findings | null> {
   const { config, ports, log } = input;
   const { clock } = ports;
@@ -130,10 +131,10 @@ async function findInMesos(input: FirstStartInput, signal: AbortSignal): Promise
       const findings = findOurs(await readFacts(client, signal), config.framework.name);
       answeredAtMs ??= clock.monotonicMs();
       if (findings.agentsAwaited === 0) return findings;
-      // Our members may be on the missing agents, so these get more time.
+      // Wait longer if our cluster exists, because some of its members may be on the missing agents.
       const isOurs = findings.seats.length > 0;
-      const patienceMs = Math.max(AGENTS_AWAITED_MS, isOurs ? config.spec.unreachableTimeoutMs : 0);
-      if (clock.monotonicMs() - answeredAtMs >= patienceMs) {
+      const timeoutMs = Math.max(AGENTS_AWAITED_MS, isOurs ? config.spec.unreachableTimeoutMs : 0);
+      if (clock.monotonicMs() - answeredAtMs >= timeoutMs) {
         if (isOurs) return findings;
         throw notFirstStart(
           `${findings.agentsAwaited} agents that have not registered again, so their reservations are unknown`,
@@ -145,7 +146,7 @@ async function findInMesos(input: FirstStartInput, signal: AbortSignal): Promise
       if (!(error instanceof MesosError) || isFinal(error) || signal.aborted) throw error;
       const waitedMs = clock.monotonicMs() - startMs;
       if (config.masterTimeoutMs > 0 && waitedMs >= config.masterTimeoutMs) throw noMaster(error, waitedMs);
-      log.warn('no Mesos master answers yet', { error: describeError(error) });
+      log.warn('no Mesos master has responded yet', { error: describeError(error) });
     }
     await clock.sleep(MASTER_RETRY_MS, signal);
     signal.throwIfAborted();
@@ -180,7 +181,7 @@ function nothingToAdopt(config: SchedulerConfig): SchedulerError {
 function noMaster(cause: MesosError, waitedMs: number): SchedulerError {
   return new SchedulerError(
     'no-master',
-    `no Mesos master has answered in ${Math.round(waitedMs / 1000)} s: ${cause.message}`,
+    `no Mesos master has responded in ${Math.round(waitedMs / 1000)} s: ${cause.message}`,
     { cause, hint: 'Check --master, or wait longer with --master-timeout.' },
   );
 }

@@ -12,9 +12,9 @@ import { evidenceOf } from '../mesos/task-evidence.ts';
 import { rounded, sumOf } from '../placement/resources.ts';
 import { walVolumeId } from '../placement/seat-reservation.ts';
 
-/** Finds the seats of our framework in Mesos if there is no record of them. Pure. */
+/** Pure functions that find our framework's seats in Mesos when no cluster record is stored. */
 
-/** The master's answers, about all frameworks. */
+/** The master's responses, which cover all frameworks. */
 export interface MasterFacts {
   readonly frameworks: OperatorFrameworks;
   readonly agents: OperatorAgents;
@@ -23,12 +23,12 @@ export interface MasterFacts {
 
 /** Everything that Mesos has under our framework's name. */
 export interface Findings {
-  /** Registered frameworks, the newest last, and whether the scheduler of each is connected. */
+  /** The registered frameworks, oldest first. `connected` is true if the framework's scheduler is connected. */
   readonly frameworks: readonly { readonly id: string; readonly connected: boolean }[];
-  /** Agents that have not come back since the master was elected: their reservations are not known yet. */
+  /** The number of agents that have not re-registered with the new master. Their reservations are unknown. */
   readonly agentsAwaited: number;
   readonly seats: readonly FoundSeat[];
-  /** Ended tasks of registered frameworks whose data ended with their sandboxes. For people. */
+  /** The IDs of terminated tasks that kept their data in the sandbox. Used only in error messages. */
   readonly endedSandboxes: readonly string[];
 }
 
@@ -38,16 +38,16 @@ export interface FoundSeat {
   readonly agentId: string;
   readonly agentAddress: string | undefined;
   readonly hostname: string;
-  /** Empty: the master cannot reach the agent. */
+  /** Empty if the master cannot reach the agent. */
   readonly host: string;
   readonly zone: string | null;
   readonly region: string | null;
   readonly resources: readonly Resource[];
-  /** The member's task that may still run. */
+  /** The member task that may still be running. */
   readonly live: OperatorTask | null;
-  /** The newest one that has ended. */
+  /** The most recent member task that has terminated. */
   readonly ended: OperatorTask | null;
-  /** The name task that may still run. */
+  /** The task that provides the member's client DNS name, if it may still be running. */
   readonly name: OperatorTask | null;
 }
 
@@ -92,7 +92,7 @@ function ownTasks(all: OperatorTasks, name: string): readonly OwnTask[] {
 const isLiveMember = ({ kind, isOver }: OwnTask): boolean => kind === 'member' && !isOver;
 const isSandbox = ({ labels }: OperatorTask): boolean => readLayout(labels).storage === 'sandbox';
 
-/** The newest status shows who reported the end; but a task that ended with its agent may have no such status. */
+/** Determines how a task terminated. A task that was lost with its agent may lack a terminal status update. */
 function endOf(task: OperatorTask): Seat['taskEnd'] {
   const newest = task.statuses?.at(-1);
   const status = newest?.state === task.state ? newest : { task_id: task.task_id, state: task.state };
@@ -119,7 +119,7 @@ function reservedSeats(
   );
 }
 
-/** Groups the resources that are reserved for a framework's seats by seat. */
+/** Groups a framework's reserved resources by seat. */
 export function reservationsIn(
   resources: readonly Resource[],
   framework: string,
@@ -139,7 +139,7 @@ function liveNameTask(onSeat: readonly OwnTask[]): OperatorTask | null {
   return onSeat.find(({ kind, isOver }) => kind === 'name' && !isOver)?.task ?? null;
 }
 
-/** The seat of a task that keeps its data in its sandbox, or whose agent the master cannot reach now. */
+/** Builds the seat for a task with no visible reservation (sandbox storage, or an unreachable agent). */
 function unreservedSeat(
   { task, owner }: OwnTask,
   { agents }: OperatorAgents,
@@ -173,7 +173,7 @@ function locationOf({
   };
 }
 
-/** Whether the master can reach the agent, so that its address and reservations are known. */
+/** Whether the master can reach the seat's agent. Only then are the agent's address and reservations known. */
 export function isVisible(found: FoundSeat): boolean {
   return found.host !== '';
 }
@@ -183,7 +183,7 @@ export interface SeatOptions {
   readonly wallMs: number;
 }
 
-/** A found seat in the form of the record, before anything is known about its data. `null`: it lacks ports. */
+/** Converts a seat found in Mesos to a cluster record entry. Returns `null` if the seat is missing a port. */
 export function recordedSeat(found: FoundSeat, { pinned, wallMs }: SeatOptions): Seat | null {
   const { owner, resources } = found;
   const ports = portsOf(found);
@@ -202,7 +202,7 @@ export function recordedSeat(found: FoundSeat, { pinned, wallMs }: SeatOptions):
     hostname: found.hostname,
     zone: found.zone,
     region: found.region,
-    // Offers will show them.
+    // The attributes are filled in later from offers.
     attributes: {},
     host: found.host,
     ports,
@@ -216,8 +216,7 @@ export function recordedSeat(found: FoundSeat, { pinned, wallMs }: SeatOptions):
       memMb: subtract(sumOf(resources, 'mem'), nameShare?.memMb),
       diskMb: subtract(sumOf(resources, 'disk'), walMb),
     },
-    // If Mesos has forgotten the seat's last task, it gets the ID of a task that never ran: the master reports it as
-    // gone.
+    // If Mesos no longer knows the seat's last task, use a placeholder ID, which the master will report as gone.
     task: task?.task_id.value ?? taskIdOf(owner.slot, `forgotten-${owner.seat}`),
     taskEnd: found.live === null && found.ended !== null ? endOf(found.ended) : null,
     launches: 2,
@@ -236,8 +235,8 @@ function volumeIdOf(resource: Resource): string | undefined {
 }
 
 /**
- * The ports that the labels name. Older reservations without that label gave the lowest port to peers, the next one to
- * clients, the last one to the supervisor. `null`: a port is missing.
+ * Reads the seat's ports from its labels. Older reservations have no port label and use their ports in ascending order:
+ * peer, client, supervisor. Returns `null` if a port is missing.
  */
 function portsOf(found: FoundSeat): Seat['ports'] | null {
   const held = found.resources
@@ -252,7 +251,7 @@ function portsOf(found: FoundSeat): Seat['ports'] | null {
   return { peer, client, supervisor };
 }
 
-/** By the labels of the reservation or, if nothing is reserved, of the task. */
+/** Reads the layout from the reservation's labels, or from the task's labels if nothing is reserved. */
 function layoutOf({ resources, live }: FoundSeat): ReturnType<typeof readLayout> {
   const reserved = resources.find((resource) => ownerOf(resource) !== null);
   return readLayout(reserved === undefined ? live?.labels : reserved.reservations?.at(-1)?.labels);

@@ -5,15 +5,15 @@ import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 
 /*
- * Options that cannot change while a cluster has members. A change is rejected before anything happens. Values that the
- * seats do not show are stored beside the record, which earlier releases ignore.
+ * Some options cannot change while a cluster has members, so the scheduler checks them at startup. The role and user
+ * cannot be derived from the seats. They are stored in a separate entry, which earlier releases ignore.
  */
 
 const REMEMBERED = 'options';
 
 /**
- * Rejects with a {@link SchedulerError} `wrong-record` or `option-frozen`.
- * @param stored the record of an existing cluster; `null`: a new one has just been made.
+ * Rejects with a {@link SchedulerError} (`wrong-record` or `option-frozen`) if an immutable option has changed.
+ * @param stored the stored cluster record, or `null` if the record has just been created.
  */
 export async function refuseFrozen(
   stored: ClusterRecord | null,
@@ -38,7 +38,7 @@ export async function refuseFrozen(
     await store.append('plans', JSON.stringify({ what: REMEMBERED, ...now }));
   } catch (error) {
     if (!(error instanceof StateStoreError)) throw error;
-    log.warn('forbidden changes of options could not be detected', { error: describeError(error) });
+    log.warn('could not check whether immutable options have changed', { error: describeError(error) });
   }
 }
 
@@ -55,16 +55,16 @@ async function remembered(store: StateStore): Promise<Remembered | null> {
 
 const WHY: Readonly<Record<'--storage' | '--role' | '--user', string>> = {
   '--storage': 'data cannot be moved between volumes and sandboxes',
-  '--role': 'the reservations of the members belong to the old role, and Mesos offers them to no other',
-  '--user': 'the data of the members belongs to the old user, and the new one may not be able to read it',
+  '--role': 'the reservations of the members belong to the old role, and Mesos offers them only to that role',
+  '--user': 'the data of the members belongs to the old user, and the new user may not be able to read it',
 };
 
 function frozen(option: keyof typeof WHY, before: string, now: string): SchedulerError {
   return new SchedulerError(
     'option-frozen',
-    `${option} is ${JSON.stringify(now)} and was ${JSON.stringify(before)} when the members were placed: ${WHY[option]}`,
+    `${option} is ${JSON.stringify(now)} but was ${JSON.stringify(before)} when the members were placed: ${WHY[option]}`,
     {
-      hint: `Start with ${option} ${before} again. Another value needs a new cluster. Nothing was changed.`,
+      hint: `Start with ${option} ${before} again. A different value requires a new cluster. Nothing was changed.`,
     },
   );
 }

@@ -6,29 +6,28 @@ import { adoptingEpoch } from './adopted-record.ts';
 import { type FoundSeat, recordedSeat, reservationsIn } from './found-seats.ts';
 
 /**
- * Adopts seats that only offers show: if no task uses a reservation of ours, Mesos offers it with all its labels, even
- * if the master does not allow us to ask for it. Pure.
+ * Pure functions that adopt seats discovered through offers. Mesos offers our unused reservations with all their
+ * labels, even if we are not authorized to query the master for them.
  */
 export interface OfferedSeatsInput {
   readonly record: ClusterRecord;
   readonly offers: readonly AgentOffer[];
-  /** IDs of seats that the record had: see {@link withForgotten}. An agent that comes back may still offer one. */
+  /** IDs of seats that were removed from the cluster record. A returning agent may still offer these seats. */
   readonly forgotten: readonly string[];
   readonly pinned: Seat['pinned'];
   readonly wallMs: number;
 }
 
 /**
- * Adds the offered seats that the record must have:
- * - while a cluster is adopted, all of its seats;
- * - while it is being formed, none: its record has, or had, every seat. So an unknown one shows that the record is an older
- *   copy, and the cluster is adopted;
- * - after a first start that is not confirmed, those of an existing cluster, which is adopted instead of the new one. If
- *   there are several clusters the record stays, and the first start check fails.
+ * Adds offered seats to the cluster record in three cases:
+ * - During adoption, every offered seat of the cluster is added.
+ * - During bootstrap, an unknown seat proves that the record is stale, so the cluster is adopted.
+ * - During an unconfirmed first start, an existing cluster is adopted instead of creating a new cluster.
+ *   If the offers show several clusters, the record is left unchanged and the first start check fails.
  */
 export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boolean): ClusterRecord {
   const { record, wallMs } = input;
-  // While data is being destroyed, unknown seats are released instead.
+  // While an uninstall is destroying data, unknown seats are released rather than adopted.
   if (isDestroying(record)) return record;
   if (record.epoch.phase === 'adopting') return withFoundSeats(record, input);
   if (record.epoch.phase === 'preparing' && !isUninstalling(record)) {
@@ -44,7 +43,7 @@ export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boole
   return withFoundSeats({ ...record, cluster, epoch: adoptingEpoch(found, wallMs) }, input);
 }
 
-/** Adds the IDs of seats that the record no longer has. Only the newest are kept. */
+/** Appends the IDs of seats that were removed from the cluster record, keeping only the most recent IDs. */
 export function withForgotten(
   forgotten: readonly string[],
   before: ClusterRecord,
@@ -56,7 +55,7 @@ export function withForgotten(
 }
 const FORGOTTEN_MAX = 1_000;
 
-/** The record may be wrong about the data of its seats, so the volumes are read. */
+/** Switches a stale cluster record to the `adopting` phase, so that every volume is read again. */
 function asAdopting(record: ClusterRecord, found: readonly FoundSeat[], wallMs: number): ClusterRecord {
   const epoch = adoptingEpoch(found, wallMs);
   const number = Math.max(epoch.number, record.epoch.number);
@@ -64,12 +63,12 @@ function asAdopting(record: ClusterRecord, found: readonly FoundSeat[], wallMs: 
   return { ...record, epoch: { ...epoch, number }, seats };
 }
 
-/** Whether the record is that of a first start which has placed no member yet. */
+/** Whether the cluster record is new, meaning that no member has been placed yet. */
 export function isUnconfirmed({ epoch, seats, leaving }: ClusterRecord): boolean {
   return epoch.phase === 'preparing' && epoch.attempt === 1 && seats.length + leaving.length === 0;
 }
 
-/** The most that a record can have. */
+/** The maximum number of seats in a cluster record. */
 const SEATS_MAX = 32;
 
 function withFoundSeats(record: ClusterRecord, input: OfferedSeatsInput): ClusterRecord {
@@ -81,7 +80,7 @@ function withFoundSeats(record: ClusterRecord, input: OfferedSeatsInput): Cluste
   return seats.length === 0 ? record : { ...record, seats: [...record.seats, ...seats] };
 }
 
-/** The offered seats of our framework that have a volume: without one there is nothing to adopt. */
+/** Returns our framework's offered seats. Seats without a volume are skipped because they hold no data. */
 function seatsIn(offers: readonly AgentOffer[], { framework }: ClusterRecord): readonly FoundSeat[] {
   return offers.flatMap(({ agent, zone, region, resources }) =>
     reservationsIn(resources, framework.name)

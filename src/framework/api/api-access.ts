@@ -3,15 +3,14 @@ import type { Handler, Hono, MiddlewareHandler } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
 
-/** Names the scheduler that forwarded a request. Such a request is not forwarded again, and never counts as local. */
+/** Identifies the scheduler that forwarded a request. Such a request is never forwarded again or treated as local. */
 export const FORWARDED_BY = 'x-etcd-mesos-forwarded-by';
 
-/** Bytes of a request's body. */
 export const BODY_BYTES_MAX = 1024 * 1024;
 
 /**
- * Mounts the routes, with a check of the token before each that needs one.
- * @param ownUrl the URL of this scheduler for other machines; `null`: not known yet.
+ * Mounts the routes, and adds a token check to every route that requires authentication.
+ * @param ownUrl returns the external URL of this scheduler, or `null` if the URL is not known yet.
  */
 export function mountRoutes(
   app: Hono<ApiEnvironment>,
@@ -60,7 +59,7 @@ function knownQuery(names: readonly string[]): MiddlewareHandler<ApiEnvironment>
     const unknown = Object.keys(context.req.query()).find((name) => !names.includes(name));
     if (unknown === undefined) return await next();
     const { pathname } = new URL(context.req.url);
-    const known = names.length === 0 ? 'It accepts none.' : `It accepts ${names.join(', ')}.`;
+    const known = names.length === 0 ? 'It accepts no parameters.' : `It accepts ${names.join(', ')}.`;
     return problem(
       context,
       400,
@@ -91,20 +90,20 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
   };
 }
 
-/** How to do without a token. It names the active scheduler: the client may have asked a standby on its own machine. */
+/** Explains how to call the API without a token. Includes the URL because the client may have called a standby. */
 function withoutToken(ownUrl: string | null): string {
   if (ownUrl === null) return 'send the request on the machine of the active scheduler';
-  const near = new URL(ownUrl);
-  near.hostname = '127.0.0.1';
-  return `send the request on the machine of the active scheduler (${ownUrl}), to ${near.origin}`;
+  const loopbackUrl = new URL(ownUrl);
+  loopbackUrl.hostname = '127.0.0.1';
+  return `send the request on the machine of the active scheduler (${ownUrl}), to ${loopbackUrl.origin}`;
 }
 
-/** Digests have equal lengths, and comparing them reveals nothing about the token. */
+/** Tokens are hashed to a fixed length so that they can be compared in constant time. */
 const digestOf = (token: string): Buffer => createHash('sha256').update(token).digest();
 
 /**
- * Whether a program on this machine made the request for itself: no proxy forwarded it, and no foreign web page in a
- * browser on this machine sent it, not even one whose host name resolves to this machine.
+ * Whether the request comes directly from a program on this machine. Proxied requests are not local. Requests from
+ * third-party pages in a local browser are not local either, even if the page's host name resolves to this machine.
  */
 function isLocal(context: ApiContext): boolean {
   if (!isLoopback(context.env.remoteAddress)) return false;

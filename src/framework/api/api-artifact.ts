@@ -1,28 +1,28 @@
 import { type ApiRoute, problem, status } from './api-routes.ts';
 
-/** A tarball that agents fetch. */
 export interface ServedArtifact {
-  /** Its file name, the last part of its URL. */
+  /** The file name, which is the last segment of the download URL. */
   readonly name: string;
   readonly sizeBytes: number;
-  /** Hex. */
+  /** Hex-encoded. */
   readonly sha256: string;
-  /** Opens a new stream of the file. */
+  /** Opens a new read stream for the file. */
   open(): ReadableStream<Uint8Array>;
 }
 
 export const artifactPath = (name: string): string => `/v1/artifacts/${encodeURIComponent(name)}`;
 
-/** Names that a hint lists at most. */
+/** The maximum number of tarballs listed in an error hint. */
 const LISTED_MAX = 5;
 
-/** Anybody may fetch a tarball: it only contains programs. */
+/** Tarballs are served without authentication because they contain only programs. */
 export function artifactRoute(artifacts: readonly ServedArtifact[]): ApiRoute {
   return status('/v1/artifacts/:name', 'the tarballs that members run from', (context) => {
     const artifact = artifacts.find(({ name }) => name === context.req.param('name'));
     if (artifact === undefined) {
-      const there = artifacts.slice(0, LISTED_MAX).map(({ name }) => artifactPath(name));
-      const hint = there.length === 0 ? 'This scheduler has none.' : `There is ${there.join(', ')}.`;
+      const available = artifacts.slice(0, LISTED_MAX).map(({ name }) => artifactPath(name));
+      const hint =
+        available.length === 0 ? 'This scheduler serves no tarballs.' : `Available: ${available.join(', ')}.`;
       return problem(context, 404, `artifact ${context.req.param('name')} not found`, hint);
     }
     const etag = `"${artifact.sha256}"`;

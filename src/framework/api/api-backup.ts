@@ -20,12 +20,11 @@ const bodySchema = z.strictObject({ reason: z.string().trim().min(1).max(200).op
 const NONE = 'no archive is configured';
 const NONE_HINT = 'Start the scheduler with --archive.';
 
-/** The state of the archive, and full backups on request. */
 export function backupRoutes({ view, fulls }: BackupSource): readonly ApiRoute[] {
   return [
     status(
       '/v1/backup',
-      'the archive: its newest revision, full backup and verification, and its problems',
+      'archive status: latest revision, latest full backup, latest verification and any problems',
       withView(view, (context, { archive }) =>
         archive === null ? problem(context, 404, NONE, NONE_HINT) : json(context, archive),
       ),
@@ -43,15 +42,15 @@ export function backupRoutes({ view, fulls }: BackupSource): readonly ApiRoute[]
           return problem(
             context,
             409,
-            'several full backups have been requested already',
+            'too many full backups are already pending',
             'Try again when they are complete.',
           );
         }
-        return await answer(context, fulls, id);
+        return await respondWithOutcome(context, fulls, id);
       }),
     ),
     status('/v1/backup/requests/:id', 'the result of a requested full backup', async (context) =>
-      answer(context, fulls, context.req.param('id') ?? ''),
+      respondWithOutcome(context, fulls, context.req.param('id') ?? ''),
     ),
   ];
 }
@@ -95,11 +94,11 @@ function objectionTo(
   }
 }
 
-async function answer(context: ApiContext, fulls: FullRequests, id: string): Promise<Response> {
+async function respondWithOutcome(context: ApiContext, fulls: FullRequests, id: string): Promise<Response> {
   const outcome = await fulls.outcome(id);
   if (outcome === null) {
     const hint =
-      'The scheduler may have been restarted since. etcd-mesos backup status shows the newest full backup.';
+      'The scheduler may have restarted. Run etcd-mesos backup status to see the latest full backup.';
     return problem(context, 404, `there is no request ${id} for a full backup`, hint);
   }
   switch (outcome.kind) {

@@ -5,16 +5,15 @@ import type { OperatorCommand } from '../../reconcile/commands.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { type ApiContext, json, problem } from './api-routes.ts';
 
-/** Rejects with a {@link SchedulerError} `command-not-stored`. */
+/** Rejects with a {@link SchedulerError} (`command-not-stored`) if the command cannot be stored. */
 export type SubmitCommand = (command: OperatorCommand) => Promise<CommandAnswer>;
 
-/** What routes that submit commands need. */
 export interface CommandSource {
   readonly view: () => PublishedView | null;
   readonly submit: SubmitCommand;
 }
 
-/** Submits a command. Returns its answer, or the response that explains why the command was rejected. */
+/** Submits a command and returns its result, or an error response if the command was rejected. */
 export async function submitOrExplain(
   context: ApiContext,
   { submit }: CommandSource,
@@ -35,7 +34,6 @@ export async function submitOrExplain(
   }
 }
 
-/** Submits a command and responds with its answer. */
 export async function submitAndRespond(
   context: ApiContext,
   source: CommandSource,
@@ -46,7 +44,7 @@ export async function submitAndRespond(
   return answer instanceof Response ? answer : json(context, bodyOf(answer));
 }
 
-/** Whether the query has `force=true`; for an invalid value, the response that rejects it. */
+/** Parses the `force` query parameter. Returns an error response if the value is invalid. */
 export function forceOf(context: ApiContext): boolean | Response {
   const text = context.req.query('force') ?? 'false';
   if (text === 'true' || text === 'false') return text === 'true';
@@ -55,7 +53,7 @@ export function forceOf(context: ApiContext): boolean | Response {
 
 const OPERATOR_CHARS_MAX = 120;
 
-/** The operator's name for the record: as the client sends it, unchecked, and with its address. */
+/** Identifies the operator by the client's address and the unverified name that the client sent. */
 export function operatorOf(context: ApiContext): string {
   const address = context.env.remoteAddress ?? 'an unknown address';
   const printable = context.req.header(OPERATOR_HEADER)?.replace(/[^\x20-\x7e]/g, '') ?? '';

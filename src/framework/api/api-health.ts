@@ -2,27 +2,27 @@ import { unreachable } from '../../base/assert.ts';
 import { isArchiveWarning, type PublishedView } from '../../protocol/api/view.ts';
 import { type ApiRoute, json, status } from './api-routes.ts';
 
-/** The health of the service in the format of DC/OS: a code of its SDK, and why it is not 200. */
+/** The service health in DC/OS format: an SDK health code and a list of reasons. */
 export interface ServiceHealth {
-  /** Whether clients are served: the HTTP status is 200, else 503. */
+  /** Whether the cluster is serving clients. The HTTP status is 200 if true and 503 if false. */
   readonly serving: boolean;
   /** The SDK's codes: 318 initializing, 202 deploying, 203 recovering, 200 running, 500 error. */
   readonly value: number;
   readonly reasons: readonly string[];
 }
 
-/** `/v1/health`, and the paths of the 2015 release. */
+/** Serves `/v1/health` and the legacy routes from the 2015 release of etcd-mesos. */
 export function healthRoutes(view: () => PublishedView | null): readonly ApiRoute[] {
   return [
     status(
       '/v1/health',
-      'whether clients are served, with a health code of the DC/OS SDK and the reasons',
+      'whether the cluster is serving clients, with a DC/OS SDK health code and reasons',
       (context) => {
         const health = healthOf(view());
         return json(context, { value: health.value, reasons: health.reasons }, health.serving ? 200 : 503);
       },
     ),
-    status('/healthz', 'whether clients are served, as in the 2015 release', (context) =>
+    status('/healthz', 'whether the cluster is serving clients, as in the 2015 release', (context) =>
       healthOf(view()).serving
         ? context.text('cluster is healthy\n')
         : context.text('500 internal server error: cluster not healthy.\n', 500),
@@ -37,7 +37,7 @@ export function healthRoutes(view: () => PublishedView | null): readonly ApiRout
 }
 
 function healthOf(view: PublishedView | null): ServiceHealth {
-  // An uninstall that is complete is no problem.
+  // A completed uninstall is reported as healthy.
   if (view?.uninstall?.done === true) return { serving: true, value: 200, reasons: ['uninstalled'] };
   if (view === null || (view.framework.id === null && !view.mesos.subscribed)) {
     const why = view?.mesos.problem ?? 'the scheduler has just started';
@@ -56,7 +56,7 @@ function healthOf(view: PublishedView | null): ServiceHealth {
     case 'quorum-lost':
       return { serving: false, value: 500, reasons: [`the quorum is lost: ${count}`, ...reasons] };
     case 'needs-user':
-      // A member that completed a read with a quorum serves clients that name a user.
+      // A member that completed a quorum read can still serve authenticated clients.
       return {
         serving: healthyVoters > 0,
         value: healthyVoters > 0 ? 203 : 500,
@@ -74,12 +74,12 @@ function reasonsOf(view: PublishedView): readonly string[] {
     ...(view.mesos.subscribed ? [] : [`no Mesos master: ${view.mesos.problem ?? 'not connected'}`]),
     ...(view.intent === null ? [] : [`${view.intent.slot}: ${view.intent.step} (${view.intent.reason})`]),
     ...view.blocked.map((entry) => (entry.slot === null ? '' : `${entry.slot}: `) + entry.message),
-    // They do not affect clients.
+    // Archive warnings are listed but do not change the health code, because clients are unaffected.
     ...view.warnings.filter(isArchiveWarning).map(({ message }) => message),
   ];
 }
 
-/** The fields of the 2015 release. `httpPort` was the port of the executor, and is now that of the supervisor. */
+/** Lists the members in the format of the 2015 release. `httpPort` is the supervisor's port. */
 function membersOf(view: PublishedView | null): readonly unknown[] {
   return (view?.members ?? [])
     .filter((member) => member.mesosState === 'TASK_RUNNING' && member.ports !== null)
@@ -94,7 +94,7 @@ function membersOf(view: PublishedView | null): readonly unknown[] {
     }));
 }
 
-/** The fields of the 2015 release. A reseed was a new cluster made from a surviving member: here, a later epoch. */
+/** Returns the counters in the format of the 2015 release. Each epoch after the first counts as a reseed. */
 function statsOf(view: PublishedView | null): unknown {
   return {
     running_servers: membersOf(view).length,
@@ -106,18 +106,18 @@ function statsOf(view: PublishedView | null): unknown {
   };
 }
 
-/** The role of this process among the schedulers of the cluster. */
+/** Reports whether this process is the active scheduler or a standby. */
 export interface Liveness {
   readonly role: 'standby' | 'leader';
-  /** Base URL of the active scheduler's API; `null`: none is known. */
+  /** The base URL of the active scheduler's API, or `null` if it is unknown. */
   readonly leader: string | null;
-  /** How often this process has been the active scheduler. */
+  /** The number of times this process has become the active scheduler. */
   readonly terms: number;
 }
 
 /**
- * Every scheduler answers this route itself. The answer does not depend on the cluster: a health check must not end the
- * process because the cluster is unhealthy or another scheduler is active.
+ * Every scheduler serves this route itself, regardless of the cluster's state. Otherwise a health check could kill a
+ * working scheduler just because etcd is unhealthy or the scheduler is a standby.
  */
 export function livenessRoute(liveness: () => Liveness): ApiRoute {
   return status(

@@ -11,7 +11,7 @@ import {
 } from './api-commands.ts';
 import { type ApiContext, type ApiRoute, change, json, problem, status, thereAre } from './api-routes.ts';
 
-/** `/v1/plans` as in DC/OS, and the commands that uninstall the service or cancel the uninstall. */
+/** Serves the DC/OS-compatible `/v1/plans` routes, and the routes that start or cancel an uninstall. */
 export function planRoutes(source: CommandSource): readonly ApiRoute[] {
   const { view } = source;
   const plans = () => view()?.plans ?? [];
@@ -46,18 +46,18 @@ export function planRoutes(source: CommandSource): readonly ApiRoute[] {
     ),
     change(
       '/v1/uninstall/cancel',
-      'cancel the uninstall; possible until the first data is destroyed',
+      'cancel the uninstall; only possible before any data is destroyed',
       cancelUninstall(source),
     ),
   ];
 }
 
-/** The commands of DC/OS; several have the same effect. */
+/** The DC/OS plan commands. Some of them are aliases. */
 const VERBS: readonly { readonly path: string; readonly verb: PlanVerb; readonly about: string }[] = [
   {
     path: 'start',
     verb: 'start',
-    about: 'start a plan that waits for it; `?force=true` even if the other members are no quorum',
+    about: 'start a plan that requires a manual start; `?force=true` skips the quorum check',
   },
   { path: 'pause', verb: 'interrupt', about: 'same as `interrupt`' },
   { path: 'interrupt', verb: 'interrupt', about: 'finish the current step, then pause the plan' },
@@ -66,9 +66,9 @@ const VERBS: readonly { readonly path: string; readonly verb: PlanVerb; readonly
   {
     path: 'continue',
     verb: 'continue',
-    about: 'continue a plan that is paused, has failed or waits for confirmation',
+    about: 'continue a plan that is paused, has failed or is waiting for confirmation',
   },
-  { path: 'restart', verb: 'restart', about: 'retry what has failed or was skipped; `?phase=…&step=…`' },
+  { path: 'restart', verb: 'restart', about: 'retry failed or skipped steps; `?phase=…&step=…`' },
   {
     path: 'forceComplete',
     verb: 'forceComplete',
@@ -97,7 +97,7 @@ function commandPlan(source: CommandSource, verb: PlanVerb): (context: ApiContex
   };
 }
 
-/** The name of the step that the query selects, by name or ID; `null`: all steps. */
+/** Resolves the `phase` and `step` query parameters (names or IDs). A `null` step means all steps. */
 function partOf(
   context: ApiContext,
   plan: PublishedPlan,
@@ -108,8 +108,8 @@ function partOf(
     part.name === text || part.id === text;
   if (phaseName === undefined) {
     if (stepName === undefined && verb !== 'forceComplete') return { step: null };
-    const hint = `etcd-mesos plan status ${plan.name} lists them.`;
-    return problem(context, 400, 'a step needs both phase and step', hint);
+    const hint = `Run etcd-mesos plan status ${plan.name} to list the phases and steps.`;
+    return problem(context, 400, 'the phase and step parameters are both required', hint);
   }
   const phase = plan.phases.find(isNamed(phaseName));
   if (phase === undefined)
@@ -126,13 +126,13 @@ function partOf(
       : { step: found.name };
   }
   if (verb === 'forceComplete') {
-    return problem(context, 400, 'only a single step can be skipped', 'Name it: ?phase=…&step=…');
+    return problem(context, 400, 'only a single step can be skipped', 'Add ?phase=…&step=…');
   }
   if (plan.phases.length === 1) return { step: null };
   return problem(
     context,
     409,
-    `the plan ${plan.name} has several phases, and only all of them can be selected`,
+    `the plan ${plan.name} has several phases, which cannot be selected individually`,
     'Omit the phase.',
   );
 }
@@ -145,7 +145,7 @@ function uninstall(source: CommandSource): (context: ApiContext) => Promise<Resp
       return problem(
         context,
         400,
-        'the body does not say whether the data may be destroyed',
+        'the body does not specify whether the data may be destroyed',
         'Send {"destroyData": false} to request the uninstall, {"destroyData": true} to confirm it.',
       );
     }

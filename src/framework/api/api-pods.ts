@@ -13,7 +13,7 @@ import {
   withView,
 } from './api-routes.ts';
 
-/** `/v1/pod` as in DC/OS, where a slot is an instance of the pod `etcd`; and the transfer of leadership. */
+/** Serves `/v1/leader/move` and the DC/OS-compatible `/v1/pod` routes. Each slot is an instance of the `etcd` pod. */
 export function podRoutes(source: CommandSource): readonly ApiRoute[] {
   const { view } = source;
   const withSlot = (
@@ -68,7 +68,7 @@ export function podRoutes(source: CommandSource): readonly ApiRoute[] {
     ),
     change(
       '/v1/leader/move',
-      'hand over the leadership; query to=<slot>, default: the most up-to-date member',
+      'transfer etcd leadership to the member given by to=<slot> (default: the most up-to-date member)',
       withView(view, async (context, current) => {
         const to = context.req.query('to') ?? null;
         if (to !== null && !slotsOf(current).includes(to)) return unknownPod(context, current, to);
@@ -81,10 +81,10 @@ export function podRoutes(source: CommandSource): readonly ApiRoute[] {
 }
 
 const ABOUT: Readonly<Record<PodVerb, string>> = {
-  restart: 'restart the member on its data; force=true even if the others are no quorum',
-  replace: 'replace the member by one with a new volume; the old volume is destroyed afterwards',
-  pause: 'stop the member’s etcd until it is resumed; force=true even if the others are no quorum',
-  resume: 'start the etcd of a paused member',
+  restart: 'restart the member and keep its data; force=true skips the quorum check',
+  replace: 'replace the member with a new member on a new volume; the old volume is destroyed afterwards',
+  pause: 'stop etcd until the member is resumed; force=true skips the quorum check',
+  resume: 'start etcd on a paused member',
 };
 
 const bodyOf = ({ outcome, message, disruption }: CommandAnswer) => ({
@@ -104,7 +104,7 @@ export function unknownPod(
   return problem(context, 404, `Pod ${slot} not found`, thereAre(slotsOf(view)));
 }
 
-/** A pod instance as DC/OS describes it. */
+/** Describes a slot in the format of a DC/OS pod instance. */
 function instanceOf(view: PublishedView, slot: string): unknown {
   const tasks = tasksOf(view, slot).map(({ id, name, state, override }) => ({
     id,
@@ -114,7 +114,7 @@ function instanceOf(view: PublishedView, slot: string): unknown {
   return { name: slot, tasks };
 }
 
-/** The known parts of TaskInfo and TaskStatus. */
+/** Returns the subset of TaskInfo and TaskStatus fields that the scheduler knows. */
 function infoOf(view: PublishedView, slot: string): unknown {
   return tasksOf(view, slot).map(({ id, name, state, member }) => {
     const identity = { task_id: { value: id }, agent_id: { value: member.agentId } };
@@ -130,7 +130,7 @@ interface PodTask {
   readonly id: string;
   readonly name: string;
   readonly state: string | null;
-  /** Shown instead of the task's state; `null`: the task's state is shown. */
+  /** If not `null`, this value is shown instead of the task's state. */
   readonly override: string | null;
   readonly member: PublishedMember;
 }
@@ -154,7 +154,7 @@ function tasksOf(view: PublishedView, slot: string): readonly PodTask[] {
     });
 }
 
-/** The task of a paused member keeps running, but its etcd does not. */
+/** The Mesos state alone is misleading, because a paused member's task keeps running while etcd is stopped. */
 function overrideOf({ disruption }: PublishedView, member: PublishedMember): string | null {
   const { slot, paused, phase, mesosState } = member;
   if (mesosState !== 'TASK_RUNNING') return null;

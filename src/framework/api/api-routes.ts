@@ -2,19 +2,19 @@ import type { Context, Handler } from 'hono';
 import { printableJson } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 
-/** The parts of a route, and the responses that all routes use. */
+/** Route types and response helpers shared by all API routes. */
 
-/** What the server adds to a request. */
+/** Connection details that the server attaches to each request. */
 export interface ApiBindings {
-  /** The client's address; `null` if it is unknown, which counts as remote. */
+  /** The client's address, or `null` if unknown. A client with an unknown address is treated as remote. */
   readonly remoteAddress: string | null;
 }
 export type ApiEnvironment = { Bindings: ApiBindings };
 export type ApiContext = Context<ApiEnvironment>;
 
 /**
- * `status`: anybody may read it. `data`: a request that does not come over loopback needs a bearer token. Every other
- * method than GET changes something, and is treated as `data` whatever its route says.
+ * Routes with `status` access are public. Routes with `data` access require a bearer token unless the request arrives
+ * over loopback. Methods other than GET are always treated as `data` access.
  */
 export interface ApiRoute {
   readonly method: 'get' | 'post' | 'put' | 'delete';
@@ -22,19 +22,19 @@ export interface ApiRoute {
   readonly access: 'status' | 'data';
   readonly about: string;
   /**
-   * The parameters that the query of a changing request may have; default none. Unknown ones are rejected: if a
-   * mistyped parameter were ignored, the request could change more than intended.
+   * The query parameters that a non-GET request accepts (default: none). Unknown parameters are rejected, because
+   * ignoring a mistyped parameter could make the request change more than intended.
    */
   readonly query?: readonly string[];
   readonly handler: Handler<ApiEnvironment>;
 }
 
-/** A route that anybody may read. */
+/** Defines a public GET route. */
 export function status(path: string, about: string, handler: ApiRoute['handler']): ApiRoute {
   return { method: 'get', path, access: 'status', about, handler };
 }
 
-/** A route that changes something. */
+/** Defines a POST route, which requires authentication. */
 export function change(
   path: string,
   about: string,
@@ -44,7 +44,7 @@ export function change(
   return { method: 'post', path, access: 'data', about, query, handler };
 }
 
-/** Passes the view to the handler, or responds that there is none yet. */
+/** Passes the current view to the handler, or responds with 503 if no view has been published yet. */
 export function withView(
   view: () => PublishedView | null,
   handler: (context: ApiContext, view: PublishedView) => Response | Promise<Response>,
@@ -57,21 +57,20 @@ export function withView(
 }
 
 export type ProblemStatus = 400 | 401 | 403 | 404 | 405 | 409 | 413 | 500 | 502 | 503 | 504;
-/** For plans, as in DC/OS: 202 not complete yet, 417 with errors. */
+/** DC/OS status codes for plans: 202 if the plan is incomplete, 417 if it has errors. */
 export type PlanAnswerStatus = 202 | 417;
 
 /** A hint that lists the valid names. */
 export function thereAre(names: readonly string[]): string {
-  if (names.length === 0) return 'There is none now.';
+  if (names.length === 0) return 'None exist at the moment.';
   return names.length === 1 ? `There is only ${names[0]}.` : `There are ${names.join(', ')}.`;
 }
 
-/** Responds with an error and a hint. */
 export function problem(context: Context, status: ProblemStatus, message: string, hint: string): Response {
   return json(context, { error: message, hint }, status);
 }
 
-/** Indented and with a line end, for people at terminals. */
+/** Responds with indented JSON and a trailing newline, so that the output is readable in a terminal. */
 export function json(
   context: Context,
   value: unknown,

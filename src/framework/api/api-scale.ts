@@ -2,7 +2,6 @@ import { sizeProblem } from '../../reconcile/cluster/scaling.ts';
 import { type CommandSource, operatorOf, submitAndRespond } from './api-commands.ts';
 import { type ApiRoute, change, problem } from './api-routes.ts';
 
-/** `/v1/scale`: the number of members. */
 export function scaleRoute(source: CommandSource): ApiRoute {
   return change(
     '/v1/scale',
@@ -12,12 +11,12 @@ export function scaleRoute(source: CommandSource): ApiRoute {
       const size = (body as { size?: unknown } | null)?.size;
       if (typeof size !== 'number') {
         const hint = 'Send {"size": 5}.';
-        return problem(context, 400, 'the body has no number as size', hint);
+        return problem(context, 400, 'the body must contain a numeric size', hint);
       }
       const wrong = sizeProblem(size);
       if (wrong !== null) {
         const now = source.view()?.size;
-        const hint = now === undefined ? 'Nothing was changed.' : `It stays at ${now}.`;
+        const hint = now === undefined ? 'Nothing was changed.' : `The cluster size remains ${now}.`;
         return problem(context, 400, wrong, hint);
       }
       return await submitAndRespond(context, source, { kind: 'scale', size, by: operatorOf(context) });

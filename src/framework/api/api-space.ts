@@ -6,20 +6,19 @@ import { slotsOf, unknownPod } from './api-pods.ts';
 import { type ApiRoute, change, json, problem, status, withView } from './api-routes.ts';
 
 export interface SpaceSource extends CommandSource {
-  /** Has a member measure the prefixes of its keys. */
+  /** Asks a member to measure the space used by each key prefix. */
   readonly measure: () => Promise<SpaceMeasurement>;
 }
 
 const ALARMS = ['NOSPACE', 'CORRUPT'] as const;
 
-/** The space of etcd's databases: how much is used and by which keys, alarms, and defragmentation. */
 export function spaceRoutes(source: SpaceSource): readonly ApiRoute[] {
   const { view, measure } = source;
   return [
     {
       method: 'get',
       path: '/v1/space',
-      // Names of keys are data.
+      // The response contains key names, so this route is not public.
       access: 'data',
       about:
         'the size of each member’s database, how much of its quota is used, and the largest key prefixes',
@@ -29,12 +28,12 @@ export function spaceRoutes(source: SpaceSource): readonly ApiRoute[] {
     },
     status(
       '/v1/alarms',
-      'active alarms of etcd',
+      'active etcd alarms',
       withView(view, (context, current) => json(context, alarmsOf(current))),
     ),
     change(
       '/v1/defragment',
-      'defragment all members, one at a time; query slot=<slot> for one, force=true even if the others are no quorum',
+      'defragment all members, one at a time; slot=<slot> selects a single member; force=true skips the quorum check',
       withView(view, async (context, current) => {
         const slot = context.req.query('slot') ?? null;
         if (slot !== null && !slotsOf(current).includes(slot)) return unknownPod(context, current, slot);
@@ -47,12 +46,12 @@ export function spaceRoutes(source: SpaceSource): readonly ApiRoute[] {
     ),
     change(
       '/v1/alarms/:alarm/disarm',
-      'disarm an alarm of etcd: NOSPACE or CORRUPT',
+      'disarm an etcd alarm: NOSPACE or CORRUPT',
       withView(view, async (context) => {
         const name = context.req.param('alarm') ?? '';
         const alarm = ALARMS.find((known) => known === name.toUpperCase());
         if (alarm === undefined)
-          return problem(context, 404, `there is no alarm ${name}`, `There are ${ALARMS.join(' and ')}.`);
+          return problem(context, 404, `there is no alarm ${name}`, `Use ${ALARMS.join(' or ')}.`);
         const command = { kind: 'disarm', alarm, by: operatorOf(context) } as const;
         return await submitAndRespond(context, source, command, bodyOf);
       }),
@@ -62,7 +61,7 @@ export function spaceRoutes(source: SpaceSource): readonly ApiRoute[] {
 
 const bodyOf = ({ outcome, message }: CommandAnswer) => ({ outcome, message });
 
-/** Members whose supervisors report a database. */
+/** Summarizes the space usage of every member that reports a database size. */
 export function spaceOf({ members, space }: PublishedView) {
   return {
     members: members

@@ -6,59 +6,63 @@ import { BODY_BYTES_MAX, FORWARDED_BY } from './api-access.ts';
 import { type Liveness, livenessRoute } from './api-health.ts';
 import { type ApiContext, type ApiEnvironment, type ProblemStatus, problem } from './api-routes.ts';
 
-/** A request whose body is sent while it arrives. */
+/** A forwarded request with a streamed body. */
 export interface RelayedRequest {
   readonly method: string;
-  /** Absolute, with its scheme. */
+  /** An absolute URL, including the scheme. */
   readonly url: string;
-  /** Lower-case names. */
+  /** Header names are lowercase. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: AsyncIterable<Uint8Array> | null;
   readonly signal: AbortSignal;
 }
-/** Sends a request; settles as `HttpTransport.request` does. */
+/** Sends a request. Resolves and rejects like `HttpTransport.request`. */
 export type Relay = (request: RelayedRequest) => Promise<HttpResponse>;
 
 export interface StandbyApiOptions {
   readonly liveness: () => Liveness;
-  /** The base URL of this process for other machines; `null`: not known yet. */
+  /** Returns the external base URL of this scheduler, or `null` if the URL is not known yet. */
   readonly ownUrl: () => string | null;
   readonly relay: Relay;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-/** Milliseconds until the head of the leader's answer, and between two pieces of its body. */
-const HEAD_MS = 30_000;
-const SILENCE_MS = 30_000;
-/** Bytes of a response's body: the largest is the tarball that members run from. */
-const ANSWER_BYTES_MAX = 2 * 1024 ** 3;
-/** Requests that are forwarded at once. */
+/** Timeouts for the active scheduler's response headers and for each chunk of the response body. */
+const HEADERS_TIMEOUT_MS = 30_000;
+const CHUNK_TIMEOUT_MS = 30_000;
+/** The size limit for a response body. It must be large enough for the member tarball. */
+const RESPONSE_BYTES_MAX = 2 * 1024 ** 3;
+/** The maximum number of requests that are forwarded concurrently. */
 const RELAYED_MAX = 256;
-/** Seconds after which a client may try again: an election takes about as long. */
+/** The value of the Retry-After header, which is roughly the duration of a scheduler election. */
 const RETRY_AFTER_SECONDS = 2;
 
 /**
- * The API of a standby: it knows nothing about the cluster, and forwards every request to the active scheduler. A
- * request that came over loopback does not count as local there, and needs a token.
+ * Creates the API of a standby scheduler, which forwards requests to the active scheduler. The active scheduler treats
+ * every forwarded request as remote, so even the standby's loopback clients need a token.
  */
 export function createStandbyApi(options: StandbyApiOptions): Hono<ApiEnvironment> {
   const app = new Hono<ApiEnvironment>();
   const liveness = livenessRoute(options.liveness);
   app.get(liveness.path, liveness.handler);
-  let underWay = 0;
+  let inFlight = 0;
 
   app.all('*', async (context) => {
     const leader = leaderFor(context, options);
     if (leader instanceof Response) return leader;
-    if (Number(context.req.header('content-length') ?? 0) > BODY_BYTES_MAX) return tooMuch(context);
-    if (underWay >= RELAYED_MAX) {
-      return later(context, `${RELAYED_MAX} requests are being forwarded already`, 'Try again in a moment.');
+    if (Number(context.req.header('content-length') ?? 0) > BODY_BYTES_MAX) return tooLarge(context);
+    if (inFlight >= RELAYED_MAX) {
+      return retryLater(
+        context,
+        `${RELAYED_MAX} requests are being forwarded already`,
+        'Try again in a moment.',
+      );
     }
-    underWay += 1;
+    inFlight += 1;
     let isOver = false;
     const onEnd = (): void => {
-      if (!isOver) underWay -= 1;
+      if (!isOver) inFlight -= 1;
       isOver = true;
     };
     try {
@@ -70,30 +74,30 @@ export function createStandbyApi(options: StandbyApiOptions): Hono<ApiEnvironmen
   });
   app.onError((error, context) => {
     options.log.error('api request was not forwarded', { path: context.req.path, error });
-    return problem(context, 500, 'the request could not be forwarded', 'The scheduler’s log says why.');
+    return problem(context, 500, 'the request could not be forwarded', 'See the scheduler log for details.');
   });
   return app;
 }
 
 interface Leader {
   readonly url: string;
-  /** Of this scheduler. */
+  /** The URL of this standby scheduler. */
   readonly ownUrl: string;
 }
 
 function leaderFor(context: ApiContext, options: StandbyApiOptions): Leader | Response {
   if (context.req.header(FORWARDED_BY) !== undefined) {
     const hint = 'The schedulers do not agree yet which of them is active. Try again in a moment.';
-    return later(context, 'another scheduler forwarded the request to this one, which is not active', hint);
+    return retryLater(context, 'the request was forwarded to a scheduler that is not active', hint);
   }
   const { leader: url } = options.liveness();
   const ownUrl = options.ownUrl();
   if (url !== null && ownUrl !== null && url !== ownUrl) return { url, ownUrl };
-  const hint = 'One is elected within seconds, unless ZooKeeper is unavailable. Try again.';
-  return later(context, 'no scheduler is active now', hint);
+  const hint = 'A scheduler will be elected within seconds, unless ZooKeeper is unavailable. Try again.';
+  return retryLater(context, 'no scheduler is active now', hint);
 }
 
-/** @param leader.onEnd called when the request and its answer are over, possibly more than once. */
+/** @param leader.onEnd called when the exchange has finished. It may be called more than once. */
 async function forward(
   context: ApiContext,
   leader: Leader & { readonly onEnd: () => void },
@@ -102,7 +106,7 @@ async function forward(
   const { onEnd } = leader;
   const { pathname, search } = new URL(context.req.url);
   const { method, raw } = context.req;
-  const deadline = startDeadline(clock, HEAD_MS, raw.signal);
+  const deadline = startDeadline(clock, HEADERS_TIMEOUT_MS, raw.signal);
   const over = { isTooMuch: false };
   try {
     const answer = await relay({
@@ -131,12 +135,12 @@ async function forward(
   } catch (error) {
     deadline.cancel();
     onEnd();
-    if (over.isTooMuch) return tooMuch(context);
+    if (over.isTooMuch) return tooLarge(context);
     return unanswered(context, leader.url, error, deadline.passed);
   }
 }
 
-/** The response's body. It ends when the active scheduler sends nothing for too long, or the client stops reading. */
+/** Streams the response body. Aborts if the active scheduler stalls or the client stops reading. */
 function streamOf(
   answer: HttpResponse,
   clock: Clock,
@@ -152,7 +156,7 @@ function streamOf(
   return new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
-        const silence = startDeadline(clock, SILENCE_MS, new AbortController().signal);
+        const silence = startDeadline(clock, CHUNK_TIMEOUT_MS, new AbortController().signal);
         silence.signal.addEventListener('abort', cancel, { once: true });
         try {
           const piece = await pieces.next();
@@ -162,7 +166,7 @@ function streamOf(
             return;
           }
           sentBytes += piece.value.byteLength;
-          if (sentBytes > ANSWER_BYTES_MAX) {
+          if (sentBytes > RESPONSE_BYTES_MAX) {
             throw new HttpTransportError('malformed', 'the response is too long to be forwarded');
           }
           controller.enqueue(piece.value);
@@ -180,11 +184,10 @@ function streamOf(
   );
 }
 
-/** Statuses whose responses have no body. */
 const BODILESS: ReadonlySet<number> = new Set([204, 205, 304]);
 
-/** Headers of a single connection (RFC 9110, 7.6.1), and those that each sender writes itself. */
-const OF_ONE_HOP: ReadonlySet<string> = new Set([
+/** Headers that are not forwarded: hop-by-hop headers (RFC 9110, 7.6.1) and headers that each sender sets itself. */
+const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'connection',
   'expect',
   'host',
@@ -200,7 +203,7 @@ const OF_ONE_HOP: ReadonlySet<string> = new Set([
 
 function endToEnd(headers: Headers): Record<string, string> {
   const named = (headers.get('connection') ?? '').split(',').map((name) => name.trim().toLowerCase());
-  return Object.fromEntries([...headers].filter(([name]) => !OF_ONE_HOP.has(name) && !named.includes(name)));
+  return Object.fromEntries([...headers].filter(([name]) => !HOP_BY_HOP.has(name) && !named.includes(name)));
 }
 
 async function* bounded(
@@ -216,29 +219,30 @@ async function* bounded(
   }
 }
 
-function tooMuch(context: ApiContext): Response {
+function tooLarge(context: ApiContext): Response {
   return problem(context, 413, `the body has more than ${BODY_BYTES_MAX} bytes`, 'Send a smaller body.');
 }
 
-/** No scheduler can answer now. Nothing was done. */
-function later(context: ApiContext, message: string, hint: string): Response {
+/** Responds with 503 and Retry-After. Use only if the request has not been executed. */
+function retryLater(context: ApiContext, message: string, hint: string): Response {
   context.header('retry-after', String(RETRY_AFTER_SECONDS));
   return problem(context, 503, message, hint);
 }
 
 function unanswered(context: ApiContext, leader: string, error: unknown, isLate: boolean): Response {
-  const why = isLate ? `it has not answered within ${HEAD_MS / 1000} s` : describeError(error);
+  const why = isLate ? `timed out after ${HEADERS_TIMEOUT_MS / 1000} s` : describeError(error);
   if (!isLate && error instanceof HttpTransportError && error.code === 'connect-failed') {
-    return later(context, `the active scheduler cannot be reached: ${why}`, AWAY);
+    return retryLater(context, `the active scheduler cannot be reached: ${why}`, UNREACHABLE_HINT);
   }
   const status: ProblemStatus = isLate ? 504 : 502;
-  const message = `the active scheduler at ${leader} was asked, but did not answer: ${why}`;
+  const message = `the active scheduler at ${leader} did not respond to the forwarded request: ${why}`;
   return problem(
     context,
     status,
     message,
-    'It may have carried out the request: check that before you send it again.',
+    'The request may have been executed. Check before you send it again.',
   );
 }
 
-const AWAY = 'If it has ended, another is elected when its ZooKeeper session expires. Try again.';
+const UNREACHABLE_HINT =
+  'If that scheduler has exited, a standby takes over once the ZooKeeper session expires. Try again.';

@@ -28,15 +28,14 @@ import {
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 
-/** `view` is the newest one; `null` before the first. */
+/** `view` returns the latest published view, or `null` if no view has been published yet. */
 export interface ApiOptions extends SpaceSource, BackupSource {
-  /** How recent offers were judged. */
+  /** Reports why recent offers were accepted or rejected. */
   readonly offers: () => OfferReport;
   readonly metrics: Metrics;
   readonly liveness: () => Liveness;
-  /** The tarballs that the scheduler serves. */
   readonly artifacts: readonly ServedArtifact[];
-  /** The bearer token; `null`: remote clients can only read the status. */
+  /** The bearer token. If `null`, remote clients can only read the status. */
   readonly token: string | null;
   readonly logger: Logger;
 }
@@ -60,7 +59,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   mountRoutes(app, routes, options.token, () => options.liveness().leader);
   app.onError((error, context) => {
     options.logger.error('api request failed', { path: context.req.path, error });
-    return problem(context, 500, 'the request has failed', 'The scheduler’s log says why.');
+    return problem(context, 500, 'the request has failed', 'See the scheduler log for details.');
   });
   return app;
 }
@@ -71,21 +70,21 @@ const describeRoute = (route: ApiRoute): unknown => ({
   about: route.about,
 });
 
-/** Names under `/v1/endpoints`. The last is plain text for kube-apiserver's `--etcd-servers`. */
+/** The names under `/v1/endpoints`. `etcd-servers` returns plain text for kube-apiserver's `--etcd-servers`. */
 const ENDPOINT_NAMES = ['client', 'etcd-servers', 'peer'] as const;
 
 function endpointRoutes({ view }: ApiOptions): readonly ApiRoute[] {
   return [
     status(
       '/v1/endpoints',
-      'the names of the endpoints; none before the cluster has formed',
+      'the endpoint names; empty until the cluster has formed',
       withView(view, (context, current) =>
         json(context, current.endpoints.client.length > 0 ? ENDPOINT_NAMES : []),
       ),
     ),
     status(
       '/v1/endpoints/:name',
-      'the addresses of an endpoint; etcd-servers is text for --etcd-servers of kube-apiserver',
+      'the addresses of an endpoint; etcd-servers returns plain text for kube-apiserver’s --etcd-servers option',
       withView(view, (context, current) => {
         const name = context.req.param('name') ?? '';
         if (!ENDPOINT_NAMES.some((known) => known === name)) {
@@ -105,7 +104,7 @@ function endpointRoutes({ view }: ApiOptions): readonly ApiRoute[] {
   ];
 }
 
-/** The endpoint's names in DNS. Only DC/OS has the clients' VIP. */
+/** Returns the endpoint's DNS names. The client VIP exists only on DC/OS. */
 function discoveryOf(name: string, frameworkName: string): { readonly srv: string; readonly vip?: string } {
   const domain = discoveryDomainOf(frameworkName);
   if (name === 'peer') return { srv: `_${DISCOVERY.server}._tcp.${domain}` };
@@ -115,7 +114,7 @@ function discoveryOf(name: string, frameworkName: string): { readonly srv: strin
 function notFormed(context: ApiContext, view: PublishedView): Response {
   if (view.uninstall?.done === true) {
     const message = 'the service is uninstalled, so it has no endpoints';
-    return problem(context, 503, message, 'A scheduler that is started again creates a new cluster.');
+    return problem(context, 503, message, 'Restart the scheduler to create a new cluster.');
   }
   const [blocked] = view.blocked;
   const why = blocked === undefined ? '' : `: ${blocked.message}`;
@@ -129,11 +128,11 @@ function notFormed(context: ApiContext, view: PublishedView): Response {
 
 const hostAndPort = (url: string): string => new URL(url).host;
 
-/** The agent's host name instead of its address, where one is known. */
+/** Returns `host:port`, using the agent's host name instead of its IP address if the name is known. */
 function dnsName(url: string, members: readonly PublishedMember[]): string {
   const { hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, '');
-  // Agents may share an address, but no two seats there share a port.
+  // Match the port too, because several agents may share one IP address.
   const member = members.find(
     (entry) => entry.host === host && Object.values(entry.ports ?? {}).includes(Number(port)),
   );
@@ -160,21 +159,21 @@ function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] 
           : json(context, [current.framework.id]),
       ),
     ),
-    status('/v1/metrics/prometheus', 'metrics in the text format of Prometheus', async (context) => {
+    status('/v1/metrics/prometheus', 'metrics in the Prometheus text format', async (context) => {
       const text = await metrics.render(view());
       return context.body(text, 200, { 'content-type': metrics.contentType });
     }),
     status(
       '/v1/debug/offers',
-      'why offers fitted or not: a summary for each slot, then the offers, newest last',
+      'why offers were accepted or rejected: a summary for each slot, then the offers, newest last',
       debugOffers,
     ),
-    status('/v2/debug/offers', 'the same', debugOffers),
+    status('/v2/debug/offers', 'same as /v1/debug/offers', debugOffers),
     status('/v1/view', 'everything that etcd-mesos status shows', withView(view, json)),
   ];
 }
 
-/** The parts of an answer that `debugOffersSchema` reads. */
+/** The response format must match `debugOffersSchema`. */
 const summaryOf = ({ slot, sinceMs, lastMs, ...counts }: OfferSummary): DebugOffers['summary'][number] => ({
   'pod-instance-name': slot,
   since: new Date(sinceMs).toISOString(),

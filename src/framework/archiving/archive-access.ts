@@ -5,29 +5,28 @@ import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { ArchiveVerification } from '../../backup/upkeep/scheduled-verification.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 
-/** The configured archive, and how the scheduler uses it. */
 export interface ArchiveAccess {
-  /** For people, without credentials. */
+  /** The archive location for use in messages. It contains no credentials. */
   readonly place: string;
-  /** The ID of an archive that is lost for good: a new one may replace it. `null`: none is lost. */
+  /** The ID of a permanently lost archive that may be replaced (`--archive-given-up`), or `null`. */
   readonly givenUp: string | null;
-  /** Opens the store for writing. Rejects with an `ArchiveStoreError`. Safe to repeat. */
+  /** Opens the store for writing. Rejects with an `ArchiveStoreError`. Safe to call repeatedly. */
   open(signal: AbortSignal): Promise<ArchiveStore>;
-  /** To the client listener of a member. */
+  /** Connects to a member's client port. */
   readonly connect: ArchiverOptions['connect'];
   /**
-   * Opens the place for data that waits while the store is away; `null`: it waits in memory. Rejects with an
-   * `ArchiveStoreError`.
+   * Opens the spool, which buffers data while the store is unavailable. Resolves with `null` if data is buffered only
+   * in memory. Rejects with an `ArchiveStoreError`.
    */
   readonly openSpool: () => Promise<SpoolPlace | null>;
   readonly limits: Partial<ArchiverLimits>;
-  /** For full backups; `null`: they are taken only where they are needed or requested. */
+  /** The full backup schedule. If `null`, full backups are taken only when needed or requested. */
   readonly fullSchedule: Schedule | null;
-  /** Removes old backups; `null`: all are kept. */
+  /** Removes old backups. If `null`, all backups are kept. */
   readonly retain: ((archive: Archive, signal: AbortSignal) => Promise<void>) | null;
-  /** Restores the archive and compares it with its proofs; `null`: this is not done. */
+  /** Verifies the archive by restoring it and comparing the recorded hashes. `null` disables verification. */
   readonly verification: {
-    /** `null`: only on request. */
+    /** If `null`, verification runs only on request. */
     readonly schedule: Schedule | null;
     readonly run: (archive: Archive, signal: AbortSignal) => Promise<ArchiveVerification>;
   } | null;

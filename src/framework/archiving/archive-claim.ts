@@ -3,32 +3,31 @@ import type { ArchiveRecord, ClusterRecord } from '../../protocol/record/cluster
 import type { Decision } from '../../reconcile/decision.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 
-/** What archiving learns from a pass of the scheduler. */
+/** The results of a scheduler pass that are relevant to archiving. */
 export interface ArchivePass {
-  /** As it is stored. */
+  /** The stored cluster record. */
   readonly record: ClusterRecord;
   readonly seen: Pick<Observation, 'archive'>;
   readonly decision: Pick<Decision, 'members' | 'fullWanted'>;
 }
 
-/** What the stored record has to say before archiving goes on. */
+/** The values that must be stored in the cluster record before archiving can continue. */
 export interface ArchiveClaim {
   readonly archive: ArchiveRecord;
   /**
-   * The generation that wrote the archive last, where the record was lost or replaced by an older copy: ours has to be
-   * a later one. Otherwise 0.
+   * The scheduler generation that last wrote to the archive, or 0 if not applicable. Our own generation must be raised
+   * above this value in case the cluster record was lost or restored from an old copy.
    */
   readonly writtenBy: number;
 }
 
-/** Archiving runs beside the passes of the scheduler. Here it waits for what they store. */
+/** Lets the archiver, which runs concurrently with the scheduler loop, wait for cluster record updates. */
 export class ClaimStore {
   #newest: ArchivePass | null = null;
   #claim: ArchiveClaim | null = null;
   #waiting: (() => void)[] = [];
   readonly #onClaim: () => void;
 
-  /** @param onClaim a claim is to be stored. */
   constructor(onClaim: () => void) {
     this.#onClaim = onClaim;
   }
@@ -44,17 +43,17 @@ export class ClaimStore {
     for (const wake of woken) wake();
   }
 
-  /** Resolves with the first answer that is not `null`, from the newest pass on. Rejects when `signal` aborts. */
-  async firstPass<T>(look: (pass: ArchivePass) => T | null, signal: AbortSignal): Promise<T> {
+  /** Calls `select` on the latest pass and each later pass until it returns non-null. Rejects if `signal` aborts. */
+  async firstPass<T>(select: (pass: ArchivePass) => T | null, signal: AbortSignal): Promise<T> {
     for (;;) {
       signal.throwIfAborted();
-      const answer = this.#newest === null ? null : look(this.#newest);
+      const answer = this.#newest === null ? null : select(this.#newest);
       if (answer !== null) return answer;
       await orAborted(signal, new Promise<void>((resolve) => this.#waiting.push(resolve)));
     }
   }
 
-  /** Resolves with the stored record once it has the claim. Rejects when `signal` aborts. */
+  /** Resolves with the cluster record once the claim has been stored in it. Rejects if `signal` aborts. */
   async store(claim: ArchiveClaim, signal: AbortSignal): Promise<ClusterRecord> {
     this.#claim = claim;
     this.#onClaim();
@@ -66,13 +65,13 @@ export class ClaimStore {
     }
   }
 
-  /** The record with the claim that is to be stored. */
+  /** Applies the pending claim, if any, to the cluster record. */
   claimed(record: ClusterRecord): ClusterRecord {
     return this.#claim === null ? record : withClaim(record, this.#claim);
   }
 }
 
-/** The same record where it has the claim already. */
+/** Returns the same object if the record already contains the claim. */
 function withClaim(record: ClusterRecord, { archive, writtenBy }: ArchiveClaim): ClusterRecord {
   const { archive: known } = record;
   const isClaimed =

@@ -19,21 +19,21 @@ import type { ArchiveAccess } from './archive-access.ts';
 import type { ArchiveClaim } from './archive-claim.ts';
 
 /*
- * The archive of a cluster has an ID, which is in the record before it is in the store. So if the store has no archive
- * or another one, somebody has removed or replaced it. That is an error: a new archive would hide the loss.
+ * The archive ID is saved in the cluster record before the archive is created, so the scheduler can detect that an
+ * archive was deleted or replaced. This is reported as an error, because creating a new archive would hide the loss.
  */
 
 export interface OpeningInput {
   readonly store: ArchiveStore;
-  /** As in the options. */
+  /** The configured archive location. */
   readonly place: string;
-  /** As {@link ArchiveAccess.givenUp}. */
+  /** See {@link ArchiveAccess.givenUp}. */
   readonly givenUp: string | null;
-  /** The stored one. Its epoch has formed. */
+  /** The stored cluster record. The cluster must already have formed. */
   readonly record: ClusterRecord;
-  /** Nothing was archived in this term yet: so another scheduler has written the end of the log. */
+  /** True if this scheduler has not archived anything since it became active. */
   readonly isFirst: boolean;
-  /** Resolves with the stored record once it has the claim. Rejects when `signal` aborts. */
+  /** Resolves with the cluster record once the claim has been stored in it. Rejects if `signal` aborts. */
   readonly claim: (claim: ArchiveClaim, signal: AbortSignal) => Promise<ClusterRecord>;
   readonly clock: Clock;
   readonly ids: Ids;
@@ -42,13 +42,13 @@ export interface OpeningInput {
 export interface OpenedArchive {
   readonly archive: Archive;
   readonly epoch: Epoch;
-  /** The stored one. */
+  /** The stored cluster record. */
   readonly record: ClusterRecord;
 }
 
 /**
- * Opens the archive of the cluster, or creates it, and begins its epoch. Rejects with an `ArchiveError` if the archive
- * is missing or not ours, and with an `ArchiveStoreError`.
+ * Opens or creates the cluster's archive, and registers the current epoch in it. Rejects with an `ArchiveError` if the
+ * archive is missing or belongs to another cluster, or with an `ArchiveStoreError` if the store fails.
  */
 export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): Promise<OpenedArchive> {
   const { clock, givenUp } = input;
@@ -73,22 +73,26 @@ async function openKnown(input: OpeningInput, known: ArchiveRecord, signal: Abor
   try {
     return await openArchive(store, { archiveId: known.id, owner: record.cluster }, signal);
   } catch (error) {
-    if (!(error instanceof ArchiveError) || !NOT_THERE.has(error.code)) throw error;
+    if (!(error instanceof ArchiveError) || !NOT_FOUND.has(error.code)) throw error;
     const isMoved = error.code === 'missing' && place !== known.place;
     const { code, message, hint } = isMoved ? movedError(place, known) : error;
-    const wayOut = `If it is lost for good, begin another with --archive-given-up ${known.id}.`;
-    throw new ArchiveError(code, message, { hint: `${hint} ${wayOut}` });
+    const remedy = `If the archive is permanently lost, start a new one with --archive-given-up ${known.id}.`;
+    throw new ArchiveError(code, message, { hint: `${hint} ${remedy}` });
   }
 }
-const NOT_THERE: ReadonlySet<ArchiveError['code']> = new Set(['missing', 'other-archive']);
+const NOT_FOUND: ReadonlySet<ArchiveError['code']> = new Set(['missing', 'other-archive']);
 
 function movedError(place: string, known: ArchiveRecord): ArchiveError {
-  return new ArchiveError('missing', `${place} holds no archive; that of this cluster is in ${known.place}`, {
-    hint: `Give --archive ${known.place} again, or move all that is in it to ${place}: its id is ${known.id}.`,
-  });
+  return new ArchiveError(
+    'missing',
+    `${place} holds no archive; this cluster's archive is in ${known.place}`,
+    {
+      hint: `Use --archive ${known.place} again, or move the entire archive (ID ${known.id}) to ${place}.`,
+    },
+  );
 }
 
-/** @param intended the ID of an archive that was about to be created; `null`: the record has none. */
+/** @param intended the archive ID recorded by an earlier attempt to create the archive, or `null`. */
 async function openNew(input: OpeningInput, intended: string | null, signal: AbortSignal): Promise<Archive> {
   const { store, place, record, clock, ids } = input;
   const owner = record.cluster;
@@ -103,7 +107,7 @@ async function openNew(input: OpeningInput, intended: string | null, signal: Abo
   return await createArchive(store, { archiveId, owner, atMs: clock.wallMs() }, signal);
 }
 
-/** The archive in the store, of whichever cluster; `null`: none. */
+/** Returns the archive in the store regardless of its owner, or `null` if the store has no archive. */
 async function archiveIn(store: ArchiveStore, signal: AbortSignal): Promise<Archive | null> {
   try {
     return await openArchive(store, { archiveId: null, owner: null }, signal);
@@ -113,19 +117,20 @@ async function archiveIn(store: ArchiveStore, signal: AbortSignal): Promise<Arch
   }
 }
 
-/** The owner is known from labels in Mesos. Only the cluster ID shows whether the data is that of this cluster. */
+/** Checks that the archive holds this etcd cluster's data. The archive's owner ID alone does not prove this. */
 async function assertOwnEpoch(archive: Archive, record: ClusterRecord, signal: AbortSignal): Promise<void> {
   const { epoch: number, clusterId } = epochOf(record);
   const epoch = await loadEpoch(archive, number, signal);
   if (epoch === null || epoch.document.clusterId === clusterId) return;
   throw new ArchiveError(
     'other-owner',
-    `epoch ${number} in ${archive.store.place} is of cluster ${epoch.document.clusterId}, the one that runs is ${clusterId}`,
-    { hint: 'Give the cluster that runs an archive of its own.' },
+    `epoch ${number} in ${archive.store.place} belongs to cluster ${epoch.document.clusterId}, ` +
+      `but the running cluster is ${clusterId}`,
+    { hint: 'Use a separate archive for the running cluster.' },
   );
 }
 
-/** The generation that has written the end of the epoch's log; 0: none. */
+/** Returns the scheduler generation that last wrote to the epoch's log, or 0 if the log is empty. */
 async function writtenBy(archive: Archive, record: ClusterRecord, signal: AbortSignal): Promise<number> {
   const epoch = await loadEpoch(archive, record.epoch.number, signal);
   if (epoch === null) return 0;
@@ -133,29 +138,30 @@ async function writtenBy(archive: Archive, record: ClusterRecord, signal: AbortS
 }
 
 function epochOf({ epoch }: ClusterRecord): { readonly epoch: number; readonly clusterId: string } {
-  if (epoch.clusterId === null) throw new Error(`epoch ${epoch.number} has no cluster id: it is not formed`);
+  if (epoch.clusterId === null)
+    throw new Error(`epoch ${epoch.number} has not formed, so it has no cluster ID`);
   return { epoch: epoch.number, clusterId: epoch.clusterId };
 }
 
-/** Between two tries while the store is away: doubles up to the longest. */
+/** Bounds of the exponential backoff that is used while the store is unavailable. */
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
 
 /**
- * An archive proves that this is not a first start: its cluster has existed, and a new one would be empty. Waits until
- * the store can be read. Rejects with a {@link SchedulerError} `not-a-first-start`, and when `signal` aborts.
+ * Rejects with a {@link SchedulerError} (`not-a-first-start`) if the store already holds an archive, so that an empty
+ * cluster never replaces an earlier cluster. Retries until the store is readable. Also rejects if `signal` aborts.
  */
 export async function assertNothingArchived(
-  of: {
+  options: {
     readonly access: ArchiveAccess;
     readonly clock: Clock;
     readonly log: Logger;
-    /** Why the store cannot be read; `null`: it can be read again. */
+    /** Called with the reason when the store is unreadable, and with `null` once it is readable. */
     readonly onProblem: (problem: string | null) => void;
   },
   signal: AbortSignal,
 ): Promise<void> {
-  const { access, clock, log, onProblem } = of;
+  const { access, clock, log, onProblem } = options;
   for (let tries = 1; ; tries += 1) {
     signal.throwIfAborted();
     try {
@@ -170,8 +176,8 @@ export async function assertNothingArchived(
       if (error instanceof ArchiveError) throw notFirst(access, `an archive: ${describeError(error)}`);
       if (!(error instanceof ArchiveStoreError)) throw error;
       signal.throwIfAborted();
-      onProblem(`whether this is a first start is not known: ${describeError(error)}`);
-      log.warn('the archive cannot be looked at; no cluster is begun before that', {
+      onProblem(`cannot determine whether this is a first start: ${describeError(error)}`);
+      log.warn('waiting for the archive to become readable before creating a cluster', {
         error: describeError(error),
       });
     }
@@ -181,7 +187,7 @@ export async function assertNothingArchived(
 
 async function contentOf(archive: Archive, signal: AbortSignal): Promise<string> {
   const newest = (await listEpochs(archive, signal)).at(-1);
-  if (newest === undefined) return 'nothing was archived in it';
+  if (newest === undefined) return 'the archive is empty';
   const { position } = await findLogEnd(archive, newest, signal);
   return `it goes up to revision ${position.lastRevision} of epoch ${newest.document.epoch}`;
 }
@@ -189,7 +195,7 @@ async function contentOf(archive: Archive, signal: AbortSignal): Promise<string>
 function notFirst(access: ArchiveAccess, found: string): SchedulerError {
   return new SchedulerError('not-a-first-start', `no record is stored, but ${access.place} holds ${found}`, {
     hint:
-      'Start with the state of that cluster. Or restore its data with etcd-mesos restore; a new cluster, also with ' +
-      '--bootstrap=new, needs an --archive of its own.',
+      'Start with the state of that cluster. Or restore its data with etcd-mesos restore. A new cluster needs ' +
+      'a separate --archive, even with --bootstrap=new.',
   });
 }

@@ -4,11 +4,11 @@ import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 
 export type ArchivingState =
-  /** Until the cluster forms, until the store is open, or until the next try after an error. */
+  /** Archiving is waiting for the cluster to form, for the store to open, or for a retry after an error. */
   | { readonly kind: 'waiting' | 'starting' | 'away' | 'refused'; readonly problem: string | null }
   | { readonly kind: 'archiving'; readonly archiver: Archiver };
 
-/** The state of archiving, with the numbers of the newest archiver, even after it has ended. */
+/** Tracks the archiving state. The latest archiver's statistics remain available after it stops. */
 export class ArchivingStatus {
   state: ArchivingState = { kind: 'waiting', problem: null };
   /** `null` until the archive is open. */
@@ -20,17 +20,17 @@ export class ArchivingStatus {
     this.#clock = clock;
   }
 
-  /** Whether an archiver has ended in this term. */
+  /** Whether an archiver has already run and stopped since this scheduler became active. */
   get isResumed(): boolean {
     return this.#last !== null;
   }
 
-  /** `null` before the first archiver. */
+  /** Returns the archiver's statistics, or `null` if no archiver has been started yet. */
   numbers(): ArchiverStatus | null {
     const before = this.#lastNumbers();
     if (this.state.kind !== 'archiving') return before;
     const now = this.state.archiver.status();
-    // An archiver that has not opened the log yet does not know what is in it.
+    // Report the previous archiver's statistics until the new archiver has opened the log.
     return now.state === 'starting' && before !== null ? { ...before, state: 'starting' } : now;
   }
 
@@ -38,12 +38,12 @@ export class ArchivingStatus {
     this.#last = { numbers: archiver.status(), atMs: this.#clock.monotonicMs() };
   }
 
-  /** @param place of the archive, for people. */
+  /** @param place the archive location to display. */
   published(place: string): PublishedArchive {
     return publishedOf(place, this, this.numbers());
   }
 
-  /** What the newest archiver had not archived at its end still waits. */
+  /** Returns the stopped archiver's statistics. The lag keeps growing if any revisions were left unarchived. */
   #lastNumbers(): ArchiverStatus | null {
     if (this.#last === null) return null;
     const { numbers, atMs } = this.#last;

@@ -26,26 +26,26 @@ import { ArchivingStatus } from './archiving-status.ts';
 import { createVerifiedFulls } from './verified-fulls.ts';
 
 /**
- * The archiver of the scheduler that leads. It starts when the cluster has formed, is started again whatever ended it,
- * and stops when the scheduler leads no more. The cluster goes on whether it is archived or not.
+ * Runs the archiver while this scheduler is active. The archiver starts once the cluster has formed and is restarted
+ * after a failure. The cluster keeps running even if archiving fails.
  */
 export interface Archiving {
   /** Archives until `signal` aborts. Never rejects. */
   run(signal: AbortSignal): Promise<void>;
-  /** The record as it has to be stored before archiving can go on. */
+  /** Returns the cluster record with any changes that must be stored before archiving can continue. */
   claimed(record: ClusterRecord): ClusterRecord;
   /** Called after every pass. */
   passed(pass: ArchivePass): void;
-  /** Before there is a cluster: see {@link assertNothingArchived}. */
+  /** Called before a new cluster is created. See {@link assertNothingArchived}. */
   assertNothingThere(signal: AbortSignal): Promise<void>;
   /**
-   * Takes a full backup and reads all of it back. Rejects when that one try fails, and with an `ArchiveError` `missing`
-   * when nothing can be archived now.
+   * Takes a full backup and verifies it by reading it back. Does not retry on failure. Rejects with an `ArchiveError`
+   * (`missing`) if the archiver is not running.
    */
   fullNow(reason: string): Promise<Full>;
-  /** `null` where no archive is configured. */
+  /** Returns `null` if no archive is configured. */
   sight(): ArchiveSight | null;
-  /** `null` where no archive is configured. */
+  /** Returns `null` if no archive is configured. */
   view(): PublishedArchive | null;
 }
 export interface ConfiguredArchiving extends Archiving {
@@ -58,12 +58,12 @@ export interface ArchivingOptions {
   readonly clock: Clock;
   readonly ids: Ids;
   readonly log: Logger;
-  /** Something is to be stored or decided. */
+  /** Requests a new scheduler pass. */
   readonly onChange: () => void;
   readonly report: (text: string, reason: string) => void;
 }
 
-/** Of a scheduler without an archive. */
+/** The no-op implementation that is used when no archive is configured. */
 export const NO_ARCHIVING: Archiving = {
   run: () => Promise.resolve(),
   claimed: (record) => record,
@@ -74,12 +74,12 @@ export const NO_ARCHIVING: Archiving = {
   view: () => null,
 };
 
-/** Between two tries to archive: doubles up to the longest. */
-const PAUSE_FIRST_MS = 1_000;
-const PAUSE_MAX_MS = 60_000;
-/** After an archiver that ran for so long, the next one starts after the shortest pause. */
+/** Bounds of the exponential backoff between archiver restarts. */
+const RETRY_FIRST_MS = 1_000;
+const RETRY_MAX_MS = 60_000;
+/** The backoff is reset if the archiver ran for at least this long. */
 const STEADY_MS = 5 * 60_000;
-/** How long an archiver that was stopped may write what it has, before it is not waited for any more. */
+/** How long to wait for a stopping archiver to flush its buffered data. */
 const SETTLE_MS = 10_000;
 
 export function createArchiving(options: ArchivingOptions): ConfiguredArchiving {
@@ -87,10 +87,10 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
   const claims = new ClaimStore(onChange);
   const status = new ArchivingStatus(clock);
   let refusal: string | null = null;
-  /** The same for all archivers of this term: each may continue the log segment of the one before it. */
+  /** The writer ID is kept across archiver restarts, so that a new archiver can continue the last log segment. */
   const writer = ids.uuid();
 
-  /** From opening the store to the end of the archiver. */
+  /** Opens the store and runs one archiver until it stops. */
   const archive = async (signal: AbortSignal): Promise<void> => {
     if (status.state.kind === 'waiting') status.state = { kind: 'waiting', problem: null };
     const formed = await claims.firstPass(({ record }) => (isFormed(record) ? record : null), signal);
@@ -111,8 +111,8 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     status.archiveId = opened.archive.id;
     status.state = { kind: 'archiving', archiver };
     refusal = null;
-    const text = `generation ${opened.record.generation} archives to ${place}`;
-    report(text, `archive ${opened.archive.id} is this cluster's`);
+    const text = `scheduler generation ${opened.record.generation} is archiving to ${place}`;
+    report(text, `archive ${opened.archive.id} belongs to this cluster`);
     try {
       await endOf(archiver, clock, signal);
     } finally {
@@ -120,18 +120,18 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     }
   };
 
-  /** Notes why a try has ended. `false`: another try in this term would end the same way. */
+  /** Records why the archiver failed. Returns `false` if another scheduler has taken over the archive. */
   const mayTryAgain = (error: unknown): boolean => {
     const problem = describeError(error);
     if (!(error instanceof ArchiveError)) {
       status.state = { kind: error instanceof ArchiveStoreError ? 'away' : 'starting', problem };
-      log.error('nothing is archived; it is tried again', { error });
+      log.error('archiving failed; retrying', { error });
       return true;
     }
-    const said = error.hint === undefined ? problem : `${problem}. ${error.hint}`;
-    status.state = { kind: 'refused', problem: said };
-    log.error('nothing is archived', { error });
-    if (refusal !== problem) report('nothing is archived', problem);
+    const withHint = error.hint === undefined ? problem : `${problem}. ${error.hint}`;
+    status.state = { kind: 'refused', problem: withHint };
+    log.error('archiving has stopped', { error });
+    if (refusal !== problem) report('archiving has stopped', problem);
     refusal = problem;
     return error.code !== 'fenced';
   };
@@ -154,16 +154,16 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
           if (signal.aborted || !mayTryAgain(error)) return;
         }
         failures = clock.monotonicMs() - startMs >= STEADY_MS ? 1 : failures + 1;
-        await clock.sleep(backoffMs(failures, PAUSE_FIRST_MS, PAUSE_MAX_MS), signal);
+        await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
       }
     },
     claimed: (record) => claims.claimed(record),
     passed: (pass) => {
       claims.passed(pass);
-      // A pass that began before the newest full backup was finished still wants one.
-      const isPresent = pass.seen.archive?.verifiedFullAtMs === fulls.newestAtMs;
+      // Ignore the backup request if the pass started before the latest full backup finished.
+      const isCurrent = pass.seen.archive?.verifiedFullAtMs === fulls.newestAtMs;
       const { fullWanted } = pass.decision;
-      if (fullWanted !== null && isPresent) fulls.want(fullWanted);
+      if (fullWanted !== null && isCurrent) fulls.want(fullWanted);
     },
     assertNothingThere: async (signal) => {
       const onProblem = (problem: string | null): void => {
@@ -186,7 +186,7 @@ function isFormed({ epoch }: ClusterRecord): boolean {
   return epoch.phase === 'formed' && epoch.clusterId !== null;
 }
 
-/** A store can hang for minutes, a mount for ever: `onSilence` reports it as one that is away. */
+/** Opens the store, and calls `onSilence` if this takes too long. A mounted file system can hang forever. */
 async function openStore(
   access: ArchiveAccess,
   clock: Clock,
@@ -205,13 +205,13 @@ async function openStore(
 
 function startOwnArchiver(
   { archive, epoch, record }: OpenedArchive,
-  by: Pick<ArchivingOptions, 'access' | 'clock' | 'ids' | 'log'> & {
+  options: Pick<ArchivingOptions, 'access' | 'clock' | 'ids' | 'log'> & {
     readonly writer: string;
     readonly members: () => readonly ArchiveSource[];
   },
   signal: AbortSignal,
 ): Archiver {
-  const { access, clock, ids, log, writer, members } = by;
+  const { access, clock, ids, log, writer, members } = options;
   const { retain, verification } = access;
   return startArchiver(
     {
@@ -240,7 +240,7 @@ function startOwnArchiver(
   );
 }
 
-/** After `signal` has aborted, a store that hangs is waited for only for {@link SETTLE_MS}. */
+/** Waits for the archiver to stop. Once `signal` aborts, the wait is limited to {@link SETTLE_MS}. */
 async function endOf(archiver: Archiver, clock: Clock, signal: AbortSignal): Promise<void> {
   try {
     await orAborted(signal, archiver.ended);
@@ -251,8 +251,8 @@ async function endOf(archiver: Archiver, clock: Clock, signal: AbortSignal): Pro
 }
 
 /**
- * The members that the archiver can follow. If no member reports its state, those that hide it: the archiver learns from
- * them why.
+ * Returns the members that the archiver can read from. Falls back to members that refuse to report their status, so
+ * that the archiver can report the error they return.
  */
 export function sourcesOf({
   record,

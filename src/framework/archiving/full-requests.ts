@@ -2,11 +2,11 @@ import type { Full } from '../../backup/log/full.ts';
 import { keepNewest } from '../../base/newest-entries.ts';
 import type { Clock } from '../../base/ports.ts';
 
-/** Requests of operators for full backups. These take longer than an HTTP request may, so each request has an ID. */
+/** Tracks requested full backups. A backup can outlast an HTTP request, so clients poll for the result by ID. */
 export interface FullRequests {
-  /** Returns the ID of the request; `null`: too many wait already. */
+  /** Returns the request ID, or `null` if too many requests are already pending. */
   ask(reason: string): string | null;
-  /** Waits for the outcome, but not for long. `null`: the ID is unknown, or too old. */
+  /** Waits briefly for the outcome. Resolves with `null` if the ID is unknown or has expired. */
   outcome(id: string): Promise<FullOutcome | null>;
 }
 
@@ -15,11 +15,10 @@ export type FullOutcome =
   | { readonly kind: 'taken'; readonly full: Full }
   | { readonly kind: 'failed'; readonly error: unknown };
 
-/** How long an outcome is waited for: less than clients wait for an answer, and standbys for that of the leader. */
-const ANSWER_MS = 6_000;
-/** Requests that can wait at the same time. */
-const WAITING_MAX = 4;
-/** The newest are remembered. */
+/** How long to wait for an outcome. Must be shorter than the timeouts of API clients and standby schedulers. */
+const OUTCOME_WAIT_MS = 6_000;
+const PENDING_REQUESTS_MAX = 4;
+/** The number of recent requests to keep. */
 const REMEMBERED_MAX = 16;
 
 interface Request {
@@ -38,9 +37,9 @@ export function createFullRequests(options: {
   return {
     ask(reason) {
       const waiting = [...requests.values()].filter(({ outcome }) => outcome.kind === 'under-way');
-      if (waiting.length >= WAITING_MAX) return null;
+      if (waiting.length >= PENDING_REQUESTS_MAX) return null;
       asked += 1;
-      // With the time, so that no other process has the same ID.
+      // The timestamp keeps IDs unique across scheduler processes.
       const id = `${clock.wallMs()}-${asked}`;
       const request: Request = {
         outcome: { kind: 'under-way' },
@@ -61,7 +60,7 @@ export function createFullRequests(options: {
       const request = requests.get(id);
       if (request === undefined) return null;
       const over = new AbortController();
-      await Promise.race([request.settled, clock.sleep(ANSWER_MS, over.signal)]);
+      await Promise.race([request.settled, clock.sleep(OUTCOME_WAIT_MS, over.signal)]);
       over.abort();
       return request.outcome;
     },

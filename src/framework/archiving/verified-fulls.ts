@@ -3,29 +3,29 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 
 export interface VerifiedFullsOptions {
-  /** Takes one and reads all of it back. Rejects when that one try fails. */
+  /** Takes a full backup and verifies it by reading it back. Does not retry on failure. */
   readonly take: (reason: string) => Promise<Full>;
   readonly clock: Clock;
   readonly log: Logger;
-  /** A try that the core waits for has ended. */
+  /** Called when a backup that was requested with `want` succeeds or fails. */
   readonly onChange: () => void;
 }
 
-/** Takes full backups that are read back: for operators, and for the core, which waits for one before an upgrade. */
+/** Takes verified full backups, either on an operator's request or before an etcd upgrade. */
 export interface VerifiedFulls {
   now(reason: string): Promise<Full>;
-  /** For the core, in every pass in which it waits: takes one at a time, and pauses after a failure. */
+  /** Called on every pass that needs a backup. Does nothing while a backup is running or a retry is not yet due. */
   want(reason: string): void;
-  /** When the newest one was finished, milliseconds since 1970; `null` before the first of this term. */
+  /** When the latest backup finished (Unix time in ms), or `null` if this instance has not taken a backup yet. */
   readonly newestAtMs: number | null;
   /**
-   * The same, but never in the future: after the clock went back, an old full backup would count as a new one until the
-   * clock has passed its time.
+   * Returns `newestAtMs`, capped at the current time. Without the cap, an old full backup would appear recent after the
+   * clock is set back.
    */
   newestNoLaterThanNow(): number | null;
 }
 
-/** Between two tries for the core. */
+/** The minimum interval between attempts after a failed backup. */
 const RETRY_MS = 30_000;
 
 export function createVerifiedFulls(options: VerifiedFullsOptions): VerifiedFulls {
@@ -46,7 +46,7 @@ export function createVerifiedFulls(options: VerifiedFullsOptions): VerifiedFull
       await now(reason);
       askedAtMs = Number.NEGATIVE_INFINITY;
     } catch (error) {
-      log.warn('a full that is waited for was not taken', { reason, error: describeError(error) });
+      log.warn('failed to take a required full backup', { reason, error: describeError(error) });
     } finally {
       isAsking = false;
       options.onChange();

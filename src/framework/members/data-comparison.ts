@@ -11,21 +11,21 @@ import type { Observation } from '../../reconcile/observation.ts';
 import type { OrderSender } from './order-sender.ts';
 
 /**
- * Compares the data of the members regularly: in nearly every version of etcd, members can differ without etcd noticing
- * it (etcd-io/etcd#18667). One member after the other computes the hash of its keys at a revision that all have, but
- * only while all members are healthy and none is busy or being changed.
+ * Periodically compares the members' data, because in nearly every etcd version members can diverge without etcd
+ * noticing (etcd-io/etcd#18667). The members hash their keys at a common revision, one member at a time. A comparison
+ * runs only while all members are healthy and no other operation is in progress.
  */
 export interface DataComparison {
   /** Called after every pass. */
   passed(pass: ComparisonPass): void;
-  /** The result of the newest comparison; `null` before the first. */
+  /** Returns the result of the latest comparison, or `null` if no comparison has finished yet. */
   newest(): ComparedData | null;
-  /** How long the comparisons have found history that nobody compacts. */
+  /** Returns how long etcd's history has gone without compaction, as observed by the comparisons. */
   uncompactedMs(): number;
 }
 
 export interface ComparisonPass {
-  /** As it is stored. */
+  /** The stored cluster record. */
   readonly record: ClusterRecord;
   readonly seen: Pick<Observation, 'members'>;
   readonly decision: Pick<Decision, 'members'>;
@@ -34,35 +34,35 @@ export interface ComparisonPass {
 export interface DataComparisonOptions {
   readonly clock: Clock;
   readonly orders: Pick<OrderSender, 'ask'>;
-  /** Called when members differ, and when they have the same data again. */
+  /** Called when the members' data diverges, and again when the data is consistent. */
   readonly onFound: (text: string, reason: string) => void;
 }
 
-/** After the start of a scheduler, and between two comparisons. */
+/** The delay between scheduler startup and the first comparison. */
 const FIRST_MS = 60_000;
 const INTERVAL_MS = 3_600_000;
-/** After a difference: it counts only if the next comparison finds it too. */
-const AGAIN_MS = 60_000;
-/** Members spend at most a hundredth of their time on comparisons. */
+/** The delay before rechecking a mismatch. A mismatch is reported only if the recheck confirms it. */
+const RECHECK_MS = 60_000;
+/** Members spend at most 1% of their time on comparisons. */
 const REST_SHARE = 100;
-/** After a comparison that could not be finished. */
+/** The delay before retrying a comparison that could not be completed. */
 const RETRY_MS = 300_000;
-/** How long all members may take to apply what one of them has applied. */
-const LEVEL_MS_MAX = 30_000;
+/** How long to wait for all members to catch up to the same applied index. */
+const CATCH_UP_MS_MAX = 30_000;
 
-/** A voter that serves clients, with the state of its etcd. */
+/** A healthy voter and its latest etcd status. */
 interface Voter {
   readonly seat: Seat;
   readonly probe: Probe;
-  /** When the state was read, monotonic. */
+  /** The monotonic time at which the status was read. */
   readonly atMs: number;
 }
 
 type Stage =
   | { readonly kind: 'resting'; readonly untilMs: number }
-  /** One voter has the revision. Its next state shows which index it had applied by then. */
+  /** The revision to compare was taken from one voter. Waiting for that voter to report its applied index. */
   | { readonly kind: 'chosen'; readonly by: string; readonly revision: string; readonly atMs: number }
-  /** Every voter that has applied this index has the revision too, or it differs. */
+  /** Waiting for all voters to apply this index. A voter that has done so but lacks the revision has diverged. */
   | {
       readonly kind: 'levelling';
       readonly revision: string;
@@ -87,9 +87,9 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
     if (!isFound || isSuspected) newest = { atMs: clock.wallMs(), revision, differing };
     if (isFound && isSuspected && !wasFound)
       onFound('members differ', describeDifference({ differing, revision }));
-    if (!isFound && wasFound) onFound('members do not differ any more', `compared at revision ${revision}`);
+    if (!isFound && wasFound) onFound('members no longer differ', `compared at revision ${revision}`);
     isSuspected = isFound;
-    rest(Math.max(isFound ? AGAIN_MS : INTERVAL_MS, tookMs * REST_SHARE));
+    rest(Math.max(isFound ? RECHECK_MS : INTERVAL_MS, tookMs * REST_SHARE));
   };
 
   const noteCompaction = (to: string, newestRevision: string): void => {
@@ -128,12 +128,12 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
         const voter = voters.find(({ seat, atMs: askedAtMs }) => seat.id === by && askedAtMs > atMs);
         if (voter === undefined) return;
         const applied = voter.probe.raftAppliedIndex;
-        stage = { kind: 'levelling', revision, applied, untilMs: nowMs + LEVEL_MS_MAX };
+        stage = { kind: 'levelling', revision, applied, untilMs: nowMs + CATCH_UP_MS_MAX };
       } else {
         const { revision, applied, untilMs } = stage;
         const isLevel = voters.every(({ probe }) => compareUint64(probe.raftAppliedIndex, applied) >= 0);
         const lacking = voters.filter(({ probe }) => compareUint64(probe.revision, revision) < 0);
-        if (isLevel && lacking.length > 0) conclude(revision, slotsOf(fewerOf(voters, lacking)), 0);
+        if (isLevel && lacking.length > 0) conclude(revision, slotsOf(minorityOf(voters, lacking)), 0);
         else if (isLevel) void hash(pass.record, voters, revision);
         else if (nowMs >= untilMs) rest(RETRY_MS);
       }
@@ -141,14 +141,14 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
   };
 }
 
-/** For people: `etcd-1 differs from the others at revision 7`. */
+/** Formats a mismatch for display, for example `etcd-1 differs from the others at revision 7`. */
 export function describeDifference({ differing, revision }: Omit<ComparedData, 'atMs'>): string {
   const verb =
     differing.length === 1 ? 'differs from the others' : 'differ from each other or from the others';
   return `${differing.join(', ')} ${verb} at revision ${revision}`;
 }
 
-/** All voters, if the cluster is complete, has one version and nothing changes it; otherwise `null`. */
+/** Returns the voters if all are healthy, idle and on the same etcd version. Otherwise returns `null`. */
 function votersAtRest({ record, seen, decision }: ComparisonPass, nowMs: number): readonly Voter[] | null {
   const { epoch, seats, size, intent, disruption, rollout, space, uninstall } = record;
   const isAtRest = [intent, disruption, rollout, space, uninstall].every((work) => work === null);
@@ -166,7 +166,7 @@ function votersAtRest({ record, seen, decision }: ComparisonPass, nowMs: number)
   return voters.length === size && versions.size === 1 ? voters : null;
 }
 
-/** By member ID; `null` if one member did not return its hash. */
+/** Returns the hashes keyed by member ID, or `null` if any member did not return a hash. */
 async function hashesOf(
   orders: Pick<OrderSender, 'ask'>,
   record: ClusterRecord,
@@ -183,7 +183,10 @@ async function hashesOf(
   return hashes;
 }
 
-/** The slots whose data differs from that of a majority, or all if there is no majority; `null`: not comparable. */
+/**
+ * Returns the slots whose hash differs from the majority, or all slots if there is no majority. Returns `null` if the
+ * hashes cannot be compared.
+ */
 function differingAmong(voters: readonly Voter[], hashes: ReadonlyMap<string, KvHashAt>): string[] | null {
   const given = [...hashes.values()];
   if (new Set(given.map(({ compactRevision }) => compactRevision)).size !== 1) return null;
@@ -192,10 +195,10 @@ function differingAmong(voters: readonly Voter[], hashes: ReadonlyMap<string, Kv
   return slotsOf(voters.filter(({ probe }) => verdict === null || verdict.differing.has(probe.memberId)));
 }
 
-/** The smaller group, these voters or the others; all if both have the same size. */
-function fewerOf(voters: readonly Voter[], these: readonly Voter[]): readonly Voter[] {
-  if (2 * these.length === voters.length) return voters;
-  return 2 * these.length < voters.length ? these : voters.filter((voter) => !these.includes(voter));
+/** Returns `group` or the remaining voters, whichever is smaller. Returns all voters on a tie. */
+function minorityOf(voters: readonly Voter[], group: readonly Voter[]): readonly Voter[] {
+  if (2 * group.length === voters.length) return voters;
+  return 2 * group.length < voters.length ? group : voters.filter((voter) => !group.includes(voter));
 }
 
 const slotsOf = (voters: readonly Voter[]): string[] => voters.map(({ seat }) => seat.slot);

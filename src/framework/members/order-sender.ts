@@ -18,16 +18,16 @@ import { type OrderKey, signOrder } from '../../protocol/signature.ts';
 import type { Action } from '../../reconcile/decision.ts';
 
 /**
- * Sends orders to supervisors, in the background: at most one at a time to each, and at most one that changes the
- * cluster. Every pass decides again which orders are needed. So an order is not repeated before its effect can show in
- * a status, and after a failure it waits longer each time. All that is remembered for this may be forgotten.
+ * Sends orders to supervisors in the background. Each supervisor gets one order at a time, and only one cluster-wide
+ * change is in flight at a time. A repeated order is suppressed until the original has had time to take effect. Failed
+ * orders are retried with backoff. The sender's state does not need to be persisted.
  */
 export interface OrderSender {
-  /** Returns `false` if the order has to wait. */
+  /** Returns `false` if the order cannot be sent yet. */
   send(action: OrderAction, by: Issuer): boolean;
-  /** Sends an order that changes nothing. Resolves with the receipt, or with the reason why there is none. */
+  /** Sends a read-only order. Resolves with the receipt, or with an error message. */
   ask(question: Pick<OrderAction, 'seat' | 'body'>, by: ClusterRecord): Promise<Receipt | string>;
-  /** By seat ID: the result of the newest order, if it was not carried out. */
+  /** Returns the failure of each seat whose latest order did not succeed, keyed by seat ID. */
   problems(): ReadonlyMap<string, OrderProblemView>;
   counts(): Readonly<Record<string, number>>;
   /** Aborts all orders. */
@@ -48,7 +48,7 @@ export interface OrderSenderOptions {
   readonly ids: Ids;
   readonly members: Members;
   readonly orderKey: OrderKey;
-  /** The sequence number of the newest status from a seat. A higher one shows the effect of an order. */
+  /** Returns the sequence number of a seat's latest status. Used to detect that an order has taken effect. */
   readonly sequenceOf: (seatId: string) => number | null;
   readonly onResult: (result: OrderResult) => void;
 }
@@ -56,40 +56,40 @@ export interface OrderResult {
   readonly action: OrderAction;
   readonly outcome: Receipt['outcome'] | 'unanswered';
   readonly message: string;
-  /** The same order had the same result the last time. */
+  /** True if the previous attempt at this order had the same result. */
   readonly repeated: boolean;
 }
 
-/** How long an order may take. A start ends when the process runs, a stop after its grace period. */
+/** Order timeouts. A start order completes once etcd is running. For a stop order, the grace period is added. */
 const ORDER_MS = 10_000;
 const START_MS = 20_000;
-/** For orders that read all of the database. */
+/** The timeout for orders that read the entire database. */
 const DATABASE_MS = 70_000;
-/** An order whose effect does not show may be sent again after this time. */
+/** A successful order may be resent after this delay if it has had no visible effect. */
 const SETTLE_MS = 1_000;
 const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 10_000;
-/** What etcd rejects only for the moment is tried again soon: there is no other way to find out. */
-const RETRY_GATE_MS = 100;
-const GATES: ReadonlySet<Receipt['problem']> = new Set<Receipt['problem']>([
+/** Temporary etcd rejections are retried quickly, because retrying is the only way to detect that etcd is ready. */
+const TRANSIENT_RETRY_MS = 100;
+const TRANSIENT_PROBLEMS: ReadonlySet<Receipt['problem']> = new Set<Receipt['problem']>([
   'unhealthy-cluster',
   'learner-not-ready',
 ]);
-/** Orders that are remembered: far more than there are seats. */
+/** The maximum number of orders to keep retry state for. This far exceeds the number of seats. */
 const TRIES_MAX = 256;
 
 interface Try {
   readonly failures: number;
   readonly message: string;
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly notBeforeMs: number;
-  /** The seat that carried it out, and its sequence number then; `null` after a failure. */
+  /** The seat that executed the order and its status sequence number at that time. `null` if the order failed. */
   readonly settled: { readonly seat: string; readonly sequence: number | null } | null;
 }
 
 export function createOrderSender(options: OrderSenderOptions): OrderSender {
   const { clock } = options;
-  const underWay = new Map<string, OrderBody>();
+  const inFlight = new Map<string, OrderBody>();
   const tries = new Map<string, Try>();
   const problems = new Map<string, OrderProblemView>();
   const counts: Record<string, number> = {};
@@ -97,13 +97,13 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
   let counter = 0;
 
   const mustWait = (action: OrderAction, key: string): boolean => {
-    if (stopped.signal.aborted || underWay.has(action.seat.id)) return true;
-    if (isClusterChange(action.body) && [...underWay.values()].some((body) => isClusterChange(body)))
+    if (stopped.signal.aborted || inFlight.has(action.seat.id)) return true;
+    if (isClusterChange(action.body) && [...inFlight.values()].some((body) => isClusterChange(body)))
       return true;
     const before = tries.get(key);
     if (before === undefined || clock.monotonicMs() >= before.notBeforeMs) return false;
     const { settled } = before;
-    // The other members show a change of the cluster later: their status proves nothing yet.
+    // Always wait the full delay after a cluster-wide change, because other members may not have seen it yet.
     if (settled === null || isClusterChange(action.body)) return true;
     return settled.sequence === options.sequenceOf(settled.seat);
   };
@@ -111,7 +111,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
   const finish = (action: OrderAction, key: string, ending: Ending): void => {
     const { outcome, message } = ending;
     const { id, slot } = action.seat;
-    underWay.delete(id);
+    inFlight.delete(id);
     counts[outcome] = (counts[outcome] ?? 0) + 1;
     const before = tries.get(key);
     const failures = outcome === 'done' ? 0 : (before?.failures ?? 0) + 1;
@@ -147,21 +147,21 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     async ask({ seat, body }, by) {
       const { id, slot } = seat;
       if (stopped.signal.aborted) return 'the scheduler is stopping';
-      if (underWay.has(id)) return `an order to ${slot} is in progress: try again in a moment`;
-      underWay.set(id, body);
+      if (inFlight.has(id)) return `an order to ${slot} is in progress: try again in a moment`;
+      inFlight.set(id, body);
       const { number: epoch, attempt } = by.epoch;
       try {
         return await carryOut({ seat, body, epoch, attempt }, by);
       } catch (error) {
         return describeError(error);
       } finally {
-        underWay.delete(id);
+        inFlight.delete(id);
       }
     },
     send(action, by) {
       const key = keyOf(action);
       if (mustWait(action, key)) return false;
-      underWay.set(action.seat.id, action.body);
+      inFlight.set(action.seat.id, action.body);
       carryOut(action, by).then(
         (receipt) => finish(action, key, { ...receipt, message: describeReceipt(receipt) }),
         (error: unknown) => {
@@ -185,11 +185,11 @@ interface Ending {
 
 function waitMsAfter({ outcome, problem }: Ending, failures: number): number {
   if (outcome === 'done') return SETTLE_MS;
-  if (GATES.has(problem)) return RETRY_GATE_MS;
+  if (TRANSIENT_PROBLEMS.has(problem)) return TRANSIENT_RETRY_MS;
   return backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
 }
 
-/** A change of the cluster is the same order, whichever member gets it. */
+/** Returns the deduplication key. A cluster-wide change has the same key whichever member receives it. */
 function keyOf(action: OrderAction): string {
   const what = JSON.stringify(action.body);
   return isClusterChange(action.body) ? what : `${action.seat.task} ${what}`;
@@ -216,11 +216,11 @@ function describeReceipt(receipt: Receipt): string {
   return [receipt.problem, receipt.message].filter((text) => text !== null && text !== '').join(': ');
 }
 
-/** For people: `start etcd (join)`, `remove member 8e9e05c52164694d`. */
+/** Describes an order for display, for example `start etcd (join)` or `remove member 8e9e05c52164694d`. */
 export function describeOrder(body: OrderBody): string {
   switch (body.kind) {
     case 'fence':
-      return 'accept orders of this scheduler only';
+      return 'accept orders only from this scheduler';
     case 'prepare':
       return 'prepare an empty data directory';
     case 'start':
@@ -248,6 +248,6 @@ export function describeOrder(body: OrderBody): string {
     case 'hash-kv':
       return `report the hash of its keys at revision ${body.args.revision}`;
     case 'measure-space':
-      return 'measure the prefixes of its keys';
+      return 'measure space usage by key prefix';
   }
 }

@@ -2,11 +2,11 @@ import type { Clock } from '../../base/ports.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { MemberView } from '../../reconcile/observation.ts';
 
-/** Remembers when the cluster had reached which revision: etcd itself does not store times. */
+/** Samples the cluster's revision over time, because etcd does not store timestamps for revisions. */
 export interface RevisionHistory {
   /**
-   * @param members with their newest states.
-   * @returns the newest revision that is certainly older than the retention; `null`: none is.
+   * @param members the members and their latest statuses.
+   * @returns the newest revision known to be older than the retention period, or `null` if there is no such revision.
    */
   expiredRevision(members: ReadonlyMap<string, MemberView>): string | null;
 }
@@ -16,12 +16,12 @@ interface Mark {
   readonly atMs: number;
 }
 
-/** Marks in one retention: so history is kept for at most a tenth longer than configured. */
+/** The number of samples per retention period. With 10, history is kept at most 10% longer than configured. */
 const MARKS = 10;
 
 /**
- * A new process starts without history, as etcd's own compactor does.
- * @param retentionMs 0: nothing ever expires.
+ * Like etcd's own compactor, a restarted scheduler starts with no samples.
+ * @param retentionMs the retention period, or 0 if revisions never expire.
  */
 export function createRevisionHistory(clock: Clock, retentionMs: number): RevisionHistory {
   /** Oldest first. */
@@ -29,7 +29,7 @@ export function createRevisionHistory(clock: Clock, retentionMs: number): Revisi
 
   const note = (mark: Mark): void => {
     const newest = marks.at(-1);
-    // After a restore the cluster continues from the revision of the backup.
+    // Discard the samples if the revision went backwards, which happens after a restore.
     if (newest !== undefined && compareUint64(mark.revision, newest.revision) < 0) marks = [mark];
     else if (newest === undefined || mark.atMs - newest.atMs >= retentionMs / MARKS) marks = [...marks, mark];
   };

@@ -5,23 +5,22 @@ import type { Decision } from '../../reconcile/decision.ts';
 import type { OrderSender } from './order-sender.ts';
 import { votersToRead } from './voters-to-read.ts';
 
-/** The member that measured, and its report, or the reason why there is none. */
+/** A member's space usage report, or the reason why the measurement failed. */
 export type SpaceMeasurement =
   | { readonly slot: string; readonly report: PrefixReport }
   | { readonly slot: string | null; readonly problem: string };
 
-/** Less than clients of the API wait. A member that has not read all keys by then reports those that it has read. */
+/** The time limit after which a member returns a partial result. Must be shorter than the API client timeout. */
 const MEASURE_MS = 6_000;
 
-/** Has one member measure how much space the prefixes of its keys take; not the leader, if another one can. */
+/** Asks one member, preferably a follower, to measure the space used by each key prefix. */
 export async function measureSpace(
   orders: OrderSender,
   { record, decision }: { readonly record: ClusterRecord | null; readonly decision: Decision | null },
 ): Promise<SpaceMeasurement> {
   const seat = record === null || decision === null ? undefined : measuringSeat(record, decision);
   if (record === null || seat === undefined) {
-    const problem =
-      'no member can measure it now: it needs one that serves, with a supervisor of this release';
+    const problem = 'measuring requires an available member that runs this release of etcd-mesos';
     return { slot: null, problem };
   }
   const { slot } = seat;

@@ -5,13 +5,13 @@ import { type Members, MembersError } from '../../protocol/members-port.ts';
 import { servesClients } from '../../reconcile/members/name-tasks.ts';
 import type { MemberView } from '../../reconcile/observation.ts';
 
-/** Asks all supervisors for their status, by requests that stay open until something changes. */
+/** Long-polls every supervisor for its status. */
 export interface StatusWatch {
-  /** The supervisors to ask from now on. */
+  /** Replaces the set of supervisors to poll. */
   follow(targets: readonly WatchTarget[]): void;
-  /** Ends the pause after a failure: Mesos has just reported that the task runs. */
+  /** Skips the current retry delay for a task's supervisor. Called when Mesos sends an update for the task. */
   askNow(task: string): void;
-  /** By seat id. */
+  /** Keyed by seat ID. */
   views(): ReadonlyMap<string, MemberView>;
   sequenceOf(seatId: string): number | null;
   stop(): void;
@@ -22,16 +22,16 @@ export interface WatchTarget {
   readonly url: string;
 }
 
-/** All seats that a record can have, with those that are leaving. */
+/** The maximum number of seats in a cluster record, including seats that are being released. */
 const WATCHES_MAX = 288;
-/** After this time a supervisor answers even if nothing has changed, so that a status is never old. */
+/** The long-poll duration. After this time a supervisor responds even if its status is unchanged. */
 const WAIT_MS = 1_000;
-/** Beyond that, for the answer to arrive. */
-const ANSWER_MS = 2_000;
+/** Extra time allowed for the response to arrive, on top of the long-poll duration. */
+const RESPONSE_MS = 2_000;
 const RETRY_FIRST_MS = 100;
-/** For this long the pause between two tries stays short: the supervisor may be starting. */
+/** Failed polls are retried without backoff for this long, because the supervisor may still be starting. */
 const EAGER_MS = 10_000;
-/** The longest pause before the first status of a task, and after it. */
+/** The maximum retry delay until a task has reported its first status. `RETRY_MAX_MS` applies afterwards. */
 const RETRY_AWAITED_MS = 1_000;
 const RETRY_MAX_MS = 5_000;
 
@@ -40,30 +40,30 @@ interface Watch {
   readonly ended: AbortController;
   retry: AbortController;
   status: MemberStatus | null;
-  /** Monotonic. */
+  /** Monotonic time. */
   answeredAtMs: number;
   failingSinceMs: number | null;
-  /** Since when its status has shown that it serves no clients. */
+  /** When the member first reported that it was not serving clients. */
   notServingSinceMs: number | null;
 }
 
 export function createStatusWatch(options: {
   readonly clock: Clock;
   readonly members: Members;
-  /** A supervisor has answered, or does not answer any more. */
+  /** Called when a supervisor responds or stops responding. */
   readonly onChange: () => void;
 }): StatusWatch {
   const { clock, members, onChange } = options;
   const watches = new Map<string, Watch>();
 
-  const ask = async (watch: Watch): Promise<void> => {
+  const poll = async (watch: Watch): Promise<void> => {
     const after = watch.status?.sequence;
     const wait = after === undefined ? null : { after, waitMs: WAIT_MS };
-    const answerMs = ANSWER_MS + (wait?.waitMs ?? 0);
+    const answerMs = RESPONSE_MS + (wait?.waitMs ?? 0);
     const status = await withDeadline(clock, answerMs, watch.ended.signal, (signal) =>
       members.status(watch.target.url, wait, signal),
     );
-    // The supervisor of another task can have the same address.
+    // A different task's supervisor may be listening on the same address.
     if (status.task !== watch.target.task) {
       throw new MembersError('malformed', `${watch.target.url} is the supervisor of ${status.task}`);
     }
@@ -73,17 +73,17 @@ export function createStatusWatch(options: {
     watch.notServingSinceMs = servesClients(status) ? null : (watch.notServingSinceMs ?? watch.answeredAtMs);
   };
 
-  const keepAsking = async (watch: Watch): Promise<void> => {
+  const keepPolling = async (watch: Watch): Promise<void> => {
     let retryMs = RETRY_FIRST_MS;
     while (!isEnded(watch)) {
       const askedAtMs = clock.monotonicMs();
       try {
-        await ask(watch);
+        await poll(watch);
         retryMs = RETRY_FIRST_MS;
         onChange();
-        // A supervisor may answer every request at once.
-        if (clock.monotonicMs() - askedAtMs < ANSWERS_APART_MS)
-          await clock.sleep(ANSWERS_APART_MS, watch.ended.signal);
+        // Avoid a busy loop if the supervisor responds to every request immediately.
+        if (clock.monotonicMs() - askedAtMs < POLL_INTERVAL_MIN_MS)
+          await clock.sleep(POLL_INTERVAL_MIN_MS, watch.ended.signal);
       } catch {
         if (isEnded(watch)) return;
         const first = watch.failingSinceMs === null;
@@ -120,7 +120,7 @@ export function createStatusWatch(options: {
           notServingSinceMs: null,
         };
         watches.set(target.seat, watch);
-        void keepAsking(watch);
+        void keepPolling(watch);
       }
     },
     askNow(task) {
@@ -137,8 +137,8 @@ export function createStatusWatch(options: {
   };
 }
 
-/** Between two requests to a supervisor, at least. */
-const ANSWERS_APART_MS = 20;
+/** The minimum interval between requests to one supervisor. */
+const POLL_INTERVAL_MIN_MS = 20;
 
 function nextRetryMs(watch: Watch, retryMs: number, nowMs: number): number {
   const eager = nowMs - (watch.failingSinceMs ?? nowMs) < EAGER_MS;
@@ -155,7 +155,7 @@ function viewOf(watch: Watch, nowMs: number): MemberView {
     status: watch.status,
     ageMs: watch.status === null ? Number.POSITIVE_INFINITY : nowMs - watch.answeredAtMs,
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
-    // Up to the newest status: silence proves nothing.
+    // Count only up to the latest status, because etcd may be serving while its supervisor is unreachable.
     notServingMs: watch.notServingSinceMs === null ? 0 : watch.answeredAtMs - watch.notServingSinceMs,
   };
 }

@@ -1,8 +1,6 @@
 import type { MemberState } from '../../reconcile/decision.ts';
 
-/**
- * The voters to read data from, the leader last: the healthy ones, or all that answer if none is healthy. Pure.
- */
+/** Returns the healthy voters, with the leader last. If no voter is healthy, returns all voters that respond. */
 export function votersToRead(members: readonly MemberState[]): readonly MemberState[] {
   const voters = members.filter(({ role, status }) => role === 'voter' && status?.probe != null);
   const healthy = voters.filter((voter) => voter.healthy);

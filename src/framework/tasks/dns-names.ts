@@ -1,9 +1,9 @@
-/** The DNS names of a framework. Mesos-DNS and DC/OS form them alike, and only use different domains. Pure. */
+/** Builds a framework's DNS names. Mesos-DNS and DC/OS use the same naming rules but different domains. Pure. */
 
 /** The discovery names of tasks. etcd looks up `_etcd-server._tcp` and `_etcd-client._tcp` in a domain. */
 export const DISCOVERY = { server: 'etcd-server', client: 'etcd-client' } as const;
 
-/** The virtual address (VIP) at which DC/OS balances clients over the members. Its port does not depend on theirs. */
+/** The virtual IP (VIP) that DC/OS load-balances across the members. Its port is independent of the member ports. */
 const VIP = { name: 'client', port: 2379 } as const;
 /** The default domain of Mesos-DNS. */
 const MESOS_DOMAIN = 'mesos';
@@ -14,17 +14,17 @@ const LABEL_LENGTH_MAX = 63;
 /** The label of the VIP on a discovery port. It must be the same for all members, because it identifies the VIP. */
 export const VIP_LABEL = { key: 'VIP_0', value: `${VIP.name}:${VIP.port}` } as const;
 
-/** The domain for `--discovery-srv`: `etcd.mesos` for `etcd`, `prodk8s-aetcd.mesos` for `/prod/k8s-a/etcd`. */
+/** Returns the domain for `--discovery-srv`. For example, `/prod/k8s-a/etcd` becomes `prodk8s-aetcd.mesos`. */
 export function discoveryDomainOf(frameworkName: string): string {
   return `${domainOf(frameworkName)}.${MESOS_DOMAIN}`;
 }
 
-/** Host and port of the clients' VIP. Only DC/OS has it. */
+/** Returns the host and port of the client VIP, which exists only on DC/OS. */
 export function vipOf(frameworkName: string): string {
   return `${VIP.name}.${domainOf(frameworkName)}.${VIP_DOMAIN}:${VIP.port}`;
 }
 
-/** Dots separate labels. Slashes do not: they are dropped. */
+/** Converts a framework name to a domain. Dots separate DNS labels, and slashes are dropped. */
 function domainOf(frameworkName: string): string {
   return frameworkName
     .split('.')
@@ -33,7 +33,7 @@ function domainOf(frameworkName: string): string {
     .join('.');
 }
 
-/** Lower case. Dots and underscores become dashes; other characters except letters and digits are dropped. */
+/** Converts text to a lowercase DNS label. Dots and underscores become dashes; invalid characters are dropped. */
 function labelOf(part: string): string {
   const label = part
     .toLowerCase()

@@ -7,10 +7,10 @@ import { type Ownership, taskLabels } from '../mesos/labels.ts';
 import { DISCOVERY } from './dns-names.ts';
 import { clientCheckOf } from './name-task.ts';
 
-/** Where the sandbox has the seat's volume, and its separate volume for etcd's log. */
+/** The sandbox paths of the data volume and the optional WAL volume. */
 export const VOLUME_PATH = 'etcd-volume';
 export const WAL_VOLUME_PATH = 'etcd-wal';
-/** Every process of the task has this environment variable with the task's ID: it identifies orphans. */
+/** The environment variable that holds the task ID, so that the task's processes can be identified. */
 export const TASK_VARIABLE = 'ETCD_MESOS_TASK';
 
 export interface MemberTaskInput {
@@ -21,11 +21,11 @@ export interface MemberTaskInput {
   /** Base64 SPKI of the schedulers' public key. */
   readonly schedulerKey: string;
   readonly killGraceMs: number;
-  /** The member's part of its reservation, with its volumes. */
+  /** The member task's share of the reserved resources, including the volumes. */
   readonly resources: readonly Resource[];
 }
 
-/** The Mesos task that runs a member on its seat. Pure: the same input always makes the same bytes. */
+/** Builds the TaskInfo for a member. The same input always produces byte-identical output. */
 export function memberTaskInfoOf(input: MemberTaskInput): TaskInfo {
   const { seat } = input;
   return {
@@ -47,7 +47,7 @@ export function memberTaskInfoOf(input: MemberTaskInput): TaskInfo {
   };
 }
 
-/** The document that a supervisor is launched with. */
+/** Builds the launch configuration that is passed to the supervisor. */
 export function launchOf(input: MemberTaskInput): Launch {
   const { seat } = input;
   return {
@@ -76,7 +76,7 @@ function commandOf(input: MemberTaskInput): CommandInfo {
     variables: [
       { name: LAUNCH_VARIABLE, value: JSON.stringify(launchOf(input)) },
       { name: TASK_VARIABLE, value: seat.task },
-      // The Go runtime of newer etcd versions reads it.
+      // The Go runtime in newer etcd versions honors this memory limit.
       { name: 'GOMEMLIMIT', value: `${etcdMb}MiB` },
     ],
   };
@@ -87,7 +87,7 @@ function commandOf(input: MemberTaskInput): CommandInfo {
   }
   return {
     ...common,
-    // Mesos must not unpack it: the command checks its SHA-256 first.
+    // Mesos must not unpack the tarball, because the command verifies the SHA-256 checksum first.
     uris: [{ value: artifact.uri, extract: false, cache: false, output_file: TARBALL }],
     value: [
       `{ echo '${artifact.sha256}  ${TARBALL}' | sha256sum -c - >&2 || { rm -f ${TARBALL}; exit ${EXIT_ARTIFACT}; }; }`,
@@ -100,25 +100,25 @@ function commandOf(input: MemberTaskInput): CommandInfo {
 }
 
 const TARBALL = 'etcd-mesos.tar.gz';
-/** The directory in the tarball. */
+/** The top-level directory in the tarball. */
 const PROGRAM = 'etcd-mesos';
 /**
- * Mesos keeps the sandbox of an ended task for days, and a member that restarts often would fill its agent's disk. So a
- * second process waits until the task has ended, for whatever reason, and removes the program but not the logs. It
- * reads from a pipe that only the task has open for writing: the kernel closes it with the task's last process.
+ * Mesos keeps old sandboxes for days, so a member that restarts often would fill the agent's disk. This command starts
+ * a background process that deletes the binaries, but not the logs, when the task terminates. The process waits on a
+ * pipe, which the kernel closes when the task's last process exits.
  */
 const CLEAN_UP_AT_THE_END = `mkfifo .task && { (trap '' TERM; read -r end <.task; rm -rf .task ${PROGRAM} ${TARBALL}) & exec 9>.task; }`;
-/** The exit code of a task whose tarball has another checksum. */
+/** The task's exit code if the tarball checksum does not match. */
 const EXIT_ARTIFACT = 9;
 
-/** Quotes a text so that `sh` takes it as a single word. */
+/** Quotes a string so that `sh` treats it as a single word. */
 function quote(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
 /**
- * The tarball or checkout that a seat is pinned to, and how its agent gets it. If it is no longer available, the
- * current one: the core then pins the launch to that.
+ * Returns the tarball or checkout that a seat is pinned to. If the pinned artifact is no longer available, returns the
+ * current artifact, and the scheduler updates the pin at launch.
  */
 export function artifactOf(
   pinned: string,
@@ -142,22 +142,22 @@ export function artifactOf(
 }
 
 /**
- * How the supervisor and etcd share the memory of their task. Both keep to these limits themselves, so that the kernel
- * does not kill them. The rest caches pages of the database.
+ * How the task's memory is split between the supervisor and etcd. Both processes enforce their own limits to avoid
+ * being OOM-killed. The remaining memory serves as page cache for the database.
  */
 export interface MemoryShares {
-  /** JavaScript heap of the supervisor, in MiB, as Node.js takes it. */
+  /** The supervisor's JavaScript heap limit (`--max-old-space-size`), in MiB. */
   readonly supervisorHeapMb: number;
   /** The memory limit of etcd's Go runtime, in MiB. It does not include the mapped database. */
   readonly etcdMb: number;
 }
 
-/** The supervisor's heap, and everything else that Node.js needs. */
+/** The supervisor's total memory, including its heap and the Node.js overhead. */
 const SUPERVISOR_MB = 128;
 const SUPERVISOR_HEAP_MB = 64;
-/** The other tenth is for memory that the kernel cannot free at once: pages being written, stacks, sockets. */
+/** Leaves 10% for memory that the kernel cannot reclaim immediately, such as dirty pages, stacks and sockets. */
 const ETCD_PART = 0.9;
-/** With less, Go's garbage collector would run all the time. The options require enough memory for more. */
+/** Below this limit, Go's garbage collector would run constantly. Valid options always result in a higher limit. */
 const ETCD_MB_MIN = 64;
 
 export function memorySharesOf(memMb: number): MemoryShares {

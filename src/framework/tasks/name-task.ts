@@ -5,8 +5,8 @@ import { type Ownership, taskLabels } from '../mesos/labels.ts';
 import { DISCOVERY, VIP_LABEL } from './dns-names.ts';
 
 /**
- * Reserved for the name task of a seat, in addition to the member's own share: the smallest task that Mesos accepts
- * without a warning.
+ * The extra resources reserved for the name task, which publishes a member's client DNS name. These are the smallest
+ * amounts that Mesos accepts without a warning.
  */
 export const NAME_SHARE: NonNullable<Seat['nameShare']> = { cpus: 0.01, memMb: 32 };
 
@@ -18,12 +18,12 @@ export interface NameTaskInput {
   readonly resources: readonly Resource[];
 }
 
-/** Seconds between two checks of the client port. The task ends after this many checks in a row that find it closed. */
+/** The task checks the client port every `lookS` seconds, and exits after `closedLooksMax` consecutive failures. */
 export const NAME_WATCH = { lookS: 5, closedLooksMax: 6 } as const;
 
 /**
- * The Mesos task through which DNS lists the client port of a member;
- * `docs/contributing/decisions/0004-name-tasks.md` has the reasons. Pure.
+ * Builds the Mesos task that publishes a member's client port in DNS. See
+ * `docs/contributing/decisions/0004-name-tasks.md` for the rationale. Pure.
  */
 export function nameTaskInfoOf({ framework, owner, seat, task, resources }: NameTaskInput): TaskInfo {
   const { client } = seat.ports;
@@ -33,7 +33,7 @@ export function nameTaskInfoOf({ framework, owner, seat, task, resources }: Name
     agent_id: { value: seat.agentId },
     resources,
     command: { shell: true, user: framework.user, value: commandOf(client) },
-    // The VIP of DC/OS skips unhealthy tasks. What counts is the health of the task with its label.
+    // This task carries the VIP label, so its health determines whether DC/OS routes clients to the member.
     health_check: clientCheckOf(client),
     labels: taskLabels(owner, seat),
     discovery: {
@@ -55,9 +55,9 @@ export function nameTaskInfoOf({ framework, owner, seat, task, resources }: Name
 }
 
 /**
- * Runs as long as a process listens on the port. Every user can read the host's sockets in `/proc/net/tcp`, and every
- * agent has `sh`, `grep` and `sleep`. A line of that file has, in hexadecimal, the local address and port, the remote
- * ones, and 0A for a listening socket.
+ * Builds a shell command that runs for as long as a process listens on the port. The command needs only `sh`, `grep`,
+ * `sleep` and the world-readable `/proc/net/tcp`. Each line of that file lists the local address, the remote address
+ * and the socket state in hexadecimal (0A means listening).
  */
 function commandOf(port: number): string {
   const local = port.toString(16).toUpperCase().padStart(4, '0');
@@ -73,10 +73,10 @@ function commandOf(port: number): string {
   ].join('; ');
 }
 
-/** The largest uint32, so that Mesos never kills a member for its health: only the scheduler decides that. */
+/** The largest uint32, so that Mesos never kills an unhealthy member. Only the scheduler may kill members. */
 const FAILURES_NEVER_KILL = 4_294_967_295;
 
-/** Mesos checks by itself whether the client port accepts connections. */
+/** Builds a Mesos health check that tests whether the client port accepts connections. */
 export function clientCheckOf(port: number): HealthCheck {
   return {
     type: 'TCP',

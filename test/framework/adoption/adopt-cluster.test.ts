@@ -69,7 +69,7 @@ describe('a cluster whose record was lost', () => {
     expect(result?.record.size).toBe(5);
   });
 
-  it('is adopted with the ports and the name task’s share that the labels name', async () => {
+  it('is adopted with the ports and name task resources from its labels', async () => {
     const { found, run, serve } = world();
     const [first, ...others] = seats;
     const odd = seat({
@@ -90,7 +90,7 @@ describe('a cluster whose record was lost', () => {
     });
   });
 
-  it('is adopted with its name tasks, which are not taken for members', async () => {
+  it('is adopted with its name tasks, which are not mistaken for members', async () => {
     const { found, run, serve } = world();
     const named = seats.map((one) => ({ ...one, task: `${one.slot}-client__one` }));
     const [first, ...others] = seats as [Seat, ...Seat[]];
@@ -178,7 +178,7 @@ describe('a cluster whose record was lost', () => {
     expect(result?.record.seats.map(({ id }) => id)).toEqual(seats.map(({ id }) => id));
   });
 
-  it('gets the ID of an unknown task for a member whose last task Mesos has forgotten', async () => {
+  it('uses a placeholder task ID if Mesos has forgotten a member’s last task', async () => {
     const { found, run, serve } = world();
     found({ tasks: { tasks: seats.slice(1).map((one) => task(one)) } });
     serve(seats.slice(1));
@@ -189,7 +189,7 @@ describe('a cluster whose record was lost', () => {
     });
   });
 
-  it('gives up a seat that a quorum does not list, and keeps its data until the slot has another voter', async () => {
+  it('abandons a seat that is not in the member list, and keeps its data until the replacement votes', async () => {
     const { found, run, serve } = world();
     found({});
     serve(seats, { probe: probe({ confirmedMembers: listed.slice(0, 2) }) });
@@ -203,7 +203,7 @@ describe('a cluster whose record was lost', () => {
     expect(result?.record.leaving).toEqual([]);
   });
 
-  it('gives up no seat without a quorum', async () => {
+  it('abandons no seat without a quorum', async () => {
     const { found, run, serve } = world();
     found({});
     serve(seats.slice(0, 1), { probe: probe({ confirmedMembers: null, localMembers: listed.slice(0, 2) }) });
@@ -246,7 +246,7 @@ describe('a cluster whose record was lost', () => {
     );
   });
 
-  it('is adopted without a member that the master cannot reach if the others are a quorum', async () => {
+  it('is adopted without an unreachable member if the other members have a quorum', async () => {
     const { found, run, serve } = world();
     const lost = { ...(seats[2] as Seat), agentId: 'S9' };
     const tasks = [...seats.slice(0, 2).map((one) => task(one)), task(lost, 'TASK_UNREACHABLE')];
@@ -292,7 +292,7 @@ describe('a cluster whose record was lost', () => {
         members.respond = (order) =>
           Promise.resolve({ ...done(order), outcome: 'refused', problem: 'bad-signature' });
       },
-      /another order key: etcd-0 on agent-1/,
+      /a different order key \(etcd-0 on agent-1/,
     ],
     [
       'tasks under a framework ID that is no longer registered',

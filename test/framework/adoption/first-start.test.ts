@@ -21,7 +21,7 @@ describe('a first start', () => {
     expect(serializeRecord(result?.record as never).length).toBeGreaterThan(0);
   });
 
-  it('makes a unique cluster token, even for the same name and options', async () => {
+  it('generates a unique cluster token, even for the same name and options', async () => {
     const { found, run } = world();
     found(nothing);
     const records = [await run(), await run()].map(({ result }) => result?.record);
@@ -29,7 +29,7 @@ describe('a first start', () => {
     for (const one of records) expect(one?.epoch.token).toContain(one?.cluster);
   });
 
-  it('makes three members if no size is given', async () => {
+  it('creates three members if no size is given', async () => {
     const { found, run } = world();
     found(nothing);
     const { result } = await run({ spec: { ...CONFIG.spec, size: null } });
@@ -71,7 +71,7 @@ describe('a first start', () => {
     expect((await later.run()).error).toMatchObject({ code: 'not-a-first-start' });
   });
 
-  it('does not adopt a part of a cluster while agents are missing that may have the rest', async () => {
+  it('does not adopt a partial cluster while missing agents may hold the other members', async () => {
     const { clock, found, run, serve, master } = world();
     const [first] = seats as [Seat];
     serve(seats);
@@ -84,7 +84,7 @@ describe('a first start', () => {
     expect(master.subscriptions).toEqual([]);
   });
 
-  it('adopts the visible part when they have been missing for --unreachable-timeout', async () => {
+  it('adopts the visible members once agents have been missing for --unreachable-timeout', async () => {
     const { found, run, serve } = world();
     const [first] = seats as [Seat];
     serve([first]);
@@ -114,13 +114,13 @@ describe('a first start', () => {
     expect(members.orders).toEqual([]);
   });
 
-  it('ends if a scheduler of that name is connected', async () => {
+  it('fails if a scheduler with the same framework name is connected', async () => {
     const { found, run } = world();
     found({ ...nothing, frameworks: { frameworks: [framework({ connected: true, active: true })] } });
     expect((await run()).error).toMatchObject({ code: 'already-running' });
   });
 
-  it('ends if no master answers in time', async () => {
+  it('fails if no master responds in time', async () => {
     const { master, run } = world();
     master.answer('GET_FRAMEWORKS', 500);
     expect((await run({ masterTimeoutMs: 5_000 })).error).toMatchObject({ code: 'no-master' });
@@ -160,7 +160,7 @@ describe('the stored record of a cluster that is being formed', () => {
     expect(await runWith(stored({ cluster: 'another' }))).toBeNull();
   });
 
-  it('is kept with --bootstrap=new, and if the master does not allow us to look', async () => {
+  it('is kept with --bootstrap=new, or if the master denies access', async () => {
     const { found, master, runWith } = world();
     found({});
     expect(await runWith(stored(), { bootstrap: 'new' })).toBeNull();

@@ -50,7 +50,7 @@ describe('options that cannot change', () => {
     ] as const) {
       await expect(start(store, changed)).rejects.toMatchObject({
         code: 'option-frozen',
-        message: expect.stringContaining(`${option} is "${now}" and was "${before}"`) as string,
+        message: expect.stringContaining(`${option} is "${now}" but was "${before}"`) as string,
         hint: expect.stringContaining(`${option} ${before}`) as string,
       });
     }
@@ -59,7 +59,7 @@ describe('options that cannot change', () => {
     await expect(start(store, CONFIG)).rejects.toMatchObject({ code: 'option-frozen' });
   });
 
-  it('are stored if they were not, and accepted while the stored ones cannot be read', async () => {
+  it('are stored if missing, and accepted if the stored values cannot be read', async () => {
     const store = logs();
     await start(store, CONFIG);
     expect(store.entries).toHaveLength(1);

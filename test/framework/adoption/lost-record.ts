@@ -168,7 +168,7 @@ export function world() {
     master.answer('GET_AGENTS', facts.agents ?? { agents: agents(seats) });
     master.answer('GET_TASKS', facts.tasks ?? { tasks: seats.map((one) => task(one)) });
   };
-  /** Runs the first start until it ends. */
+  /** Runs `firstStart` to completion. */
   const run = async (changes: Partial<SchedulerConfig> = {}) => {
     const outcome = firstStart(
       { config: { ...CONFIG, ...changes }, ports, log: silentLogger },
@@ -179,7 +179,7 @@ export function world() {
     );
     return await clock.during(outcome, 400_000);
   };
-  /** The record that replaces a stored one; `null`: none does. */
+  /** Returns the record that replaces the stored record, or `null` if the stored record is kept. */
   const runWith = async (stored: ClusterRecord, changes: Partial<SchedulerConfig> = {}) => {
     const input = { config: { ...CONFIG, ...changes }, ports, log: silentLogger };
     return await clock.during(adoptedInstead(input, stored, new AbortController().signal), 400_000);

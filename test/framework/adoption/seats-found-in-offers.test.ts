@@ -7,7 +7,7 @@ import { atRest, type ClusterRecord, newEpoch } from '../../../src/protocol/reco
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { offer, ROLE, RUN, record, seat } from '../fixtures.ts';
 
-/** The reservation of a seat, as its agent offers it without a task. */
+/** Builds an offer that contains a seat's unused reservation. */
 function offerOf(owned: Seat, cluster = 'cluster-1'): Offer {
   const owner = ownershipOf(owned, { framework: 'etcd', cluster, epoch: 1 });
   const labels = reservationLabels(owner, owned);
@@ -42,7 +42,7 @@ function recordAfterForgetting(
 }
 
 describe('an offered seat of a cluster that is being formed', () => {
-  it('shows that the record is an older copy, if it is not in it: the volumes are read first', () => {
+  it('triggers adoption if the seat is missing from the cluster record', () => {
     const found = recordAfter(preparing(), offerOf(seat()));
     expect(found.epoch).toMatchObject({ phase: 'adopting', source: { kind: 'adopted' }, number: 1 });
     expect(found.seats.map(({ id, data }) => [id, data])).toEqual([
@@ -56,7 +56,7 @@ describe('an offered seat of a cluster that is being formed', () => {
     expect(recordAfter(before, offerOf(known), offerOf(seat(), 'another'))).toBe(before);
   });
 
-  it('changes nothing if it was given up before and its agent has come back', () => {
+  it('changes nothing if it was abandoned earlier and its agent has returned', () => {
     const before = preparing();
     expect(recordAfterForgetting([seat().id], before, offerOf(seat()))).toBe(before);
   });

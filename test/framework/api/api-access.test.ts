@@ -8,7 +8,7 @@ describe('access', () => {
   const routes: readonly ApiRoute[] = [
     status('/status', '', (context) => context.text('status')),
     { method: 'get', path: '/data', access: 'data', about: '', handler: (context) => context.text('data') },
-    // Its access is `status`, but it is not a GET.
+    // This route declares `status` access but is not a GET.
     {
       method: 'post',
       path: '/change',

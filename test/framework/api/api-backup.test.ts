@@ -36,7 +36,7 @@ const FULL: Full = {
 };
 const TAKEN = { outcome: 'taken', name: FULL.name, revision: '70', sizeBytes: 4096, startedAtMs: 5_000 };
 
-/** Every sleep ends at once, so a request does not wait for the full backup. */
+/** Every sleep returns immediately, so a request does not wait for the full backup. */
 const IMPATIENT: Clock = { wallMs: () => 7, monotonicMs: () => 7, sleep: () => Promise.resolve() };
 const PATIENT: Clock = { ...IMPATIENT, sleep: async () => await new Promise<void>(() => undefined) };
 
@@ -65,7 +65,7 @@ const answerOf = async (response: Response) => [response.status, await response.
 const problem = (error: string) => ({ error: expect.stringContaining(error), hint: expect.any(String) });
 
 describe('GET /v1/backup', () => {
-  test('returns the archive’s part of the view to everybody', async () => {
+  test('returns the archive status without authentication', async () => {
     expect(await answerOf(await apiOf(sampleArchive()).get())).toEqual([200, sampleArchive()]);
   });
 
@@ -85,7 +85,7 @@ describe('POST /v1/backup', () => {
     ]);
   });
 
-  test('returns an ID if the full backup takes longer, under which its result can be read', async () => {
+  test('returns an ID to poll if the full backup takes too long', async () => {
     let taken: (full: Full) => void = () => undefined;
     const fullNow = () =>
       new Promise<Full>((resolve) => {
@@ -131,11 +131,11 @@ describe('POST /v1/backup', () => {
     ]);
   });
 
-  test('limits the number of requests that wait', async () => {
+  test('limits the number of pending requests', async () => {
     const fullNow = () => new Promise<Full>(() => undefined);
     const { post } = apiOf(sampleArchive(), { clock: IMPATIENT, fullNow });
     for (let request = 0; request < 4; request += 1) expect((await post()).status).toBe(202);
-    expect(await answerOf(await post())).toEqual([409, problem('several full backups have been requested')]);
+    expect(await answerOf(await post())).toEqual([409, problem('too many full backups are already pending')]);
   });
 
   test.for([

@@ -45,7 +45,7 @@ describe('the health of the service', () => {
     expect(await bodyOf(view, '/stats')).toMatchObject({ healthy: code === 200 ? 1 : 0 });
   });
 
-  test('has its reasons', async () => {
+  test('includes the reasons', async () => {
     expect(await bodyOf(sampleView({ mesos: disconnected }), '/v1/health')).toEqual({
       value: 200,
       reasons: ['no Mesos master: connection refused'],

@@ -69,10 +69,10 @@ describe('plans', () => {
   test.each([
     ['restart?phase=nope', 404, 'There is only etcd.'],
     ['restart?phase=etcd&step=nope', 404, 'There is only etcd-0:[server].'],
-    ['restart?step=etcd-0:[server]', 400, 'a step needs both phase and step'],
+    ['restart?step=etcd-0:[server]', 400, 'the phase and step parameters are both required'],
     ['start?force=yes', 400, 'force must be true or false, not yes'],
     ['restart?pahse=etcd', 400, '/v1/plans/update/restart does not accept the parameter pahse'],
-    ['forceComplete', 400, 'a step needs both phase and step'],
+    ['forceComplete', 400, 'the phase and step parameters are both required'],
     ['forceComplete?phase=etcd', 400, 'only a single step can be skipped'],
     ['explode', 404, 'there is no path'],
   ] as const)('reject %s: %i', async (path, status, text) => {

@@ -36,11 +36,11 @@ describe('POST /v1/scale', () => {
   test.each([
     [
       '{"size": 4}',
-      '4 members are asked for; a cluster has 1, 3, 5 or 7 members: 4 survive no more failures than 3',
+      'invalid cluster size 4; a cluster has 1, 3, 5 or 7 members (4 members tolerate no more failures than 3)',
     ],
-    ['{"size": 9}', '9 members are asked for; a cluster has 1, 3, 5 or 7 members'],
-    ['{"size": "5"}', 'the body has no number as size'],
-    ['five', 'the body has no number as size'],
+    ['{"size": 9}', 'invalid cluster size 9; a cluster has 1, 3, 5 or 7 members'],
+    ['{"size": "5"}', 'the body must contain a numeric size'],
+    ['five', 'the body must contain a numeric size'],
   ])('rejects %s without submitting it', async (body, error) => {
     const { submitted, post } = apiOf();
     const response = await post(body);

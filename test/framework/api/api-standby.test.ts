@@ -53,7 +53,7 @@ async function textOf(body: AsyncIterable<Uint8Array>): Promise<string> {
 }
 
 describe('a standby', () => {
-  test('forwards the complete request, and returns the leader’s response', async () => {
+  test('forwards the complete request, and returns the active scheduler’s response', async () => {
     const { seen, ask } = standby({
       relay: () => Promise.resolve(answer(202, 'taken', { etag: '"1"', 'content-type': 'text/x' })),
     });
@@ -99,7 +99,7 @@ describe('a standby', () => {
     });
   });
 
-  test('does not make a request local for the leader, even on the same machine', async () => {
+  test('never makes a forwarded request count as local, even on the same machine', async () => {
     const leader = new Hono<ApiEnvironment>();
     const handler = (context: ApiContext) => context.text('changed');
     mountRoutes(leader, [{ method: 'post', path: '/v1/x', access: 'data', about: '', handler }], 'secret');
@@ -143,7 +143,7 @@ describe('a standby', () => {
     });
   });
 
-  test('does not forward headers of a single connection', async () => {
+  test('does not forward hop-by-hop headers', async () => {
     const { seen, ask } = standby({
       relay: () =>
         Promise.resolve(answer(200, 'x', { connection: 'x-hop', 'x-hop': '1', 'keep-alive': 'timeout=5' })),
@@ -193,7 +193,7 @@ describe('a forwarded request', () => {
     expect((await standby().ask('/v1/x', withoutLength)).status).toBe(413);
   });
 
-  test('returns 503 if the leader was not reached, and 502 if it may have acted', async () => {
+  test('returns 503 if the active scheduler was unreachable, and 502 if it may have acted', async () => {
     const failing = (code: HttpTransportError['code']) =>
       standby({ relay: () => Promise.reject(new HttpTransportError(code, 'so it is')) }).ask('/v1/x', {
         method: 'POST',
@@ -204,7 +204,7 @@ describe('a forwarded request', () => {
     expect([lost.status, lost.headers.get('retry-after')]).toEqual([502, null]);
   });
 
-  test('ends if the leader does not answer', async () => {
+  test('times out if the active scheduler does not respond', async () => {
     const { clock, ask } = standby({
       relay: ({ signal }) =>
         new Promise((_resolve, reject) => {
@@ -215,7 +215,7 @@ describe('a forwarded request', () => {
     expect(response.status).toBe(504);
   });
 
-  test('ends if the response stops', async () => {
+  test('is aborted if the response stalls', async () => {
     const { clock, ask } = standby({
       relay: ({ signal }) =>
         Promise.resolve({

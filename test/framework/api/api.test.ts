@@ -166,7 +166,7 @@ describe('the API', () => {
     expect(text).toBe('[\n  "etcd-0",\n  "etcd-1",\n  "etcd-2"\n]\n');
   });
 
-  test('only returns the used space with a token, because it names keys', async () => {
+  test('requires a token for the space report, because it contains key names', async () => {
     expect((await get(sampleView(), '/v1/space')).status).toBe(403);
     const near = await apiOf(sampleView()).request('http://127.0.0.1/v1/space', {}, NEAR);
     const answer = spaceAnswerSchema.parse(await near.json());

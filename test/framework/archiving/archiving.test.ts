@@ -19,7 +19,7 @@ import { createVirtualClock, type VirtualClock } from '../../sim/virtual-clock.t
 import { probe, status } from '../fake-master.ts';
 import { record, seat } from '../fixtures.ts';
 
-/** The archiver of a scheduler, on a store and a member that do what a test says; passes come every 100 ms. */
+/** These tests run the archiver against a fake store and a fake member, with a pass every 100 ms. */
 
 const PASS_MS = 100;
 const PLACE = '/mnt/archive';
@@ -49,7 +49,7 @@ interface Kept {
   fullWanted: string | null;
   readonly archiving: ConfiguredArchiving;
   readonly told: string[];
-  /** Every record that was stored because of the archive, and how many objects there were then. */
+  /** Every cluster record stored for the archive, with the number of archive objects at that time. */
   readonly stored: { readonly record: ClusterRecord; readonly objects: number }[];
   readonly stop: AbortController;
   readonly done: Promise<void>;
@@ -128,11 +128,11 @@ async function onlyEpoch(store: ArchiveStore) {
   return { archive, epoch };
 }
 
-/** Everything that is in the only epoch's log. */
+/** Returns the log contents of the archive's only epoch. */
 const logOf = async (store: ArchiveStore) => await contentOf(await onlyEpoch(store));
 
 describe('archiving', () => {
-  test('begins when the cluster is formed, with an id that is stored before anything is written', async () => {
+  test('starts once the cluster has formed, and stores the archive ID before writing anything', async () => {
     const { clock, store, member, begin, archived } = world();
     const kept = begin(record());
     await clock.advance(5_000);
@@ -146,10 +146,10 @@ describe('archiving', () => {
       { record: { ...FORMED, archive: { id: 'id-2', place: PLACE, made: true } }, objects: 1 },
     ]);
     expect(kept.archiving.view()).toMatchObject({ state: 'following', id: 'id-2', archivedRevision: '6' });
-    expect(kept.told).toEqual([expect.stringContaining(`generation 1 archives to ${PLACE}`)]);
+    expect(kept.told).toEqual([expect.stringContaining(`generation 1 is archiving to ${PLACE}`)]);
   });
 
-  test('is taken over by the next generation without a gap; the former stops', async () => {
+  test('is taken over by the next scheduler without a gap, and the previous archiver stops', async () => {
     const { clock, store, member, begin, archived, state } = world();
     const first = begin(FORMED);
     await archived(first);
@@ -160,7 +160,7 @@ describe('archiving', () => {
     member.write(10);
     await archived(second);
     await clock.runUntil(state(first, 'refused'), 60_000);
-    expect(first.archiving.view().problem).toContain('another scheduler archives now');
+    expect(first.archiving.view().problem).toContain('another scheduler has taken over');
     await clock.advance(600_000);
     expect(first.archiving.view().state).toBe('refused');
     member.write(3);
@@ -170,7 +170,7 @@ describe('archiving', () => {
     expect(gaps).toEqual([{ reason: 'begin', from: '1', to: '1' }]);
   });
 
-  test('goes on under the id that was about to be made when the scheduler was killed', async () => {
+  test('reuses the recorded ID if the scheduler was killed before creating the archive', async () => {
     const { begin, archived } = world();
     const kept = begin({ ...FORMED, archive: { ...KNOWN, made: false } });
     await archived(kept);
@@ -188,21 +188,18 @@ describe('archiving', () => {
   test.each([
     ['lost', null],
     ['put back', KNOWN],
-  ])(
-    'takes the archive up again when the record was %s, as a later generation than its writer',
-    async (_, known) => {
-      const { store, begin, archived } = world();
-      const archive = await createArchive(store, { archiveId: KNOWN.id, owner: 'cluster-1', atMs: 1 }, never);
-      const birth = { epoch: 1, clusterId: FAKE_CLUSTER, parent: null, atMs: 2 };
-      const epoch = await beginEpoch(archive, birth, never);
-      await (await sampleWriter({ archive, epoch }, 7)).close();
-      const kept = begin({ ...FORMED, archive: known });
-      await archived(kept);
-      expect(kept.record).toMatchObject({ generation: 8, archive: KNOWN });
-    },
-  );
+  ])('resumes with a higher generation than the last writer if the record was %s', async (_, known) => {
+    const { store, begin, archived } = world();
+    const archive = await createArchive(store, { archiveId: KNOWN.id, owner: 'cluster-1', atMs: 1 }, never);
+    const birth = { epoch: 1, clusterId: FAKE_CLUSTER, parent: null, atMs: 2 };
+    const epoch = await beginEpoch(archive, birth, never);
+    await (await sampleWriter({ archive, epoch }, 7)).close();
+    const kept = begin({ ...FORMED, archive: known });
+    await archived(kept);
+    expect(kept.record).toMatchObject({ generation: 8, archive: KNOWN });
+  });
 
-  test('is tried for while the store is away', async () => {
+  test('is retried while the store is unavailable', async () => {
     const { clock, store, begin, archived, state } = world();
     let isAway = true;
     const open = (): Promise<ArchiveStore> =>
@@ -216,21 +213,21 @@ describe('archiving', () => {
     await archived(kept);
   });
 
-  test('knows of a store that hangs while it is opened that it is away', async () => {
+  test('reports the store as unavailable if opening it hangs', async () => {
     const { clock, store, begin, archived, state } = world();
     const { promise, resolve } = Promise.withResolvers<ArchiveStore>();
     const kept = begin(FORMED, { open: async () => await promise });
     await clock.advance(1_000);
     expect(kept.archiving.view().state).toBe('starting');
     await clock.runUntil(state(kept, 'away'), 20_000);
-    expect(kept.archiving.view().problem).toBe('it has not answered for 10 s');
+    expect(kept.archiving.view().problem).toBe('the archive store has not responded for 10 s');
     resolve(store);
     await archived(kept);
     await clock.advance(60_000);
     expect(kept.archiving.view().state).toBe('following');
   });
 
-  test('ends with the term, whatever the store does', async () => {
+  test('stops when the term ends, regardless of the store', async () => {
     const { clock, store, member, begin, archived } = world();
     const kept = begin(FORMED);
     await archived(kept);
@@ -257,12 +254,12 @@ describe('an archive that is not ours', () => {
       ['archive-2', 'cluster-1'],
       'holds archive archive-2, not archive-1',
     ],
-    ['is not there any more', { archive: KNOWN }, null, 'Archive archive-1 was there'],
+    ['no longer exists', { archive: KNOWN }, null, 'Archive archive-1 is missing'],
     [
-      'is not in the place that is named now',
+      'is not at the configured location',
       { archive: { ...KNOWN, place: '/mnt/before' } },
       null,
-      'Give --archive /mnt/before again',
+      'Use --archive /mnt/before again',
     ],
   ] as const)('or %s is refused, and nothing is written', async ([, changes, there, problem]) => {
     const { clock, store, begin, state } = world();
@@ -278,7 +275,7 @@ describe('an archive that is not ours', () => {
     await expect(kept.archiving.fullNow('x')).rejects.toThrow('nothing can be archived now');
   });
 
-  test('and what waited when the place was found empty waits as long as that lasts', async () => {
+  test('keeps reporting unarchived revisions for as long as the archive is missing', async () => {
     const { begin, member, store, clock, state, archived } = world(
       createMemoryArchiveStore({ grows: false }),
     );
@@ -299,21 +296,21 @@ describe('an archive that is not ours', () => {
     expect(kept.archiving.view().lagMs).toBe(0);
   });
 
-  test('or whose epoch is of another cluster is refused where the record knows of none', async () => {
+  test('is rejected if its epoch belongs to another cluster and the record lists no archive', async () => {
     const { clock, store, begin, state } = world();
     const archive = await make(store, 'archive-1', 'cluster-1');
     await beginEpoch(archive, { epoch: 1, clusterId: 'fff', parent: null, atMs: 2 }, never);
     const kept = begin(FORMED);
     await clock.runUntil(state(kept, 'refused'), 5_000);
-    expect(kept.archiving.view().problem).toContain('is of cluster fff, the one that runs is abc');
+    expect(kept.archiving.view().problem).toContain('belongs to cluster fff, but the running cluster is abc');
     expect(kept.record.archive).toBeNull();
   });
 
-  test('gives way to another once it is given up, and only that one', async () => {
+  test('is replaced only if --archive-given-up specifies its ID', async () => {
     const { clock, begin, archived, state } = world();
     const other = begin({ ...FORMED, archive: KNOWN }, { givenUp: 'archive-0' });
     await clock.runUntil(state(other, 'refused'), 5_000);
-    expect(other.archiving.view().problem).toContain('begin another with --archive-given-up archive-1');
+    expect(other.archiving.view().problem).toContain('start a new one with --archive-given-up archive-1');
     other.stop.abort();
     const kept = begin({ ...FORMED, archive: KNOWN }, { givenUp: 'archive-1' });
     await archived(kept);
@@ -324,7 +321,7 @@ describe('an archive that is not ours', () => {
     expect(again.record.archive).toEqual(archive);
   });
 
-  test('is taken as soon as it is put right', async () => {
+  test('is accepted as soon as the problem is fixed', async () => {
     const { clock, store, begin, archived, state } = world();
     const kept = begin({ ...FORMED, archive: KNOWN });
     await clock.runUntil(state(kept, 'refused'), 5_000);
@@ -334,18 +331,18 @@ describe('an archive that is not ours', () => {
   });
 });
 
-test('a spool that cannot be opened stops nothing, and is told of', async () => {
+test('a spool that cannot be opened is reported but does not stop archiving', async () => {
   const { member, begin, archived } = world();
   const openSpool = () => Promise.reject(new ArchiveStoreError('full', 'no space left on device'));
   const kept = begin(FORMED, { openSpool });
   member.write(5);
   await archived(kept);
-  const problem = 'there is no spool: no space left on device';
+  const problem = 'the spool is unavailable: no space left on device';
   expect(kept.archiving.view()).toMatchObject({ state: 'following', problem });
 });
 
-describe('a full', () => {
-  test('that the core waits for is taken once and read back', async () => {
+describe('a full backup', () => {
+  test('that the scheduler requires is taken once and verified', async () => {
     const { clock, store, member, begin, archived } = world();
     const { snapshot } = member;
     member.snapshot = async function* () {
@@ -361,12 +358,12 @@ describe('a full', () => {
     kept.fullWanted = null;
     const { lastFull } = kept.archiving.view();
     expect(lastFull).toMatchObject({ verifiedAtMs: expect.any(Number) as number });
-    // A restore to this moment has all of it.
+    // A restore to this point in time includes the entire full backup.
     const { archive, epoch } = await onlyEpoch(store);
     const newest = (await listFulls(archive, epoch, never)).at(-1);
     expect(newest?.name).toBe(lastFull?.name);
     expect(kept.archiving.sight().verifiedFullAtMs).toBe(newest?.document.finishedAtMs);
-    // It is no later one for a clock that went back.
+    // Setting the clock back must not make the backup appear newer.
     clock.jumpWall(-3_600_000);
     const atMs = clock.wallMs();
     expect(kept.archiving.sight().verifiedFullAtMs).toBe(atMs);
@@ -374,14 +371,14 @@ describe('a full', () => {
     expect(kept.archiving.sight().verifiedFullAtMs).toBe(atMs);
   });
 
-  test('that could not be taken is tried for again, not at once', async () => {
+  test('that failed is retried after a delay', async () => {
     const { clock, member, begin, archived } = world();
     const kept = begin(FORMED);
     await archived(kept);
     await clock.runUntil(() => kept.archiving.view().lastFull !== null, 5_000);
     const { snapshot } = member;
     let tries = 0;
-    // No error that is expected of a member: the archiver ends with it, and is begun again.
+    // This unexpected error stops the archiver, which is then restarted.
     member.snapshot = () => {
       tries += 1;
       throw new Error('disk is broken');
@@ -393,7 +390,7 @@ describe('a full', () => {
     await clock.runUntil(() => kept.archiving.sight().verifiedFullAtMs !== null, 60_000);
   });
 
-  test('is not to be had without an archive', async () => {
+  test('cannot be taken without an archive', async () => {
     await expect(NO_ARCHIVING.fullNow('x')).rejects.toMatchObject({ code: 'missing' });
   });
 });
@@ -426,7 +423,7 @@ describe('the archiver follows', () => {
     expect(followed(...members)).toEqual(['one']);
   });
 
-  test('members that hide their state only if no other is there', () => {
+  test('members that refuse to report their status, but only as a last resort', () => {
     const hidden = memberOn('hidden', { role: 'none', status: hiding });
     expect(followed(hidden, memberOn('follower'))).toEqual(['follower']);
     expect(followed(hidden)).toEqual(['hidden']);

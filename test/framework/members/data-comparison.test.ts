@@ -22,7 +22,7 @@ interface Data {
   compactRevision: string;
 }
 
-/** A cluster at rest whose scheduler passes once a second, and one member of which may be changed by a test. */
+/** Simulates an idle cluster with one scheduler pass per second. Tests can modify one of the members. */
 function world() {
   const clock = createVirtualClock({ settleTurns: 3 });
   const data = SLOTS.map((): Data => ({ revision: '7', applied: '20', hash: 1, compactRevision: '3' }));
@@ -91,7 +91,7 @@ describe('members that have the same data', () => {
   });
 });
 
-describe('history that nobody compacts', () => {
+describe('uncompacted history', () => {
   it('is reported with its age until it is compacted or there is none', async () => {
     const { comparison, data, live } = world();
     await live(2);
@@ -108,7 +108,7 @@ describe('history that nobody compacts', () => {
 });
 
 describe('a member that differs from the others', () => {
-  it('is reported when it was found twice, until it no longer differs', async () => {
+  it('is reported after two consecutive mismatches, until it no longer differs', async () => {
     const { comparison, changed, asked, told, live } = world();
     changed.hash = 2;
     await live(1.5);
@@ -121,7 +121,7 @@ describe('a member that differs from the others', () => {
     expect(comparison.newest()?.differing).toEqual([]);
     expect(told).toEqual([
       'members differ: etcd-0 differs from the others at revision 7',
-      'members do not differ any more: compared at revision 7',
+      'members no longer differ: compared at revision 7',
     ]);
   });
 

@@ -63,7 +63,7 @@ describe('the order sender', () => {
     members.respond = (order) => Promise.resolve(done(order));
     finish();
     await clock.advance(9_950);
-    // The first one has timed out, and only then the next may follow.
+    // The second order can be sent only after the first order has timed out.
     expect(orders.send(action(1, promote), BY)).toBe(true);
     await clock.settle();
     expect(members.orders.map(({ order }) => order.kind)).toEqual([
@@ -99,7 +99,7 @@ describe('the order sender', () => {
     expect(members.orders).toHaveLength(3);
   });
 
-  it('retries soon if etcd rejects a change only for the moment, and reports it once', async () => {
+  it('retries quickly if etcd temporarily rejects a change, and reports the rejection once', async () => {
     const { clock, members, orders, results } = sender();
     members.respond = (order) =>
       Promise.resolve({ ...done(order), outcome: 'failed', problem: 'unhealthy-cluster', message: 'no' });
@@ -111,7 +111,7 @@ describe('the order sender', () => {
     expect(results.map(({ repeated }) => repeated)).toEqual([false, ...Array<boolean>(9).fill(true)]);
   });
 
-  it('does not send a change to another member right after one has made it', async () => {
+  it('does not immediately resend a completed change to another member', async () => {
     const { clock, members, orders } = sender();
     orders.send(action(0, remove), BY);
     await clock.settle();
@@ -131,7 +131,7 @@ describe('the order sender', () => {
     expect(orders.send(action(0, promote), BY)).toBe(true);
   });
 
-  it('reports an order without an answer, and shows it until one is carried out', async () => {
+  it('reports an order that got no response until a later order succeeds', async () => {
     const { clock, members, orders, results } = sender();
     members.respond = () => new Promise(() => undefined);
     orders.send(action(0, prepare), BY);

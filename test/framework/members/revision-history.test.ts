@@ -15,7 +15,7 @@ function says(...revisions: readonly (string | null)[]): ReadonlyMap<string, Mem
 }
 
 describe('the revision that is older than the retention', () => {
-  it('is none until one retention has passed', async () => {
+  it('is null until one retention period has passed', async () => {
     const clock = createVirtualClock();
     const history = createRevisionHistory(clock, 8 * HOUR_MS);
     expect(history.expiredRevision(says('1000', '998', null))).toBeNull();
@@ -37,7 +37,7 @@ describe('the revision that is older than the retention', () => {
     }
   });
 
-  it('is none while no member reports its revision, or after a restore to an earlier one', async () => {
+  it('is null while no member reports its revision, or after a restore to an earlier revision', async () => {
     const clock = createVirtualClock();
     const history = createRevisionHistory(clock, HOUR_MS);
     history.expiredRevision(says(null));
@@ -49,7 +49,7 @@ describe('the revision that is older than the retention', () => {
     expect(history.expiredRevision(says('4100'))).toBe('4000');
   });
 
-  it('is none if all history is kept', async () => {
+  it('is null if all history is kept', async () => {
     const clock = createVirtualClock();
     const history = createRevisionHistory(clock, 0);
     history.expiredRevision(says('1000'));

@@ -13,7 +13,7 @@ const member = (id: string, changes: Partial<MemberStatus> = {}, healthy = true)
   status: status({ probe: probe({ memberId: id }), ...changes }),
 });
 
-it('is done by a healthy voter that is not busy and knows the order, and by the leader only if no other can', async () => {
+it('space is measured by a healthy, idle voter that supports the order, preferably a follower', async () => {
   const measured = async (...members: readonly MemberState[]): Promise<string | null> => {
     const seats = members.map(({ seat: id }) => seat({ id, slot: id }));
     const decision = { members } as unknown as Decision;

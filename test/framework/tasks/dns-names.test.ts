@@ -18,7 +18,7 @@ describe('the domain of a framework', () => {
     expect(vipOf(name)).toBe(`client.${domain}.l4lb.thisdcos.directory:2379`);
   });
 
-  it('has the VIP that the label names', () => {
+  it('has the VIP that the label specifies', () => {
     const [name = '', port = ''] = VIP_LABEL.value.split(':');
     expect(vipOf('etcd')).toBe(`${name}.etcd.l4lb.thisdcos.directory:${port}`);
   });

@@ -71,7 +71,7 @@ describe('the command that unpacks a tarball', () => {
   });
   const run = promisify(execFile);
 
-  /** Makes a tarball like a fetched one, whose `node` prints its arguments. Returns its SHA-256. */
+  /** Creates a fake downloaded tarball whose `node` prints its arguments. Returns the tarball's SHA-256. */
   async function fetched(work = 'echo "$@"', interpreter = '#!/bin/sh'): Promise<string> {
     const root = join(sandbox, 'etcd-mesos');
     await mkdir(join(root, 'bin'), { recursive: true });
@@ -114,7 +114,7 @@ describe('the command that unpacks a tarball', () => {
         async () => !(await readdir(sandbox)).includes('etcd-mesos.tar.gz'),
       );
       expect(await readdir(sandbox)).toContain('etcd-mesos');
-      // As Mesos does: every process of the task gets it.
+      // Like Mesos, send SIGTERM to every process in the task.
       process.kill(-(task.pid ?? 0), signal === 'SIGTERM' ? signal : 0);
       task.kill(signal);
       await until(

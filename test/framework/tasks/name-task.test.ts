@@ -42,7 +42,7 @@ describe('a name task', () => {
   });
 });
 
-/** Runs the real command, with shorter pauses. */
+/** Runs the real command with a shorter poll interval. */
 describe('the command of a name task', () => {
   const servers: Server[] = [];
   afterEach(() => {
