@@ -2,17 +2,16 @@ import { type EtcdClient, EtcdError } from '../etcd/port.ts';
 import type { EtcdMember } from '../protocol/member-status.ts';
 import type { OrderBody } from '../protocol/orders.ts';
 
-/** The orders that change the cluster. */
 export type ClusterOrder = OrderBody & {
   readonly kind: 'member-add' | 'member-remove' | 'member-promote' | 'move-leader' | 'downgrade';
 };
 
-/** etcd itself gives a change up after 5 s and two elections; whoever ordered it waits a little longer. */
+/** Slightly longer than etcd's own request timeout, which is 5 s plus two election timeouts. */
 export const CLUSTER_ORDER_MS_MAX = 8_000;
 
 /**
- * Has our own etcd change the cluster. Succeeds where the cluster is as ordered already. Resolves with the id of an added
- * member. Rejects with an `EtcdError` or a {@link VotersError}.
+ * Applies a cluster change through the local etcd. Also succeeds if the change was already applied. Resolves with the
+ * member ID when a member is added. Rejects with an `EtcdError` or a {@link VotersError}.
  */
 export async function changeCluster(
   client: EtcdClient,
@@ -26,7 +25,7 @@ export async function changeCluster(
       const members = await confirmedMembers(client, signal);
       if (!members.some((member) => member.id === args.memberId)) return null;
       assertVoters(members, args.voters);
-      await unless('member-not-found', async () => await client.memberRemove(args.memberId, signal));
+      await ignoring('member-not-found', async () => await client.memberRemove(args.memberId, signal));
       return null;
     }
     case 'member-promote':
@@ -34,40 +33,40 @@ export async function changeCluster(
       return null;
     case 'move-leader': {
       const { leaderId, memberId } = await client.status(signal);
-      // Where another member leads there is nothing to hand over.
+      // There is nothing to transfer unless this member is the leader.
       if (leaderId === memberId && memberId !== args.memberId) {
-        await unless('not-leader', async () => await client.moveLeader(args.memberId, signal));
+        await ignoring('not-leader', async () => await client.moveLeader(args.memberId, signal));
       }
       return null;
     }
     case 'downgrade': {
       const { to } = args;
-      if (to === null) await unless('no-downgrade', async () => await client.cancelDowngrade(signal));
-      else await unless('downgrade-enabled', async () => await client.enableDowngrade(to, signal));
+      if (to === null) await ignoring('no-downgrade', async () => await client.cancelDowngrade(signal));
+      else await ignoring('downgrade-enabled', async () => await client.enableDowngrade(to, signal));
       return null;
     }
   }
 }
 
-/** Every committed change is in this list. Reading it takes a quorum, which every change needs anyway. */
+/** Returns a member list that includes every committed change. This requires a quorum, as does any change. */
 async function confirmedMembers(client: EtcdClient, signal: AbortSignal): Promise<readonly EtcdMember[]> {
   await client.confirmQuorum(signal);
   return await client.members(signal);
 }
 
-/** The order was found safe (S1) for these voters: another list needs another decision. */
+/** Throws if the voters have changed since the scheduler checked that the order was safe (invariant S1). */
 function assertVoters(members: readonly EtcdMember[], expected: readonly string[]): void {
   const found = members.filter((member) => !member.isLearner).map((member) => member.id);
   if (found.length === expected.length && found.every((id) => expected.includes(id))) return;
   throw new VotersError(`the voters are ${found.join(', ')}, not ${expected.join(', ')}`);
 }
 
-/** The voters are others than those that the order was decided for. */
+/** The voters have changed since the scheduler issued the order. */
 export class VotersError extends Error {
   override readonly name = 'VotersError';
 }
 
-/** Looks first: a follower that is to promote a member that is not listed asks the leader until its time is over. */
+/** Checks the member list first, because a follower that is asked to promote an unknown member hangs until timeout. */
 async function promote(
   client: EtcdClient,
   { memberId, voters }: { readonly memberId: string; readonly voters: readonly string[] },
@@ -75,13 +74,14 @@ async function promote(
 ): Promise<void> {
   const members = await confirmedMembers(client, signal);
   const member = members.find((one) => one.id === memberId);
-  if (member === undefined) throw new EtcdError('member-not-found', `member ${memberId} is not listed`);
+  if (member === undefined)
+    throw new EtcdError('member-not-found', `member ${memberId} is not in the member list`);
   if (!member.isLearner) return;
   assertVoters(members, voters);
-  await unless('not-a-learner', async () => await client.memberPromote(memberId, signal));
+  await ignoring('not-a-learner', async () => await client.memberPromote(memberId, signal));
 }
 
-/** A retried add is recognised by its peer URL (S2). */
+/** Adds a learner unless a member with this peer URL already exists, so retries are safe (invariant S2). */
 async function add(
   client: EtcdClient,
   { peerUrl, voters }: { readonly peerUrl: string; readonly voters: readonly string[] },
@@ -103,7 +103,7 @@ async function add(
   }
 }
 
-async function unless(code: EtcdError['code'], work: () => Promise<void>): Promise<void> {
+async function ignoring(code: EtcdError['code'], work: () => Promise<void>): Promise<void> {
   try {
     await work();
   } catch (error) {

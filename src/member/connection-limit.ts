@@ -2,36 +2,36 @@ import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 
 /**
- * Limits the connections of a server. A new one beyond the limit replaces the one that has been idle longest; if none is
- * idle, the new one is closed.
- * @returns a function that closes all idle connections, and from then on each other one after its response.
+ * Limits the number of connections to a server. At the limit, a new connection evicts the connection that has been idle
+ * longest. If no connection is idle, the new connection is closed.
+ * @returns a shutdown function that closes idle connections immediately and busy connections after their response.
  */
 export function limitConnections(server: Server, connectionsMax: number): () => void {
   let open = 0;
   let isClosing = false;
-  /** In the order in which they became idle. */
-  const silent = new Set<Socket>();
+  /** The idle connections, longest idle first. */
+  const idle = new Set<Socket>();
   server.on('connection', (socket) => {
     open += 1;
     if (open > connectionsMax) {
-      const [longest = socket] = silent;
+      const [longest = socket] = idle;
       longest.destroy();
     }
-    silent.add(socket);
+    idle.add(socket);
     socket.once('close', () => {
       open -= 1;
-      silent.delete(socket);
+      idle.delete(socket);
     });
   });
   server.on('request', ({ socket }, response) => {
-    silent.delete(socket);
+    idle.delete(socket);
     response.once('close', () => {
       if (isClosing) socket.destroySoon();
-      else if (!socket.destroyed) silent.add(socket);
+      else if (!socket.destroyed) idle.add(socket);
     });
   });
   return () => {
     isClosing = true;
-    for (const socket of silent) socket.destroy();
+    for (const socket of idle) socket.destroy();
   };
 }

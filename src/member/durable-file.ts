@@ -2,14 +2,13 @@ import { constants } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** A crash may leave a file with this suffix: a part of the new content. */
+/** The suffix of temporary files. A crash may leave a partially written temporary file behind. */
 export const DRAFT_SUFFIX = '.new';
-/** Readable by the owner alone. */
 const FILE_MODE = 0o600;
 
 /**
- * Writes a file beside its name, syncs it, renames it and syncs its directory. Whoever reads sees the old content
- * or the new, whatever crashes; it is on the disk when this resolves.
+ * Replaces a file atomically by writing a temporary file and renaming it. Readers see either the old or the new
+ * content, even after a crash. The new content is durable when the promise resolves.
  */
 export async function replaceFile(path: string, content: Uint8Array | string): Promise<void> {
   const draft = path + DRAFT_SUFFIX;
@@ -18,7 +17,7 @@ export async function replaceFile(path: string, content: Uint8Array | string): P
   await syncDirectory(dirname(path));
 }
 
-/** The content is on the disk when this resolves; its name may not be before its directory is synced. */
+/** Writes and syncs a file. The caller must also sync the parent directory to make a new file durable. */
 export async function writeSynced(
   path: string,
   flags: 'w' | 'wx' | 'a',
@@ -33,7 +32,7 @@ export async function writeSynced(
   }
 }
 
-/** Names that were made or removed in it are on the disk when this resolves. */
+/** Syncs a directory, so that file creations and deletions in it are durable. */
 export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, constants.O_RDONLY | constants.O_DIRECTORY);
   try {

@@ -18,8 +18,8 @@ const VERSION_MS_MAX = 10_000;
 const LINES_MAX = 20;
 
 /**
- * Asks the etcd program for its version in the way in which it will be run, so setpriv is tested too.
- * Rejects with an {@link EtcdBinaryError} that says what is missing or why this etcd is not run.
+ * Runs `etcd --version` through setpriv, which tests both programs. Rejects with an {@link EtcdBinaryError} if either
+ * program cannot be run or the etcd version is unsupported.
  */
 export async function checkEtcd(
   ports: { readonly processes: Processes; readonly clock: Clock },
@@ -32,7 +32,7 @@ export async function checkEtcd(
 ): Promise<Preflight> {
   const output = await printedVersion(ports, run);
   const version = parseEtcdVersion(output);
-  // A cluster may run a version that no new one is started with: the scheduler decides about that.
+  // Reject only unsupported versions. The scheduler applies the stricter rules for new clusters.
   const { unsupported, warnings } = judgeVersion(version);
   if (unsupported === null) return { version, warnings };
   throw new EtcdBinaryError('refused', unsupported, {
@@ -74,7 +74,7 @@ async function printedVersion(
     code === 127 || code === 126 ? 'not-found' : 'not-run',
     lines[0] ?? `code ${code}`,
     {
-      hint: `Is ${program} an etcd for this machine? PATH is ${env['PATH'] ?? 'empty'}.`,
+      hint: `Check that ${program} is an etcd binary for this platform. PATH is ${env['PATH'] ?? 'empty'}.`,
     },
   );
 }

@@ -5,12 +5,12 @@ import type { Work } from './member-decisions.ts';
 import type { MemberVolume } from './volume.ts';
 
 /**
- * etcd must never outlive its supervisor: a task that Mesos reports as ended would serve on. The kernel ensures it:
- * util-linux's setpriv has SIGKILL sent to it when its parent ends, and then becomes etcd.
+ * etcd must never outlive its supervisor, or it would keep serving after Mesos reports the task as terminated. It is
+ * therefore started through util-linux's setpriv, which makes the kernel send SIGKILL when the parent exits.
  */
 export const SETPRIV = 'setpriv';
 
-/** The arguments with which {@link SETPRIV} becomes `program`. */
+/** Returns the arguments that make {@link SETPRIV} execute `program`. */
 export function setprivArguments(program: string, args: readonly string[]): readonly string[] {
   return ['--pdeathsig', 'KILL', '--', program, ...args];
 }
@@ -19,15 +19,14 @@ export interface EtcdCommandOptions {
   readonly launch: Launch;
   readonly volume: Pick<MemberVolume, 'dataDirectory' | 'logDirectory'>;
   readonly etcdVersion: EtcdStart['version'];
-  /** Addresses to bind, see `listenHosts`. */
   readonly listenHosts: readonly string[];
-  /** The sandbox, absolute. */
+  /** The absolute path of the sandbox. */
   readonly workDirectory: string;
-  /** What of the environment etcd gets, see {@link etcdEnvironment}. */
+  /** The environment variables passed to etcd. See {@link etcdEnvironment}. */
   readonly environment: Readonly<Record<string, string>>;
 }
 
-/** How etcd is started for an order: as the order says until it has served, then so that it can form no cluster. */
+/** Builds etcd's command lines. Once etcd has served, restarts use `laterArgs`, which cannot bootstrap a cluster. */
 export function startPlanOf(
   options: EtcdCommandOptions,
   { identity, mode, initialCluster, unchecked }: Work & { readonly kind: 'start' },
@@ -60,20 +59,20 @@ export function startPlanOf(
   };
 }
 
-/** Marks every etcd of ours in its environment, with its seat as the value. */
+/** An environment variable that is set on every etcd process we start. Its value identifies the seat. */
 export const MEMBER_VARIABLE = 'MEMBER_OF_ETCD_MESOS';
 
 /**
- * The seat and not the slot: a slot's old member serves until its successor votes, and on a machine with several
- * agents both may be there.
+ * Identifies a member by seat rather than by slot. During a replacement, the old and the new member share a slot, and
+ * both can run on the same machine if it hosts several agents.
  */
 export const memberMark = (launch: { readonly cluster: string; readonly seat: string }): string =>
   `${launch.cluster}/${launch.seat}`;
 
-/** What etcd needs of ours: its own variables (`ETCD_NAME` …) would override its arguments, proxies its peers. */
+/** etcd inherits only these variables. Others could override its flags or send peer traffic through a proxy. */
 const PASSED_ON = ['TZ', 'GOMAXPROCS', 'GOGC', 'GOMEMLIMIT', 'ETCD_UNSUPPORTED_ARCH'];
 
-/** Mesos may give a task none; setpriv and a bare name of etcd are looked up in it. */
+/** The PATH used to find setpriv and etcd if Mesos does not set a PATH for the task. */
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 export function etcdEnvironment(

@@ -3,84 +3,84 @@ import type { Clock } from '../base/ports.ts';
 import { type EtcdClient, EtcdError, type EtcdStatus } from '../etcd/port.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../protocol/member-status.ts';
 
-/** One look that was answered. */
+/** The result of one successful poll of etcd. */
 export interface Look {
   readonly status: EtcdStatus;
   readonly members: readonly EtcdMember[];
-  /** A linearizable read had been answered before the status was requested. */
+  /** True if a linearizable read succeeded before the status was requested. */
   readonly confirmed: boolean;
 }
 
 export interface EtcdMonitorOptions {
   readonly clock: Clock;
   readonly client: EtcdClient;
-  /** Called after every look that was answered, before the next. */
+  /** Called after every successful poll. The next poll waits for this callback. */
   readonly onLook: (look: Look) => Promise<void>;
-  /** Called after every look that etcd refused, as it requires a user: it serves all the same. */
+  /** Called when etcd rejects a poll because authentication is enabled. In that case etcd is still serving. */
   readonly onRefused: () => void;
   /** Called when anything about the probe may have changed. */
   readonly onChange: () => void;
 }
 
-/** Pause between looks while something may be about to change, and once nothing does. */
+/** The poll intervals: short while etcd's state is changing, and longer once the state is stable. */
 export const UNSETTLED_MS = 100;
 const SETTLED_MS = 500;
-/** For how long after a change the short pause applies. */
+/** How long the short poll interval is used after a change. */
 const UNSETTLED_FOR_MS = 5_000;
-/** Local evidence needs no other member: an etcd that does not give it in this time is in trouble. */
+/** The timeout for local requests. They do not depend on other members, so a healthy etcd responds quickly. */
 const LOCAL_MS_MAX = 2_000;
-/** The linearizable read hangs without a quorum. */
+/** The timeout for the linearizable read, which hangs if there is no quorum. */
 const CONFIRM_MS_MAX = 1_000;
-/** Between two requests for the cluster version, which changes once in an upgrade. */
+/** The poll interval for the cluster version, which changes only once per upgrade. */
 const VERSION_EVERY_MS = 1_500;
-/** Between two requests for the alarms, where the first was not answered. */
+/** The minimum interval between requests for the alarm list. */
 const ALARMS_EVERY_MS = LOCAL_MS_MAX;
-/** Failed looks in a row until etcd counts as silent. */
+/** The number of consecutive failed polls after which etcd is considered unresponsive. */
 const FAILURES_MAX = 2;
 
-/** What the newest looks have shown. */
-type Seen =
-  /** etcd does not answer, or was not asked yet. */
+/** The state of etcd according to the latest polls. */
+type PollState =
+  /** etcd is not responding, or has not been polled yet. */
   | { readonly kind: 'silent' }
-  /** It answers, and reports nothing without a user. */
+  /** etcd is responding, but rejects unauthenticated status requests. */
   | { readonly kind: 'refused'; readonly failures: number }
   | {
       readonly kind: 'answered';
-      /** Looks since then that were not answered. */
+      /** The number of failed polls since this response. */
       readonly failures: number;
-      /** Monotonic, when it was requested: it may be as old as that. */
+      /** The monotonic time at which the request was sent. The status is no older than this. */
       readonly atMs: number;
       readonly status: EtcdStatus;
       readonly members: readonly EtcdMember[];
     };
-const SILENT: Seen = { kind: 'silent' };
+const SILENT: PollState = { kind: 'silent' };
 
-/** What a quorum has confirmed. */
+/** The result of a successful quorum check. */
 interface Confirmed {
-  /** Monotonic, when it was requested. */
+  /** The monotonic time at which the request was sent. */
   readonly atMs: number;
   readonly needsUser: boolean;
-  /** `null`: they are not reported without a user. */
+  /** `null` if etcd requires authentication to list the members. */
   readonly members: readonly EtcdMember[] | null;
 }
 
-/** The alarms that were active while the status listed these errors. */
+/** The cached alarm list, and the status errors at the time the list was fetched. */
 interface KnownAlarms {
   readonly errors: string;
   readonly alarms: Probe['alarms'];
 }
 const NO_ALARMS: KnownAlarms = { errors: '', alarms: [] };
 
-/** Looks at one run of our own etcd, again and again, over loopback. */
+/** Polls the local etcd over loopback for the lifetime of one etcd process. */
 export class EtcdMonitor {
   readonly #options: EtcdMonitorOptions;
   readonly #isVersionDue: () => boolean;
   readonly #areAlarmsDue: () => boolean;
-  #seen: Seen = SILENT;
+  #seen: PollState = SILENT;
   #changedAtMs: number;
   #pause = new AbortController();
   #confirmed: Confirmed | null = null;
-  /** The linearizable read that is under way. */
+  /** The linearizable read in progress, if any. */
   #confirmation: { isOutdated: boolean } | null = null;
   #clusterVersion: string | null = null;
   #known = NO_ALARMS;
@@ -92,11 +92,11 @@ export class EtcdMonitor {
     this.#changedAtMs = options.clock.monotonicMs();
   }
 
-  /** Until `signal` aborts; never rejects. */
+  /** Polls until `signal` aborts. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', () => this.#pause.abort(), { once: true });
     while (!signal.aborted) {
-      await this.#look(signal);
+      await this.#poll(signal);
       void this.#confirm(signal);
       void this.#readVersion(signal);
       void this.#readAlarms(signal);
@@ -107,7 +107,7 @@ export class EtcdMonitor {
     this.#note(SILENT);
   }
 
-  /** Something was changed: what was confirmed before is outdated, and the next looks follow closely. */
+  /** Call after changing etcd's state. Discards the last quorum check and switches to the short poll interval. */
   noteChange(): void {
     this.#changedAtMs = this.#options.clock.monotonicMs();
     this.#confirmed = null;
@@ -115,7 +115,7 @@ export class EtcdMonitor {
     this.#pause.abort();
   }
 
-  /** `null` while etcd does not answer, or requires a user. */
+  /** Returns `null` if etcd is not responding or requires authentication. */
   probe(): Probe | null {
     if (this.#seen.kind !== 'answered') return null;
     const { atMs, status, members } = this.#seen;
@@ -131,14 +131,13 @@ export class EtcdMonitor {
     };
   }
 
-  /** As {@link MemberStatus} has it. */
   needsUser(): MemberStatus['needsUser'] {
     const needsUser = this.#seen.kind === 'refused' || this.#confirmed?.needsUser === true;
     return needsUser ? { quorum: this.#confirmed !== null } : null;
   }
 
-  /** The next looks follow closely when leadership or membership has changed, or whether etcd answers. */
-  #note(next: Seen): void {
+  /** Records a poll result. Polling speeds up if the leader, the member list or etcd's availability has changed. */
+  #note(next: PollState): void {
     if (shapeOf(next) !== shapeOf(this.#seen)) this.#changedAtMs = this.#options.clock.monotonicMs();
     this.#seen = next;
     if (next.kind !== 'refused' && !hasLeader(next)) this.#confirmed = null;
@@ -149,7 +148,7 @@ export class EtcdMonitor {
     return isFirm && this.#options.clock.monotonicMs() - this.#changedAtMs >= UNSETTLED_FOR_MS;
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #poll(signal: AbortSignal): Promise<void> {
     const { clock, client, onLook, onRefused, onChange } = this.#options;
     const atMs = clock.monotonicMs();
     const confirmed = this.#confirmed !== null;
@@ -170,7 +169,7 @@ export class EtcdMonitor {
     onChange();
   }
 
-  /** Returns whether etcd counts as silent since this failure. */
+  /** Records a failed poll. Returns `true` if this failure caused etcd to be marked as unresponsive. */
   #noteFailure(): boolean {
     if (this.#seen.kind === 'silent') return false;
     const failures = this.#seen.failures + 1;
@@ -178,7 +177,7 @@ export class EtcdMonitor {
     return failures >= FAILURES_MAX;
   }
 
-  /** Asks for a quorum beside the looks, which never wait for it. */
+  /** Checks for a quorum in the background, so that a hanging read never delays the status polls. */
   async #confirm(signal: AbortSignal): Promise<void> {
     const { clock, client, onChange } = this.#options;
     const seen = this.#seen;
@@ -214,8 +213,8 @@ export class EtcdMonitor {
   }
 
   /**
-   * The status lists alarms under `errors`, as text that differs between versions of etcd. The list only tells when to
-   * request the alarms themselves: each request is written to the log of every member.
+   * Fetches the alarms only when the status `errors` change, because each alarm request is written to every member's
+   * log. The alarms are not parsed from `errors`, because that text differs between etcd versions.
    */
   async #readAlarms(signal: AbortSignal): Promise<void> {
     const errors = this.#seen.kind === 'answered' ? this.#seen.status.errors.join('\n') : '';
@@ -226,21 +225,20 @@ export class EtcdMonitor {
       const alarms = await withDeadline(clock, LOCAL_MS_MAX, signal, client.alarms);
       this.#known = { errors, alarms: [...alarms] };
     } catch {
-      // The alarms that were known before are reported until a request is answered.
+      // Keep reporting the cached alarms until a request succeeds.
       return;
     }
     if (!signal.aborted) onChange();
   }
 }
 
-function shapeOf(seen: Seen): string {
+function shapeOf(seen: PollState): string {
   if (seen.kind !== 'answered') return seen.kind;
   const { status, members } = seen;
   return JSON.stringify([status.leaderId, status.isLearner, members]);
 }
 
-/** Whether it is a voter that knows a leader. */
-function hasLeader(seen: Seen): boolean {
+function hasLeader(seen: PollState): boolean {
   return seen.kind === 'answered' && !seen.status.isLearner && seen.status.leaderId !== null;
 }
 
@@ -257,7 +255,7 @@ async function unlessRefused<T>(answer: Promise<T>): Promise<T | null> {
   }
 }
 
-/** Returns `true` at most once in `durationMs`. */
+/** Creates a function that returns `true` at most once per `durationMs`. */
 function onceEvery(clock: Clock, durationMs: number): () => boolean {
   let lastMs = Number.NEGATIVE_INFINITY;
   return () => {

@@ -7,7 +7,7 @@ import { type ExitDecision, judgeExit } from './member-decisions.ts';
 export interface StartPlan {
   readonly command: string;
   readonly args: readonly string[];
-  /** Replaces `args` once etcd has served: a command line that can form no cluster. */
+  /** Used instead of `args` once etcd has served requests. These arguments cannot bootstrap a new cluster. */
   readonly laterArgs: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
@@ -15,20 +15,20 @@ export interface StartPlan {
 export interface LastExit {
   readonly code: number | null;
   readonly signal: string | null;
-  /** What etcd logged about it, or why it could not be started. */
+  /** The etcd log line that explains the exit, or the reason why etcd could not be started. */
   readonly line: string;
 }
 
 export interface EtcdProcessOptions {
   readonly clock: Clock;
   readonly processes: Processes;
-  /** Gets every line of etcd's own log. */
+  /** Called for every etcd log line. */
   readonly onLine: (line: string) => void;
-  /** `ended` aborts when the process has ended. */
+  /** `ended` aborts when the process exits. */
   readonly onStarted: (pid: number, ended: AbortSignal) => void;
-  /** It ended, or could not be started. */
+  /** Called when etcd exits or fails to start. */
   readonly onEnded: (exit: LastExit, decision: ExitDecision) => Promise<void>;
-  /** Asked before every restart. `later`: not now, and it is asked again after a pause; `no`: etcd must stay down. */
+  /** Called before every restart. Return `later` to be called again after a delay, or `no` to leave etcd stopped. */
   readonly mayRestart: () => Promise<'yes' | 'later' | 'no'>;
   readonly onChange: () => void;
 }
@@ -36,20 +36,19 @@ export interface EtcdProcessOptions {
 type State =
   | { readonly kind: 'down' }
   | { readonly kind: 'running'; readonly run: Run; readonly process: RunningProcess }
-  /** It has ended, and is started again after a pause. */
+  /** etcd has exited and will be restarted after a delay. */
   | { readonly kind: 'backing-off' };
 
-/** From a start order to the end of the last run that follows from it. */
+/** The state shared by one start of etcd and all the automatic restarts that follow. */
 interface Session {
   readonly plan: StartPlan;
   stopping: boolean;
   hasServed: boolean;
-  /** Abort it to end the present pause. */
+  /** Abort this controller to skip the current restart delay. */
   pause: AbortController;
   ended: Promise<void>;
 }
 
-/** What is known of one run of the process. */
 interface Run {
   readonly startedAtMs: number;
   servingSinceMs: number | null;
@@ -57,14 +56,14 @@ interface Run {
   saidRemoved: boolean;
 }
 
-/** How long a process may take to vanish after SIGKILL; one that hangs in the kernel may never. */
+/** How long to wait for etcd to exit after SIGKILL. A process that is stuck in the kernel may never exit. */
 const KILL_MS_MAX = 10_000;
-/** Until it is asked again whether etcd may be started. */
-const ASK_AGAIN_MS = 5_000;
-/** An etcd whose log does not say when peers can reach it is assumed to serve them after this long. */
+/** The delay before `mayRestart` is called again after it returned `later`. */
+const RECHECK_MS = 5_000;
+/** If etcd does not log that its peer listener is ready, the listener is assumed to be ready after this time. */
 const PEERS_MS_MAX = 1_500;
 
-/** Keeps one etcd running: starts it, starts it again when it ends (L0), and stops it on request. */
+/** Starts etcd, restarts it whenever it exits, and stops it on request. */
 export class EtcdProcess {
   readonly #options: EtcdProcessOptions;
   #state: State = { kind: 'down' };
@@ -79,27 +78,27 @@ export class EtcdProcess {
   get state(): State['kind'] {
     return this.#state.kind;
   }
-  /** 0 while none runs. */
+  /** The process ID, or 0 if etcd is not running. */
   get pid(): number {
     return this.#state.kind === 'running' ? this.#state.process.pid : 0;
   }
-  /** By itself, since the supervisor started. */
+  /** The number of automatic restarts since the supervisor started. */
   get restarts(): number {
     return this.#restarts;
   }
   get lastExit(): LastExit | null {
     return this.#lastExit;
   }
-  /** Whether its peers can reach it: it said so, or has had {@link PEERS_MS_MAX} to. */
+  /** True once etcd has logged that it accepts peer connections, or has been running for {@link PEERS_MS_MAX}. */
   get servesPeers(): boolean {
     if (this.#state.kind !== 'running') return false;
     const { saidServesPeers, startedAtMs } = this.#state.run;
     return saidServesPeers || this.#options.clock.monotonicMs() - startedAtMs >= PEERS_MS_MAX;
   }
 
-  /** Resolves when the process runs. Rejects with a `ProcessError` when it could not be started; then it is retried. */
+  /** Resolves once etcd is running. If the start fails, rejects with a `ProcessError` but keeps retrying. */
   async start(plan: StartPlan): Promise<void> {
-    assert(this.#session === null, 'etcd is kept running already');
+    assert(this.#session === null, 'etcd has already been started');
     const started = Promise.withResolvers<void>();
     const session: Session = {
       plan,
@@ -117,12 +116,12 @@ export class EtcdProcess {
     await started.promise;
   }
 
-  /** Ends a pause before the next start. No effect otherwise. */
+  /** Skips the current restart delay, if any. */
   retryNow(): void {
     this.#session?.pause.abort();
   }
 
-  /** Sends SIGTERM, and SIGKILL after `graceMs`. Resolves when etcd has ended. */
+  /** Sends SIGTERM, then SIGKILL after `graceMs`. Resolves when etcd has exited. */
   async stop(graceMs: number): Promise<void> {
     const session = this.#session;
     if (session === null) return;
@@ -132,10 +131,10 @@ export class EtcdProcess {
     if (await isFulfilledWithin(this.#options.clock, graceMs, session.ended)) return;
     if (this.#state.kind === 'running') this.#state.process.signal('SIGKILL');
     if (await isFulfilledWithin(this.#options.clock, KILL_MS_MAX, session.ended)) return;
-    throw new Error(`etcd (pid ${this.pid}) did not end after SIGKILL`);
+    throw new Error(`etcd (pid ${this.pid}) did not exit after SIGKILL`);
   }
 
-  /** etcd answers: its supervisor is asked, since the process alone does not show it. */
+  /** Called by the supervisor when etcd responds to a request, which this class cannot detect by itself. */
   noteServing(): void {
     if (this.#session !== null) this.#session.hasServed = true;
     if (this.#state.kind === 'running') {
@@ -173,7 +172,7 @@ export class EtcdProcess {
     }
   }
 
-  /** From the start of the process to its end. Settles `started` when it runs, or could not be started. */
+  /** Runs etcd once and waits for it to exit. Settles `started` as soon as the start has succeeded or failed. */
   async #runOnce(session: Session, run: Run, started: PromiseWithResolvers<void>): Promise<LastExit> {
     const { plan } = session;
     const words = createLastWords();
@@ -190,7 +189,7 @@ export class EtcdProcess {
       const ended = new AbortController();
       this.#options.onStarted(process.pid, ended.signal);
       started.resolve();
-      // A stop that was requested while it was being started had nothing to signal.
+      // If `stop` was called during startup, there was no process to signal yet.
       if (session.stopping) process.signal('SIGTERM');
       const { code, signal } = await process.exit;
       ended.abort();
@@ -216,13 +215,13 @@ export class EtcdProcess {
     if (!session.stopping) await this.#options.clock.sleep(durationMs, session.pause.signal);
   }
 
-  /** Waits for as long as the answer is `later`. */
+  /** Polls the `mayRestart` callback until it returns `yes` or `no`. */
   async #mayRestart(session: Session): Promise<boolean> {
     while (!session.stopping) {
       const answer = await this.#options.mayRestart();
       if (answer !== 'later') return answer === 'yes' && !session.stopping;
       this.#options.onChange();
-      await this.#pauseFor(session, ASK_AGAIN_MS);
+      await this.#pauseFor(session, RECHECK_MS);
     }
     return false;
   }

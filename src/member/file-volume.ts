@@ -13,25 +13,25 @@ import {
 } from './volume.ts';
 import { locateVolume, type VolumeLocation } from './volume-location.ts';
 
-/** Files of a volume have some hundred bytes; a larger one was not written by us. */
+/** Our metadata files are only a few hundred bytes long, so a file above this limit is treated as corrupt. */
 const FILE_BYTES_MAX = 16 * 1024;
 
 const ownerSchema = z.strictObject({
   volumeId: z.string(),
   cluster: z.string(),
   slot: slotName,
-  /** On the volume of the data: the volume of its log. */
+  /** The ID of the matching WAL volume. Set only on a data volume. */
   walVolumeId: z.string().optional(),
-  /** On the volume of a log: the volume of the data. */
+  /** The ID of the matching data volume. Set only on a WAL volume. */
   dataVolumeId: z.string().optional(),
 });
 type StoredOwner = z.infer<typeof ownerSchema>;
 const logSchema = z.strictObject({ attempt: z.number().int().min(1), token: z.string().min(1) });
 
 /**
- * The volume on a file system. Every file is one line of JSON and is replaced atomically, so a crash leaves the old file
- * or the new one, and a reader accepts nothing in between.
- * @param path of the volume as Mesos mounts or links it into the sandbox, absolute.
+ * Implements a member's volume on a file system. Each metadata file holds one line of JSON and is replaced atomically,
+ * so a crash leaves either the old or the new content. Reads reject incomplete files.
+ * @param path the absolute path at which Mesos mounts or links the volume into the sandbox.
  */
 export function createFileVolume(path: string, options: FileVolumeOptions = {}): MemberVolume {
   const { walPath = null, location = null } = options;
@@ -51,7 +51,7 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
   return {
     open: async ({ volumeId, walVolumeId, cluster, slot }) => {
       root = await locateVolume(path, location);
-      // The log's first: from then on the volume of the data says that there must be one.
+      // Claim the WAL volume first, because the data volume's metadata will refer to it.
       if (walPath !== null && walVolumeId !== null) {
         walRoot = await locateVolume(walPath, location);
         await claim(walRoot, { volumeId: walVolumeId, cluster, slot, dataVolumeId: volumeId });
@@ -65,14 +65,14 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
         const identity = await readIdentityOf(epoch);
         if (identity === null) continue;
         if (identity.epoch === epoch) return identity;
-        throw new VolumeError('corrupt', `${identityOf(epoch)} names epoch ${identity.epoch}`);
+        throw new VolumeError('corrupt', `${identityOf(epoch)} refers to epoch ${identity.epoch}`);
       }
       return null;
     },
     createData: async (identity) => {
       const directory = directoryOf(identity.epoch);
       await io(directory, async () => {
-        // The identity is removed first: data without one belongs to nobody, whenever this is interrupted.
+        // Remove the identity file first, so that leftover data is ignored if this operation is interrupted.
         await rm(identityOf(identity.epoch), { force: true });
         if (await exists(directory)) await syncDirectory(directory);
         await createLog(identity);
@@ -101,25 +101,25 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
 }
 
 export interface FileVolumeOptions {
-  /** Of the volume for etcd's log, absolute. Default: it lies with the data. */
+  /** The absolute path of the WAL volume. By default, the WAL is stored in the data directory. */
   readonly walPath?: string;
-  /** Where the volumes must lie. Default: anywhere. */
+  /** Used to validate the location of the volumes. By default, any location is accepted. */
   readonly location?: VolumeLocation;
 }
 
 const logHome = (walRoot: string, epoch: number): string => join(walRoot, `epoch-${epoch}`);
 const logOf = (walRoot: string, epoch: number): string => join(logHome(walRoot, epoch), 'wal');
 
-/** The log counts only if it was made for this data. */
+/** Whether the WAL directory was created for the data with this identity. */
 async function isLogOf(walRoot: string, epoch: number, identity: StoredIdentity | null): Promise<boolean> {
   const mark = await readJson(join(logHome(walRoot, epoch), 'log.json'), logSchema);
   return mark !== null && mark.attempt === identity?.attempt && mark.token === identity.token;
 }
 
 /**
- * etcd's own rule at its start: there is a log if its directory holds a log file. Other files in a data directory are no
- * damage: etcd makes and removes some (`.touch` at each start, `wal.tmp`, `wal.broken.…`, `db.tmp.…`), which a crash
- * leaves behind, and ignores all that it does not know. Whether the log can be read is for etcd to find out.
+ * Uses the same rule as etcd: a WAL exists if the directory contains a `.wal` file. Other files do not indicate
+ * corruption. etcd ignores unknown files, and a crash can leave temporary files behind (`.touch`, `wal.tmp`,
+ * `wal.broken.…`, `db.tmp.…`). Validating the WAL's contents is left to etcd.
  */
 async function holdsLog(directory: string): Promise<boolean> {
   try {
@@ -139,10 +139,10 @@ async function claim(root: string, owner: StoredOwner): Promise<void> {
   const file = join(root, 'volume.json');
   const known = await readJson(file, ownerSchema);
   if (known === null) {
-    const names = (await io(root, async () => await readdir(root))).filter((name) => !mayLieOnBlank(name));
+    const names = (await io(root, async () => await readdir(root))).filter((name) => !isAllowedOnBlank(name));
     if (names.length > 0) {
-      throw new VolumeError('foreign', `the volume holds what is not ours: ${names.slice(0, 5).join(', ')}`, {
-        hint: 'Look at what it is; a volume of this framework is made empty by Mesos.',
+      throw new VolumeError('foreign', `the volume contains unknown files: ${names.slice(0, 5).join(', ')}`, {
+        hint: 'Check where these files came from. A new Mesos volume should be empty.',
       });
     }
     await writeJson(root, 'volume.json', ownerSchema.parse(owner));
@@ -150,17 +150,17 @@ async function claim(root: string, owner: StoredOwner): Promise<void> {
   }
   for (const key of ['volumeId', 'cluster', 'slot', 'walVolumeId', 'dataVolumeId'] as const) {
     if (known[key] !== owner[key]) {
-      const [is, meant] = [known[key] ?? 'none', owner[key] ?? 'none'];
-      throw new VolumeError('foreign', `the volume belongs to ${key} ${is}, not to ${meant}`);
+      const [actual, expected] = [known[key] ?? 'none', owner[key] ?? 'none'];
+      throw new VolumeError('foreign', `the volume belongs to ${key} ${actual}, not to ${expected}`);
     }
   }
 }
 
 /**
- * Names that a blank volume may have at its root: those of file systems and their tools, and our own temporary file, which
- * a crash at the first use may leave.
+ * Whether a file is allowed at the root of an unused volume. This includes file system entries such as `lost+found`,
+ * and our own temporary file, which a crash during initialization can leave behind.
  */
-function mayLieOnBlank(name: string): boolean {
+function isAllowedOnBlank(name: string): boolean {
   return FILE_SYSTEM_NAMES.test(name) || name.endsWith(DRAFT_SUFFIX);
 }
 const FILE_SYSTEM_NAMES =
@@ -196,7 +196,7 @@ async function readJson<T>(file: string, schema: z.ZodType<T>): Promise<T | null
   if (parsed.success) return parsed.data;
   if (parsed.error.issues.every(({ code }) => code === 'unrecognized_keys')) {
     throw new VolumeError('newer', `${file} was written by a later release of etcd-mesos`, {
-      hint: 'Let the member run that release again, or a later one.',
+      hint: 'Run the member with that release or a later one.',
     });
   }
   throw new VolumeError('corrupt', `${file} is malformed: ${z.prettifyError(parsed.error)}`);
@@ -217,7 +217,7 @@ async function exists(path: string): Promise<boolean> {
   }
 }
 
-/** Turns errors of the file system into a {@link VolumeError}. */
+/** Converts file system errors to a {@link VolumeError}. */
 async function io<T>(path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
@@ -226,10 +226,11 @@ async function io<T>(path: string, work: () => Promise<T>): Promise<T> {
     if (hasCode(error, 'ENOSPC', 'EDQUOT')) {
       throw new VolumeError('full', `no space left for ${path}`, {
         cause: error,
-        hint: 'Free space on the agent’s disk, or give members a larger one.',
+        hint: 'Free space on the agent’s disk, or configure a larger disk for members.',
       });
     }
-    if (hasCode(error, 'ENOENT')) throw new VolumeError('missing', `${path} has vanished`, { cause: error });
+    if (hasCode(error, 'ENOENT'))
+      throw new VolumeError('missing', `${path} no longer exists`, { cause: error });
     throw new VolumeError('io', `${path}: ${describeError(error)}`, { cause: error });
   }
 }

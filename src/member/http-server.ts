@@ -13,20 +13,20 @@ import type { Supervisor } from './supervisor.ts';
 export interface MemberServer {
   close(): Promise<void>;
 }
-/** Why a supervisor does not listen. */
+/** The supervisor could not listen on its port. */
 export class MemberServerError extends CodedError<'port-in-use' | 'not-listening'> {}
 
-/** A signed order is below 64 KiB; JSON may double what it escapes. */
+/** A signed order is smaller than 64 KiB, but JSON escaping can double its size. */
 export const BODY_BYTES_MAX = 128 * 1024;
-/** Status requests that wait at a time; one more is answered at once. */
+/** The maximum number of concurrent long polls. Additional status requests get an immediate response. */
 export const WAITING_MAX = 64;
-/** Connections at a time: schedulers, health checks and people looking. */
+/** The maximum number of concurrent connections from schedulers, health checks and operators. */
 const CONNECTIONS_MAX = 256;
-/** How long a request's head and body may take to arrive. */
+/** The timeout for receiving a request's headers and body. */
 const REQUEST_MS_MAX = 10_000;
 const IDLE_MS_MAX = 60_000;
 
-/** Listens on every host, with one handler. Rejects with a {@link MemberServerError}. */
+/** Serves the supervisor API on each of the given hosts. Rejects with a {@link MemberServerError}. */
 export async function listenForSchedulers(options: {
   readonly supervisor: Supervisor;
   readonly hosts: readonly string[];
@@ -47,7 +47,7 @@ export async function listenForSchedulers(options: {
         (request, response) => {
           handle(request, response).catch((error: unknown) => {
             options.log.warn('request failed', { method: request.method, url: request.url, error });
-            answer(response, 500, { error: describeError(error) });
+            respond(response, 500, { error: describeError(error) });
           });
         },
       );
@@ -70,14 +70,14 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
 
   const status = async (request: IncomingMessage, response: ServerResponse, query: URLSearchParams) => {
     const wait = waitOf(query);
-    if ('error' in wait) return answer(response, 400, wait);
-    const understood = understoodOf(query);
-    if (understood === null) {
-      const error = `protocol=${query.get('protocol')} is not a version: a whole number from ${PREVIOUS_PROTOCOL_VERSION}`;
-      return answer(response, 400, { error });
+    if ('error' in wait) return respond(response, 400, wait);
+    const clientProtocol = clientProtocolOf(query);
+    if (clientProtocol === null) {
+      const error = `protocol=${query.get('protocol')} must be an integer of at least ${PREVIOUS_PROTOCOL_VERSION}`;
+      return respond(response, 400, { error });
     }
     if (wait.after === null || waiting >= WAITING_MAX) {
-      return answer(response, 200, inProtocol(supervisor.status(), understood));
+      return respond(response, 200, inProtocol(supervisor.status(), clientProtocol));
     }
     const gone = new AbortController();
     request.once('close', () => gone.abort());
@@ -86,7 +86,7 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
     try {
       const signal = AbortSignal.any([gone.signal, closing]);
       const next = await supervisor.waitStatus(wait.after, wait.waitMs, signal);
-      answer(response, 200, inProtocol(next, understood));
+      respond(response, 200, inProtocol(next, clientProtocol));
     } finally {
       waiting -= 1;
     }
@@ -94,17 +94,18 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
 
   const health = (response: ServerResponse) => {
     const { phase, probe, problem } = supervisor.status();
-    // Local evidence: without a quorum this member may still be healthy itself.
+    // Check only the local etcd, because this member can be healthy even if the cluster has no quorum.
     const serves = phase === 'running' && probe !== null;
-    answer(response, serves ? 200 : 503, { serves, phase, problem });
+    respond(response, serves ? 200 : 503, { serves, phase, problem });
   };
 
   const order = async (request: IncomingMessage, response: ServerResponse) => {
     const { text, isComplete } = await readBody(request as AsyncIterable<Buffer>, BODY_BYTES_MAX);
-    if (!isComplete) return answer(response, 413, { error: `a body has at most ${BODY_BYTES_MAX} bytes` });
+    if (!isComplete)
+      return respond(response, 413, { error: `the body must not exceed ${BODY_BYTES_MAX} bytes` });
     const parsed = signedOrderSchema.safeParse(jsonOf(text));
-    if (!parsed.success) return answer(response, 400, { error: z.prettifyError(parsed.error) });
-    answer(response, 200, await supervisor.order(parsed.data));
+    if (!parsed.success) return respond(response, 400, { error: z.prettifyError(parsed.error) });
+    respond(response, 200, await supervisor.order(parsed.data));
   };
 
   return async (request, response) => {
@@ -115,7 +116,7 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
     if (route === 'GET /v1/health') return health(response);
     if (route === 'POST /v1/orders') return await order(request, response);
     const known = ['/v1/status', '/v1/health', '/v1/orders'].includes(url?.pathname ?? '');
-    answer(response, known ? 405 : 404, { error: `${route} is not served here` });
+    respond(response, known ? 405 : 404, { error: `${route} is not served here` });
   };
 }
 
@@ -125,26 +126,26 @@ function waitOf(query: URLSearchParams): { after: number | null; waitMs: number 
   const waitMs = query.get('waitMs') ?? '0';
   if (!/^\d{1,15}$/.test(after)) return { error: `after=${after} is not a sequence number` };
   if (!/^\d{1,5}$/.test(waitMs) || Number(waitMs) > STATUS_WAIT_MS_MAX) {
-    return { error: `waitMs=${waitMs} is not a number of milliseconds of 0 to ${STATUS_WAIT_MS_MAX}` };
+    return { error: `waitMs=${waitMs} must be an integer from 0 to ${STATUS_WAIT_MS_MAX}` };
   }
   return { after: Number(after), waitMs: Number(waitMs) };
 }
 
-/** The version of the protocol that the client reads; `null`: not a version. */
-function understoodOf(query: URLSearchParams): number | null {
+/** Parses the protocol version that the client supports. Returns `null` if the value is invalid. */
+function clientProtocolOf(query: URLSearchParams): number | null {
   const text = query.get('protocol');
   if (text === null) return PREVIOUS_PROTOCOL_VERSION;
   return /^[1-9]\d{0,5}$/.test(text) ? Number(text) : null;
 }
 
-function answer(response: ServerResponse, status: number, body: unknown): void {
+function respond(response: ServerResponse, status: number, body: unknown): void {
   if (response.headersSent || response.destroyed) return;
   const text = `${JSON.stringify(body)}\n`;
   const headers: Record<string, string | number> = {
     'content-type': 'application/json',
     'content-length': Buffer.byteLength(text),
   };
-  // The rest of the request that was not read would be taken for the next one.
+  // Close the connection, because the unread part of the body would be parsed as the next request.
   if (status === 413) headers['connection'] = 'close';
   response.writeHead(status, headers).end(text);
 }

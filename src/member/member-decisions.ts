@@ -9,8 +9,8 @@ import type { SpaceOrder } from './space-orders.ts';
 import type { StoredIdentity } from './volume.ts';
 
 /**
- * The supervisor's decisions, pure: what an order means for the data on the volume, what an exit of etcd means, what a
- * look at etcd shows about the data. `order-work.ts` and `member-etcd.ts` act on them.
+ * Pure functions that decide how the supervisor handles an order, an etcd exit or a poll result. `order-work.ts` and
+ * `member-etcd.ts` execute these decisions.
  */
 export type DataProblem = NonNullable<MemberStatus['dataProblem']>;
 export type DataState = 'absent' | 'empty' | 'present';
@@ -18,15 +18,14 @@ export type DataState = 'absent' | 'empty' | 'present';
 export interface MemberView {
   readonly slot: string;
   readonly cluster: string;
-  /** Under which its peers know this member. */
   readonly peerUrl: string;
   readonly identity: StoredIdentity | null;
-  /** Of the identity's epoch. */
+  /** The state of the data directory for `identity.epoch`. */
   readonly data: DataState;
-  /** The highest position that was reported to others, as the volume has it. */
+  /** The highest Raft log position that this member has reported, as stored on the volume. */
   readonly floor: LogPosition | null;
   readonly etcd: 'down' | 'running' | 'backing-off';
-  /** Found earlier and not overcome. */
+  /** A previously detected problem that is still unresolved. */
   readonly dataProblem: DataProblem | null;
 }
 
@@ -35,34 +34,33 @@ export interface InitialMember {
   readonly peerUrl: string;
 }
 
-/** What carrying out an order takes. */
 export type Work =
   | { readonly kind: 'nothing'; readonly message: string }
   | {
       readonly kind: 'refuse';
       readonly problem: OrderProblem;
       readonly message: string;
-      /** What the order has shown about the data. */
+      /** A data problem that was detected while checking the order. */
       readonly dataProblem: DataProblem | null;
     }
-  /** Stop etcd if it runs, make an empty directory, then store the identity. */
+  /** Stop etcd if it is running, create an empty data directory, then store the identity. */
   | { readonly kind: 'create-data'; readonly identity: StoredIdentity }
-  /** Store the identity, which says `started`, and only then start etcd. */
+  /** Store the identity with `started` set, and only then start etcd. */
   | {
       readonly kind: 'start';
       readonly identity: StoredIdentity;
       readonly mode: 'bootstrap' | 'join' | 'resume';
       readonly initialCluster: readonly InitialMember[];
-      /** Without the check of its data against its peers', until it ends. */
+      /** Skip etcd's initial check of its data against its peers, for this run only. */
       readonly unchecked: boolean;
     }
-  /** etcd waits for its next start already: start it now. */
+  /** A restart is already scheduled, so skip the delay and start etcd now. */
   | { readonly kind: 'retry-now' }
   | { readonly kind: 'stop'; readonly graceMs: number }
-  /** Have our own etcd do what the order says. */
+  /** Execute the order through the local etcd's API. */
   | (Order & (ClusterOrder | SpaceOrder));
 
-/** What carrying out an accepted order takes on this member. */
+/** Determines the action needed to execute an accepted order on this member. */
 export function workFor(view: MemberView, order: Order): Work {
   switch (order.kind) {
     case 'fence':
@@ -73,7 +71,7 @@ export function workFor(view: MemberView, order: Order): Work {
       return start(view, order);
     case 'stop':
       return view.etcd === 'down'
-        ? { kind: 'nothing', message: 'etcd does not run' }
+        ? { kind: 'nothing', message: 'etcd is not running' }
         : { kind: 'stop', graceMs: order.args.graceMs };
     default:
       return refusalToAsk(view, order) ?? order;
@@ -97,16 +95,18 @@ function prepare(view: MemberView, order: Order & { kind: 'prepare' }): Work {
   if (order.epoch < identity.epoch || order.attempt < identity.attempt) return wrongEpoch(identity);
   if (order.attempt > identity.attempt) {
     if (identity.clusterId === null) return { kind: 'create-data', identity: fresh };
-    // S5: an epoch that has formed is never begun again over its members' data.
-    return refuse('already-started', `epoch ${identity.epoch} has formed, its data is kept`);
+    // Never overwrite the data of a cluster that has already formed (invariant S5).
+    return refuse('already-started', `epoch ${identity.epoch} has already formed, so its data is kept`);
   }
   if (identity.token !== order.args.token) {
-    return refuse('wrong-epoch', 'this attempt was prepared with another cluster token');
+    return refuse('wrong-epoch', 'the data directory was prepared with a different cluster token');
   }
-  if (identity.started) return refuse('already-started', 'etcd was started on this attempt’s data before');
-  if (view.data === 'present') return refuse('not-empty', 'the directory holds an etcd log nobody started');
+  if (identity.started)
+    return refuse('already-started', 'etcd has already been started with this data directory');
+  if (view.data === 'present')
+    return refuse('not-empty', 'the data directory contains an unexpected etcd WAL');
   if (view.data === 'absent') return { kind: 'create-data', identity: fresh };
-  return { kind: 'nothing', message: 'prepared already' };
+  return { kind: 'nothing', message: 'already prepared' };
 }
 
 type StartArgs = (Order & { kind: 'start' })['args'];
@@ -116,17 +116,17 @@ function start(view: MemberView, order: Order & { kind: 'start' }): Work {
   const { args } = order;
   if (identity === null) {
     if (args.mode !== 'resume') return refuse('not-prepared', 'no data directory was prepared');
-    return refuse('data-missing', 'the volume holds no data to resume on', 'data-missing');
+    return refuse('data-missing', 'the volume holds no data to resume from', 'data-missing');
   }
   if (order.epoch !== identity.epoch || order.attempt !== identity.attempt) return wrongEpoch(identity);
   if (identity.removed)
-    return refuse('removed', 'the cluster removed this member: its data is never used again');
+    return refuse('removed', 'this member was removed from the cluster, so its data cannot be reused');
   const foreign = foreignTo(identity, args);
   if (foreign !== null) return refuse('data-foreign', foreign, 'data-foreign');
-  if (view.etcd === 'running') return { kind: 'nothing', message: 'etcd runs already' };
-  // etcd compares a member that never joined with the list in its arguments: a newer order brings a newer list.
-  const joinsAnew = view.etcd === 'backing-off' && args.mode === 'join' && view.data === 'empty';
-  if (view.etcd === 'backing-off' && !joinsAnew && args.unchecked !== true) return { kind: 'retry-now' };
+  if (view.etcd === 'running') return { kind: 'nothing', message: 'etcd is already running' };
+  // A join fails if etcd's arguments contain a stale member list, so restart with the list from the new order.
+  const retriesJoin = view.etcd === 'backing-off' && args.mode === 'join' && view.data === 'empty';
+  if (view.etcd === 'backing-off' && !retriesJoin && args.unchecked !== true) return { kind: 'retry-now' };
   const started: StoredIdentity = {
     ...identity,
     started: true,
@@ -135,7 +135,7 @@ function start(view: MemberView, order: Order & { kind: 'start' }): Work {
   };
   return args.mode === 'resume'
     ? resume(view, identity, started, args)
-    : first(view, joinsAnew ? { ...identity, started: false } : identity, started, args);
+    : first(view, retriesJoin ? { ...identity, started: false } : identity, started, args);
 }
 
 function resume(
@@ -145,43 +145,45 @@ function resume(
   { floor, unchecked }: StartArgs,
 ): Work {
   if (!identity.started) {
-    // A reported position belongs to data that this volume has lost.
+    // If the member has ever reported a log position, then this volume has lost data.
     const lost = floor === null ? null : 'data-missing';
     return refuse('data-missing', 'etcd was never started on this volume’s data', lost);
   }
   if (view.data !== 'present') {
-    return refuse('data-missing', 'etcd was started here before, and its log is not there', 'data-missing');
+    return refuse('data-missing', 'etcd has run here before, but its WAL is missing', 'data-missing');
   }
   if (floor !== null && isBehind(view.floor, floor)) {
-    const known = view.floor === null ? 'nothing' : `term ${view.floor.term}, index ${view.floor.index}`;
-    const message = `the volume knows of ${known}, but term ${floor.term}, index ${floor.index} was reported`;
+    const known = view.floor === null ? 'no position' : `term ${view.floor.term}, index ${view.floor.index}`;
+    const message = `the volume records ${known}, but the member had reached term ${floor.term}, index ${floor.index}`;
     return refuse('data-rolled-back', message, 'data-rolled-back');
   }
   if (view.dataProblem !== null) {
-    return refuse(REFUSAL_OF[view.dataProblem], `the data is unfit: ${view.dataProblem}`);
+    return refuse(REFUSAL_OF[view.dataProblem], `the data is unusable: ${view.dataProblem}`);
   }
-  // Alone in the list and `existing`: should the log vanish, this command line can form no cluster.
+  // List only this member. With cluster state `existing`, etcd cannot bootstrap a new cluster if the WAL is lost.
   const initialCluster = [{ name: view.slot, peerUrl: view.peerUrl }];
   return { kind: 'start', identity: started, mode: 'resume', initialCluster, unchecked: unchecked === true };
 }
 
 function first(view: MemberView, identity: StoredIdentity, started: StoredIdentity, args: StartArgs): Work {
-  if (identity.started) return refuse('already-started', 'etcd was started on this attempt’s data before');
-  if (view.data === 'absent') return refuse('not-prepared', 'the prepared directory is not there');
-  if (view.data === 'present') return refuse('not-empty', 'the directory holds an etcd log nobody started');
+  if (identity.started)
+    return refuse('already-started', 'etcd has already been started with this data directory');
+  if (view.data === 'absent') return refuse('not-prepared', 'the prepared data directory is missing');
+  if (view.data === 'present')
+    return refuse('not-empty', 'the data directory contains an unexpected etcd WAL');
   const own = args.initialCluster.find((member) => member.name === view.slot);
   if (own?.peerUrl !== view.peerUrl) {
-    const named = own === undefined ? 'nothing' : own.peerUrl;
+    const named = own === undefined ? 'no URL' : own.peerUrl;
     return refuse(
       'malformed',
-      `the initial cluster names ${named} for ${view.slot}, it is at ${view.peerUrl}`,
+      `the initial cluster lists ${named} for ${view.slot}, but the member's peer URL is ${view.peerUrl}`,
     );
   }
   const { mode, initialCluster } = args;
   return { kind: 'start', identity: started, mode, initialCluster, unchecked: false };
 }
 
-/** Why an order is refused on such data. */
+/** Maps each data problem to the error code used to reject an order. */
 export const REFUSAL_OF: Readonly<Record<DataProblem, OrderProblem>> = {
   'data-missing': 'data-missing',
   'data-foreign': 'data-foreign',
@@ -190,10 +192,11 @@ export const REFUSAL_OF: Readonly<Record<DataProblem, OrderProblem>> = {
   corrupt: 'volume-error',
 };
 
-/** `null`: etcd runs here, on the data that the order is meant for. */
+/** Returns a rejection unless etcd is running and its data matches the order's epoch and attempt. */
 function refusalToAsk(view: MemberView, order: Order): Work | null {
   const { identity } = view;
-  if (identity === null || view.etcd !== 'running') return refuse('not-running', 'etcd does not run here');
+  if (identity === null || view.etcd !== 'running')
+    return refuse('not-running', 'etcd is not running on this member');
   return order.epoch === identity.epoch && order.attempt === identity.attempt ? null : wrongEpoch(identity);
 }
 
@@ -216,16 +219,16 @@ function refuse(problem: OrderProblem, message: string, dataProblem: DataProblem
 }
 
 /**
- * S4: whether a position lies before one that was reported. Terms and commit indexes of one member never fall, so either
- * being lower is proof. This detects a volume that was restored from an older copy, since the floor is stored on the
- * volume before it is reported. {@link judgeLook} detects a log that was cut under a newer floor file.
+ * Whether a log position is behind a previously reported position (invariant S4). A member's term and commit index
+ * never decrease, and a position is always stored before it is reported. A lower value therefore proves that the volume
+ * was restored from an old copy. {@link judgeLook} detects the case in which only the WAL was truncated.
  */
 export function isBehind(known: LogPosition | null, reported: LogPosition): boolean {
   if (known === null) return true;
   return compareUint64(known.term, reported.term) < 0 || compareUint64(known.index, reported.index) < 0;
 }
 
-/** The higher term and the higher index of both. */
+/** Combines two positions by taking the higher term and the higher index. */
 export function raiseFloor(floor: LogPosition | null, seen: LogPosition): LogPosition {
   if (floor === null) return seen;
   return {
@@ -234,7 +237,7 @@ export function raiseFloor(floor: LogPosition | null, seen: LogPosition): LogPos
   };
 }
 
-/** What is wrong with the data that a supervisor finds on its volume. */
+/** Checks the data on the volume. Returns `null` if there is no problem. */
 export function judgeData(
   view: Pick<MemberView, 'cluster' | 'slot' | 'identity' | 'data'>,
 ): DataProblem | null {
@@ -254,50 +257,50 @@ export function phaseOf(view: MemberView, volumeProblem: boolean): SupervisorPha
   return identity.started ? 'stopped' : 'prepared';
 }
 
-/** The first restart follows at once, then these pauses double. */
+/** Bounds of the exponential restart backoff. The first restart happens immediately. */
 const RESTART_FIRST_MS = 250;
 const RESTART_MAX_MS = 30_000;
-/** An etcd that has served this long is healthy: its next end counts as the first. */
-const SOUND_MS = 60_000;
+/** The restart backoff is reset once etcd has been serving for this long. */
+const STABLE_MS = 60_000;
 
 export type ExitDecision =
   | { readonly kind: 'removed' }
   | { readonly kind: 'down' }
   | { readonly kind: 'restart'; readonly afterMs: number; readonly failures: number };
 
-/** What to do when etcd has ended (L0). */
+/** Decides whether to restart etcd after it has exited. */
 export function judgeExit(seen: {
   readonly exit: ProcessExit;
-  /** Its log says that the cluster removed it. */
+  /** True if etcd logged that this member was removed from the cluster. */
   readonly saidRemoved: boolean;
-  /** It was requested. */
+  /** True if the supervisor asked etcd to stop. */
   readonly stopping: boolean;
-  /** Milliseconds for which it had served without a break. */
+  /** How long etcd had been serving before it exited. */
   readonly servedMs: number;
-  /** Ends in a row before this one. */
+  /** The number of consecutive failures before this exit. */
   readonly failures: number;
 }): ExitDecision {
-  // etcd exits with 0 only when it was removed: after SIGTERM it sends itself the signal again and ends by that.
+  // etcd exits with code 0 only if the member was removed. On SIGTERM, etcd re-raises the signal instead.
   if (seen.exit.code === 0 || seen.saidRemoved) return { kind: 'removed' };
   if (seen.stopping) return { kind: 'down' };
-  const failures = seen.servedMs >= SOUND_MS ? 0 : seen.failures;
+  const failures = seen.servedMs >= STABLE_MS ? 0 : seen.failures;
   const afterMs = backoffMs(failures, RESTART_FIRST_MS, RESTART_MAX_MS);
   return { kind: 'restart', afterMs, failures: failures + 1 };
 }
 
 export type LookVerdict =
   | { readonly kind: 'fine' }
-  /** etcd reports its ids for the first time: store them. */
+  /** etcd reported its cluster ID and member ID for the first time. The caller must store them. */
   | { readonly kind: 'learned'; readonly identity: StoredIdentity }
-  /** It belongs to another cluster: stop it, as it must not serve at this address. */
+  /** etcd belongs to another cluster and must be stopped, so that it does not serve at this address. */
   | { readonly kind: 'foreign'; readonly message: string }
-  /** It serves, and its cluster has lost what was reported before. */
+  /** etcd is serving, but the cluster has lost log entries that were reported earlier. */
   | { readonly kind: 'rolled-back'; readonly message: string };
 
 /**
- * What a look at our own etcd shows about its data.
- * @param look.confirmed a linearizable read was answered before: its log has caught up, so a position below the floor is
- *   no lag.
+ * Checks a poll result from the local etcd against the stored identity and log position.
+ * @param look.confirmed true if a linearizable read has succeeded, which rules out replication lag as the cause of a
+ * low log position.
  */
 export function judgeLook(
   view: MemberView,
@@ -312,21 +315,23 @@ export function judgeLook(
   if (identity === null) return { kind: 'fine' };
   for (const key of ['clusterId', 'memberId'] as const) {
     if (identity[key] !== null && identity[key] !== status[key]) {
-      return { kind: 'foreign', message: `etcd says ${key} ${status[key]}, its data is of ${identity[key]}` };
+      return { kind: 'foreign', message: `etcd reports ${key} ${status[key]}, expected ${identity[key]}` };
     }
   }
   if (identity.clusterId === null || identity.memberId === null) {
-    // Another etcd may hold the port while ours fails to bind it.
+    // The response may come from an unrelated etcd process that is using our port.
     const own = look.members.find((member) => member.id === status.memberId);
     if (own?.peerUrls.includes(view.peerUrl) === false) return { kind: 'fine' };
-    // The ids follow from the arguments alone: only a quorum's answer shows that the cluster has formed (S5).
+    // etcd derives the IDs from its flags, so only a quorum read proves that the cluster has formed (invariant S5).
     if (identity.clusterId === null && !look.confirmed) return { kind: 'fine' };
     const { clusterId, memberId } = status;
     return { kind: 'learned', identity: { ...identity, clusterId, memberId } };
   }
   const position = { term: status.raftTerm, index: status.raftIndex };
   if (look.confirmed && floor !== null && isBehind(position, floor)) {
-    const message = `term ${position.term}, index ${position.index} is below the reported ${floor.term}, ${floor.index}`;
+    const message =
+      `term ${position.term}, index ${position.index} is behind the previously reported ` +
+      `term ${floor.term}, index ${floor.index}`;
     return { kind: 'rolled-back', message };
   }
   return { kind: 'fine' };

@@ -16,29 +16,29 @@ export interface MemberEtcdOptions extends EtcdCommandOptions {
   readonly clock: Clock;
   readonly processes: Processes;
   readonly orphans: Orphans;
-  /** A client of the etcd at that URL; closed by the supervisor. */
+  /** Creates an etcd client for the given URL. The supervisor closes the client. */
   readonly etcd: (url: string) => EtcdClient | Promise<EtcdClient>;
   readonly log: Logger;
-  /** Gets every line that etcd writes. */
+  /** Called for every etcd log line. */
   readonly etcdLog: (line: string) => void;
   readonly etcdVersion: EtcdVersion;
 }
 
-/** How long etcd gets to end when a new directory takes its place, and when the task is killed. */
+/** The grace period for stopping etcd when its data directory is replaced or the task is killed. */
 const STOP_GRACE_MS = 8_000;
-/** A volume that could not be read is read again after this. */
+/** The delay before retrying an unreadable volume. */
 export const VOLUME_RETRY_MS = 5_000;
 
 const NEVER = new AbortController().signal;
 
-/** This member's etcd: its process, its ports, what it reports, and what that means for its data. */
+/** Manages this member's etcd process, watches its ports, and checks its status against the volume. */
 export class MemberEtcd {
   readonly process: EtcdProcess;
   readonly #options: MemberEtcdOptions;
   readonly #volume: VolumeState;
   readonly #onChange: () => void;
   #running: { readonly monitor: EtcdMonitor; readonly client: EtcdClient } | null = null;
-  /** How etcd ended last, until it serves again. */
+  /** Describes etcd's last exit. Cleared once etcd is serving again. */
   #exitTrouble: string | null = null;
   #portHolders: readonly PortHolder[] = [];
   #isClosing = false;
@@ -62,7 +62,6 @@ export class MemberEtcd {
     });
   }
 
-  /** What the decisions about it need. */
   view(): MemberView {
     const { launch } = this.#options;
     return {
@@ -89,17 +88,17 @@ export class MemberEtcd {
     };
   }
 
-  /** Why it does not serve, for people. */
+  /** Returns a human-readable reason why etcd is not serving. */
   problem(): string | null {
     return this.#portTrouble() ?? this.#exitTrouble;
   }
 
-  /** From then on it is not started any more. */
+  /** True once the supervisor is shutting down and will no longer start etcd. */
   get isClosing(): boolean {
     return this.#isClosing;
   }
 
-  /** Kills what an earlier supervisor of this member left running. Rejects with an `OrphanError` if that does not end. */
+  /** Kills processes left behind by a previous supervisor. Rejects with an `OrphanError` if they do not exit. */
   async sweep(signal: AbortSignal): Promise<void> {
     const { orphans, log } = this.#options;
     const { killed, foreign } = await orphans.sweep(signal);
@@ -114,8 +113,8 @@ export class MemberEtcd {
     const taken = this.#portTrouble();
     if (taken !== null) throw new ProcessError('start-failed', taken);
     await this.#volume.storeIdentity(work.identity);
-    if (this.#isClosing) throw new ProcessError('start-failed', 'the supervisor is ending');
-    // It may be waiting for its next start with the arguments of an earlier order.
+    if (this.#isClosing) throw new ProcessError('start-failed', 'the supervisor is shutting down');
+    // Cancel any pending restart, which would use the arguments from an earlier order.
     await this.process.stop(STOP_GRACE_MS);
     await this.process.start(startPlanOf(this.#options, work));
   }
@@ -125,14 +124,14 @@ export class MemberEtcd {
     await this.process.stop(STOP_GRACE_MS);
   }
 
-  /** Stops it and makes an empty data directory. Rejects with a `VolumeError`. */
+  /** Stops etcd and creates an empty data directory. Rejects with a `VolumeError`. */
   async replaceData(identity: StoredIdentity): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);
     await this.#volume.createData(identity);
     this.#exitTrouble = null;
   }
 
-  /** Lets `work` use a client, and looks at etcd closely afterwards. `null`: etcd does not run. */
+  /** Runs `work` with an etcd client, then polls etcd more often for a while. Returns `null` if etcd is not running. */
   async use<T>(work: (client: EtcdClient) => Promise<T>): Promise<T | null> {
     if (this.#running === null) return null;
     const { client, monitor } = this.#running;
@@ -164,7 +163,7 @@ export class MemberEtcd {
     if (this.#running === running) this.#running = null;
   }
 
-  /** Notes the log as soon as etcd has written one, long before it serves. What fails is retried. */
+  /** Polls the volume until etcd has created its WAL, which happens well before etcd serves. Retries on errors. */
   async #awaitLog(ended: AbortSignal): Promise<void> {
     while (!ended.aborted) {
       await this.#volume.readData();
@@ -192,7 +191,7 @@ export class MemberEtcd {
         break;
       case 'foreign':
         this.#endForeign(verdict.message).catch((error: unknown) =>
-          this.#options.log.error('etcd not ended', { error }),
+          this.#options.log.error('failed to stop etcd', { error }),
         );
         return;
       case 'fine':
@@ -203,8 +202,8 @@ export class MemberEtcd {
   }
 
   /**
-   * Ends an etcd that answers for another cluster. If another process still listens at our port then, the answer came
-   * from that one, as ours could not listen: it says nothing of our data.
+   * Stops etcd after a response showed the wrong cluster or member ID. If our port is still in use afterwards, the
+   * response came from an unrelated process, so our data is not marked as foreign.
    */
   async #endForeign(message: string): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);
@@ -214,20 +213,18 @@ export class MemberEtcd {
   }
 
   async #noteEnd({ code, signal, line }: LastExit, decision: ExitDecision): Promise<void> {
-    this.#options.log.warn('etcd ended', { code, signal, line, next: decision.kind });
+    this.#options.log.warn('etcd exited', { code, signal, line, next: decision.kind });
     await this.#volume.readData();
     if (decision.kind === 'removed') await this.#volume.markRemoved();
     if (decision.kind !== 'restart') return;
-    const how = code === null ? `by ${signal ?? 'no signal'}` : `with code ${code}`;
-    const full = saysDiskFull(line)
-      ? 'the disk under its volume is full: free space there, or give it a larger one; '
-      : '';
-    this.#exitTrouble = `${full}etcd ended ${how}: ${line}`;
+    const how = code === null ? `with ${signal ?? 'no signal'}` : `with code ${code}`;
+    const full = saysDiskFull(line) ? 'the volume’s disk is full (free up space or use a larger disk); ' : '';
+    this.#exitTrouble = `${full}etcd exited ${how}: ${line}`;
   }
 
   /**
-   * The log that was there must still be there. While the volume cannot be read etcd is not started: it would take an
-   * unreadable log for none.
+   * Prevents a restart if the WAL has disappeared. Postpones the restart while the volume is unreadable, because etcd
+   * would treat an unreadable WAL as missing.
    */
   async #mayRestart(): Promise<'yes' | 'later' | 'no'> {
     await this.#volume.readData();
@@ -239,7 +236,7 @@ export class MemberEtcd {
       return 'no';
     }
     if (this.process.lastExit?.line.includes('address already in use') === true) {
-      // To report who has taken the port.
+      // Find out which process is using the port, so that the status can report it.
       await this.sweep(NEVER).catch((error: unknown) => this.#options.log.error('sweep failed', { error }));
     }
     return 'yes';

@@ -1,15 +1,15 @@
 import type { Order, OrderProblem, Receipt } from '../protocol/orders.ts';
 import type { Fence } from './volume.ts';
 
-/** What an order that arrives is checked against. */
+/** The supervisor state that an incoming order is validated against. */
 export interface OrderContext {
   readonly cluster: string;
   readonly task: string;
-  /** The highest (epoch, generation) whose order was accepted; `null` before the first. */
+  /** The highest (epoch, generation) of any accepted order, or `null` if no order has been accepted yet. */
   readonly fence: Fence | null;
   /**
-   * The highest counter seen under the present fence. It is kept in memory only: the next supervisor is another task,
-   * which rejects the orders for this one.
+   * The highest order counter seen for the current epoch and generation. The counter is not persisted, because a
+   * relaunched supervisor has a new task ID and rejects orders for the old task.
    */
   readonly counter: number;
   readonly remembered: ReadonlyMap<string, RememberedOrder>;
@@ -20,40 +20,39 @@ export interface RememberedOrder {
 }
 
 export type OrderCheck =
-  /** It was carried out before, or is rejected. */
+  /** The order was already executed, or is rejected. */
   | { readonly kind: 'answer'; readonly receipt: Receipt }
-  /** It is carried out once `fence` is stored. */
+  /** The order may be executed once `fence` is stored. */
   | { readonly kind: 'accept'; readonly fence: Fence };
 
 /**
- * Whether an order with a valid signature may be carried out. The sequence of the checks matters: first whom it is for,
- * then whether it was answered before, then whether its sender is still the leader.
+ * Decides whether a correctly signed order may be executed. The checks must run in this sequence: the order is
+ * addressed to this task, it is not a duplicate, and its sender is still the active scheduler.
  */
 export function checkOrder(state: OrderContext, order: Order): OrderCheck {
   if (order.cluster !== state.cluster) {
     return refuse(order, 'wrong-cluster', `this member belongs to cluster ${state.cluster}`);
   }
   if (order.task !== state.task) {
-    return refuse(order, 'wrong-task', `this is task ${state.task}, the order is for ${order.task}`);
+    return refuse(order, 'wrong-task', `this is task ${state.task}, but the order is for ${order.task}`);
   }
   const fence = { epoch: order.epoch, generation: order.generation };
   const comparison = state.fence === null ? 1 : compareFences(fence, state.fence);
   const before = state.remembered.get(order.id);
-  // A repeated order gets the same answer. One that failed is tried again if it comes with a higher counter.
+  // A duplicate order gets the cached receipt. A failed order is retried if it is resent with a higher counter.
   if (before !== undefined && (before.counter === order.counter || before.receipt.outcome === 'done')) {
     return { kind: 'answer', receipt: before.receipt };
   }
   if (comparison < 0) {
     const { epoch, generation } = state.fence as Fence;
-    return refuse(order, 'stale-generation', `orders of epoch ${epoch}, generation ${generation} were taken`);
+    return refuse(order, 'stale-generation', `superseded by epoch ${epoch}, generation ${generation}`);
   }
   if (comparison === 0 && order.counter <= state.counter) {
-    return refuse(order, 'replayed', `counter ${state.counter} was seen already`);
+    return refuse(order, 'replayed', `the order counter must be greater than ${state.counter}`);
   }
   return { kind: 'accept', fence };
 }
 
-/** Less than, equal to or greater than 0: by epoch, then by generation. */
 export function compareFences(left: Fence, right: Fence): number {
   return left.epoch - right.epoch || left.generation - right.generation;
 }

@@ -14,11 +14,11 @@ import {
   receiptOf,
 } from './order-check.ts';
 
-/** Orders that arrive are checked, carried out one at a time in the order of their arrival, and answered. */
+/** Validates incoming orders and executes them one at a time, first in, first out. */
 export interface OrderQueue {
-  /** Never rejects for anything that an order can hold. */
+  /** An invalid order results in an error receipt, never in a rejected promise. */
   take(signed: SignedOrder): Promise<Receipt>;
-  /** Runs something else between two orders. */
+  /** Queues `work` so that it never runs concurrently with an order. */
   between(work: () => Promise<void>): Promise<void>;
 }
 
@@ -32,18 +32,17 @@ export interface OrderQueueOptions {
   readonly carryOut: (order: Order, fence: (OrderCheck & { kind: 'accept' })['fence']) => Promise<Receipt>;
 }
 
-/** Receipts that are remembered, so that an order that is sent twice is answered twice and carried out once. */
+/** The number of cached receipts. A duplicate order gets its cached receipt and is not executed again. */
 const RECEIPTS_MAX = 64;
-/** Orders that wait for their turn. */
 const ORDERS_WAITING_MAX = 16;
-/** An order is answered in this time; its own limits (a stop's grace, a call to etcd) are shorter. */
+/** The overall timeout for an order. It exceeds all specific limits, such as grace periods and etcd timeouts. */
 const ORDER_MS_MAX = 630_000;
 
 export function createOrderQueue(options: OrderQueueOptions): OrderQueue {
   const { clock, cluster, task } = options;
-  const inTurn = createWorkQueue();
+  const enqueue = createWorkQueue();
   const remembered = new Map<string, RememberedOrder>();
-  const underWay = new Map<string, Promise<Receipt>>();
+  const inFlight = new Map<string, Promise<Receipt>>();
   let counter = 0;
   let waiting = 0;
 
@@ -52,7 +51,7 @@ export function createOrderQueue(options: OrderQueueOptions): OrderQueue {
     const check = checkOrder({ cluster, task, fence, counter, remembered }, order);
     if (check.kind === 'answer') return check.receipt;
     const receipt = await options.carryOut(order, check.fence);
-    // Where the fence could not be stored the counter does not count either.
+    // Advance the counter only if the order's epoch and generation were stored successfully.
     if (options.fence()?.generation === order.generation && options.fence()?.epoch === order.epoch) {
       counter = order.counter;
       remember(order, receipt);
@@ -67,27 +66,27 @@ export function createOrderQueue(options: OrderQueueOptions): OrderQueue {
   };
 
   return {
-    between: inTurn,
+    between: enqueue,
     async take(signed) {
       const opened = openOrder(signed, options.schedulerKey);
       if ('problem' in opened) return receiptOf('', 'refused', opened.problem, opened.message);
       const { order } = opened;
       const key = `${order.id} ${order.counter}`;
-      const same = underWay.get(key);
+      const same = inFlight.get(key);
       if (same !== undefined) return await same;
       if (waiting >= ORDERS_WAITING_MAX) {
-        return receiptOf(order.id, 'failed', 'timeout', `${waiting} orders wait already`);
+        return receiptOf(order.id, 'failed', 'timeout', `${waiting} orders are already queued`);
       }
       waiting += 1;
-      const work = inTurn(async () => await handle(order)).finally(() => {
+      const work = enqueue(async () => await handle(order)).finally(() => {
         waiting -= 1;
-        underWay.delete(key);
+        inFlight.delete(key);
       });
-      // It is answered in time; the next order still waits until this one has ended.
+      // On timeout the caller gets a receipt, but the queue stays blocked until the work has finished.
       const receipt = withDeadline(clock, ORDER_MS_MAX, new AbortController().signal, () => work).catch(
         (error: unknown) => receiptOf(order.id, 'failed', 'timeout', describeError(error)),
       );
-      underWay.set(key, receipt);
+      inFlight.set(key, receipt);
       return await receipt;
     },
   };

@@ -21,7 +21,7 @@ export interface OrderWorkOptions {
   readonly onChange: () => void;
 }
 
-/** Carries out orders that were accepted, and knows what the status reports of them. */
+/** Executes accepted orders and tracks their progress for the member status. */
 export class OrderWork {
   readonly #options: OrderWorkOptions;
   #busy: MemberStatus['busy'] = null;
@@ -35,7 +35,7 @@ export class OrderWork {
     return { busy: this.#busy, space: this.#space };
   }
 
-  /** Stores `fence` first. Never rejects. */
+  /** Stores `fence`, then executes the order. Never rejects. */
   async carryOut(order: Order, fence: Fence): Promise<Receipt> {
     const { log, volume, onChange } = this.#options;
     const about = { order: order.kind, id: order.id };
@@ -54,7 +54,8 @@ export class OrderWork {
 
   async #carryOut(order: Order, fence: Fence): Promise<Receipt> {
     const { volume, etcd } = this.#options;
-    if (etcd.isClosing) return receiptOf(order.id, 'failed', 'not-running', 'the supervisor is ending');
+    if (etcd.isClosing)
+      return receiptOf(order.id, 'failed', 'not-running', 'the supervisor is shutting down');
     if (volume.known.trouble !== null) await volume.open();
     const { trouble, fence: known } = volume.known;
     if (trouble !== null) {
@@ -79,13 +80,13 @@ export class OrderWork {
         return done(`prepared epoch ${order.epoch}, attempt ${order.attempt}`);
       case 'start':
         await etcd.start(work);
-        return done('etcd runs');
+        return done('etcd is running');
       case 'retry-now':
         etcd.process.retryNow();
-        return done('etcd is being started again');
+        return done('etcd is restarting');
       case 'stop':
         await etcd.process.stop(work.graceMs);
-        return done('etcd has ended');
+        return done('etcd has stopped');
       case 'member-add':
       case 'member-remove':
       case 'member-promote':
@@ -100,7 +101,7 @@ export class OrderWork {
       case 'hash-kv':
       case 'measure-space':
         if (work.kind === 'defragment' && work.args.run === this.#space.defragmented) {
-          return done('this run was done before');
+          return done('this defragmentation has already completed');
         }
         return await this.#workOnSpace(work);
     }
@@ -118,11 +119,11 @@ export class OrderWork {
     return receipt;
   }
 
-  /** Never rejects: the receipt has what `question` resolves with, or why it has failed. */
+  /** Runs `request` against etcd and returns a receipt with the result or the error. Never rejects. */
   async #askEtcd(
     order: Order,
     limitMs: number,
-    question: (client: EtcdClient, signal: AbortSignal) => Promise<Partial<Receipt>>,
+    request: (client: EtcdClient, signal: AbortSignal) => Promise<Partial<Receipt>>,
   ): Promise<Receipt> {
     const { clock, etcd } = this.#options;
     const failed = (problem: OrderProblem, message: string) =>
@@ -133,16 +134,16 @@ export class OrderWork {
           clock,
           limitMs,
           new AbortController().signal,
-          async (signal) => await question(client, signal),
+          async (signal) => await request(client, signal),
         );
         return { ...receiptOf(order.id, 'done', null, `${order.kind} done`), ...answer };
       } catch (error) {
         if (error instanceof VotersError) return failed('membership-changed', error.message);
         if (error instanceof EtcdError) return failed(PROBLEMS[error.code] ?? 'etcd-error', error.message);
-        return failed('timeout', `${order.kind}: no answer in ${limitMs} ms`);
+        return failed('timeout', `${order.kind}: no response within ${limitMs} ms`);
       }
     });
-    return receipt ?? failed('not-running', 'etcd does not answer yet');
+    return receipt ?? failed('not-running', 'etcd is not responding yet');
   }
 }
 

@@ -1,16 +1,16 @@
 import { CodedError } from '../base/errors.ts';
 
-/** Finding and ending what an earlier supervisor of this member left running. */
+/** Finds and kills processes left behind by a previous supervisor of this member. */
 export interface Orphans {
   /**
-   * Kills every process of ours that still holds this member's volume or ports, its old supervisors first, and waits for
-   * their end. Other processes are reported and not touched. Rejects with an {@link OrphanError} when one does not end.
+   * Kills this member's leftover supervisors, then its leftover etcd processes, and waits for them to exit. Unrelated
+   * processes that use our ports are only reported. Rejects with an {@link OrphanError} if a process does not exit.
    */
   sweep(signal: AbortSignal): Promise<SweepReport>;
 }
 export interface SweepReport {
   readonly killed: readonly FoundProcess[];
-  /** Other processes that hold a port of ours. */
+  /** Unrelated processes that are using one of our ports. */
   readonly foreign: readonly PortHolder[];
 }
 export interface FoundProcess {
@@ -19,11 +19,11 @@ export interface FoundProcess {
 }
 export interface PortHolder {
   readonly port: number;
-  /** `null`: unknown, as of another user's process. */
+  /** `null` if the process cannot be identified, for example because it belongs to another user. */
   readonly process: FoundProcess | null;
 }
 
-/** A process of an earlier supervisor holds what this one needs. */
+/** Processes left behind by a previous supervisor could not be cleaned up. */
 export class OrphanError extends CodedError<'still-alive' | 'unsupported'> {}
 
 export function describeHolder(holder: PortHolder): string {

@@ -10,32 +10,32 @@ export interface ProcOrphansOptions {
   readonly clock: Clock;
   readonly cluster: string;
   readonly seat: string;
-  /** Of this member, absolute. */
+  /** The absolute path of this member's volume. */
   readonly volumePath: string;
   readonly ports: readonly number[];
-  /** This process: it and its ancestors are never touched. */
+  /** The supervisor's own PID. This process and its ancestors are never killed. */
   readonly ownPid: number;
   readonly kill: (pid: number, signal: 'SIGKILL') => void;
 }
 
-/** How long the killed may take to vanish; one that hangs in the kernel may never. */
-const VANISH_MS_MAX = 10_000;
-const VANISH_POLL_MS = 10;
-/** TCP_LISTEN of the kernel's tables. */
+/** How long to wait for killed processes to exit. A process that is stuck in the kernel may never exit. */
+const EXIT_MS_MAX = 10_000;
+const EXIT_POLL_MS = 10;
+/** The TCP_LISTEN state as shown in `/proc/net/tcp`. */
 const LISTENING = '0A';
 
-/** {@link Orphans} by the proc file system: what this user may see of the processes of this machine. */
+/** Implements {@link Orphans} using `/proc`. Only processes that are visible to the current user are found. */
 export function createProcOrphans(options: ProcOrphansOptions): Orphans {
   return {
     async sweep(signal) {
       let processes = readProcesses(options);
       const killed: FoundProcess[] = [];
-      // Supervisors first: they would start their etcd again, and may have done so since the processes were read.
+      // Kill supervisors first so that they cannot restart etcd. Then rescan, in case they have just started an etcd.
       for (const kind of ['supervisor', 'etcd'] as const) {
         if (killed.length > 0) processes = readProcesses(options);
         const found = processes.filter((process) => process.kind === kind);
-        for (const process of found) end(process, options);
-        await vanished(found, options.clock, signal);
+        for (const process of found) killProcess(process, options);
+        await waitForExit(found, options.clock, signal);
         killed.push(...found.map(({ pid, command }) => ({ pid, command })));
       }
       return { killed, foreign: portHolders(options) };
@@ -43,23 +43,23 @@ export function createProcOrphans(options: ProcOrphansOptions): Orphans {
   };
 }
 
-interface Seen extends FoundProcess {
+interface ProcessInfo extends FoundProcess {
   readonly kind: 'supervisor' | 'etcd' | 'other';
-  /** Identifies the process together with its id, which may be used again. */
+  /** The process start time, which is used to detect PID reuse. */
   readonly startTicks: number;
 }
 
-function readProcesses(options: ProcOrphansOptions): readonly Seen[] {
+function readProcesses(options: ProcOrphansOptions): readonly ProcessInfo[] {
   const untouched = ancestorsOf(options.ownPid);
   return pids()
     .filter((pid) => !untouched.has(pid))
     .flatMap((pid) => {
-      const seen = attempt(() => see(pid, options));
+      const seen = attempt(() => inspect(pid, options));
       return seen === null ? [] : [seen];
     });
 }
 
-function see(pid: number, options: ProcOrphansOptions): Seen {
+function inspect(pid: number, options: ProcOrphansOptions): ProcessInfo {
   const { startTicks } = statOf(pid);
   const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8')
     .split('\0')
@@ -68,7 +68,7 @@ function see(pid: number, options: ProcOrphansOptions): Seen {
   return { pid, command, startTicks, kind: kindOf(pid, words, options) };
 }
 
-function kindOf(pid: number, words: readonly string[], options: ProcOrphansOptions): Seen['kind'] {
+function kindOf(pid: number, words: readonly string[], options: ProcOrphansOptions): ProcessInfo['kind'] {
   const environment = attempt(() => readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0')) ?? [];
   const variable = (name: string) =>
     environment.find((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1);
@@ -77,7 +77,7 @@ function kindOf(pid: number, words: readonly string[], options: ProcOrphansOptio
   return looksLikeEtcd(words) && holdsLog(pid, options.volumePath) ? 'etcd' : 'other';
 }
 
-/** Saves reading the open files of every process of the machine. */
+/** A cheap filter that avoids listing the open files of every process on the machine. */
 function looksLikeEtcd(words: readonly string[]): boolean {
   return words[0]?.includes('etcd') === true || words.some((word) => /^--?data-dir\b/.test(word));
 }
@@ -88,8 +88,8 @@ function isLaunchOf(text: string | undefined, options: ProcOrphansOptions): bool
 }
 
 /**
- * Whether a process has etcd's files of our volume open. Compares device and inode, since it may see the volume under
- * another path. A shell in the directory, or a reader of other files, does not count.
+ * Whether a process has opened the etcd database or WAL on our volume. Compares device and inode numbers, because the
+ * process may see the volume at a different path. Other open files and the working directory are ignored.
  */
 function holdsLog(pid: number, volumePath: string): boolean {
   const volume = attempt(() => statSync(volumePath));
@@ -97,7 +97,7 @@ function holdsLog(pid: number, volumePath: string): boolean {
   return openFiles(pid).some(({ link, path }) => {
     const layout = /^(.*)\/epoch-\d+\/data\/member\/(?:snap\/db|wal\/[^/]+\.wal)$/.exec(path);
     if (layout === null) return false;
-    // Its path starts at the root that the process sees.
+    // Resolve the path against that process's root directory.
     const root = attempt(() => statSync(`/proc/${pid}/root${layout[1] ?? ''}`));
     const file = attempt(() => statSync(link));
     return root !== null && file !== null && root.dev === volume.dev && root.ino === volume.ino;
@@ -113,7 +113,7 @@ function openFiles(pid: number): readonly { readonly link: string; readonly path
   });
 }
 
-/** Who listens on our ports, once the processes of ours have ended. */
+/** Returns the processes that are still listening on our ports after the orphans have exited. */
 function portHolders(options: ProcOrphansOptions): readonly PortHolder[] {
   const inodes = new Map<string, number>();
   for (const table of ['tcp', 'tcp6']) {
@@ -131,18 +131,18 @@ function portHolders(options: ProcOrphansOptions): readonly PortHolder[] {
   for (const pid of pids()) {
     for (const { path } of openFiles(pid)) {
       const port = inodes.get(/^socket:\[(\d+)\]$/.exec(path)?.[1] ?? '');
-      const process = port === undefined ? null : attempt(() => see(pid, options));
+      const process = port === undefined ? null : attempt(() => inspect(pid, options));
       if (port !== undefined && process !== null) {
         holders.set(port, { port, process: { pid, command: process.command } });
       }
     }
   }
-  // Our own server's port is ours.
+  // Ignore the supervisor's own listener.
   return [...holders.values()].filter((holder) => holder.process?.pid !== options.ownPid);
 }
 
-function end(process: Seen, options: ProcOrphansOptions): void {
-  // Another process may have got the id meanwhile.
+function killProcess(process: ProcessInfo, options: ProcOrphansOptions): void {
+  // The PID may have been reused since the scan.
   if (attempt(() => statOf(process.pid))?.startTicks !== process.startTicks) return;
   try {
     options.kill(process.pid, 'SIGKILL');
@@ -150,31 +150,35 @@ function end(process: Seen, options: ProcOrphansOptions): void {
     if (hasCode(error, 'ESRCH')) return;
     throw new OrphanError('still-alive', `pid ${process.pid} (${process.command}): ${describeError(error)}`, {
       cause: error,
-      hint: 'It was started for this member and must be ended by hand, or by the user it runs as.',
+      hint: 'The process is left over from this member. Kill it manually, as root or as the user that owns it.',
     });
   }
 }
 
-async function vanished(processes: readonly Seen[], clock: Clock, signal: AbortSignal): Promise<void> {
-  const untilMs = clock.monotonicMs() + VANISH_MS_MAX;
+async function waitForExit(
+  processes: readonly ProcessInfo[],
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
+  const untilMs = clock.monotonicMs() + EXIT_MS_MAX;
   for (const process of processes) {
     while (isAlive(process)) {
       if (signal.aborted || clock.monotonicMs() > untilMs) {
         throw new OrphanError(
           'still-alive',
-          `pid ${process.pid} (${process.command}) did not end after SIGKILL`,
+          `pid ${process.pid} (${process.command}) did not exit after SIGKILL`,
         );
       }
-      await clock.sleep(VANISH_POLL_MS, signal);
+      await clock.sleep(EXIT_POLL_MS, signal);
     }
   }
 }
 
 /**
- * A zombie holds nothing, and its parent may never reap it. But a process whose first thread is a zombie holds everything
- * until its other threads have ended too.
+ * A zombie counts as dead, because it holds no resources and its parent may never reap it. However, if only the main
+ * thread is a zombie, the process keeps its resources until all other threads have exited.
  */
-function isAlive(process: Seen): boolean {
+function isAlive(process: ProcessInfo): boolean {
   const now = attempt(() => statOf(process.pid));
   if (now === null || now.startTicks !== process.startTicks) return false;
   const threads = attempt(() => readdirSync(`/proc/${process.pid}/task`).length) ?? 0;
@@ -202,15 +206,15 @@ function pids(): readonly number[] {
   } catch (cause) {
     throw new OrphanError('unsupported', '/proc cannot be read', {
       cause,
-      hint: 'Members run on Linux with the proc file system mounted.',
+      hint: 'Members require Linux with the proc file system mounted.',
     });
   }
 }
 
-/** Processes come and go, and may be another user's: what cannot be read counts as absent. */
-function attempt<T>(look: () => T): T | null {
+/** Returns `null` if a read fails, because the process may have exited or may belong to another user. */
+function attempt<T>(read: () => T): T | null {
   try {
-    return look();
+    return read();
   } catch {
     return null;
   }

@@ -3,17 +3,17 @@ import { keyPages } from '../etcd/key-pages.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import type { PrefixReport } from '../protocol/orders.ts';
 
-/** How many are reported of each depth; nothing more is kept in memory. */
+/** The number of prefixes reported per depth. This also bounds memory usage. */
 const PREFIXES_MAX = 12;
 const DEPTHS = [1, 2, 3] as const;
-/** Characters of a prefix, or of a key, that are reported. */
+/** Reported prefixes and keys are truncated to this many characters. */
 const TEXT_MAX = 256;
 
 /**
- * Finds the prefixes that hold most of the live data, by reading all keys and values of this member page by page. The keys
- * come in their order, so those of a prefix come together, and only one sum for each depth and the largest so far are
- * kept. What is written meanwhile may be counted or not.
- * @param limitMs after that it reports what it has read.
+ * Finds the prefixes that hold the most live data by paging through all keys and values on this member. Keys arrive
+ * sorted, so each depth needs only one running total and a list of the largest prefixes so far. Concurrent writes may
+ * or may not be counted.
+ * @param limitMs the time limit, after which a partial result is returned.
  */
 export async function measureSpace(
   { clock, client }: { readonly clock: Clock; readonly client: EtcdClient },
@@ -80,8 +80,8 @@ function trimmed(prefixes: readonly Prefix[]): Prefix[] {
 }
 
 /**
- * The first segments of a key, with the slash that ends them: `/registry/pods/`. Of a key that has one segment less it is
- * the text before its first digit, so that `key-1` and `key-2` are together. `null`: the key is not so deep.
+ * Returns the first `depth` segments of a key, such as `/registry/pods/`. A final segment with no trailing slash is cut
+ * at its first digit, which groups `key-1` with `key-2`. Returns `null` if the key has too few segments.
  */
 function prefixOf(key: string, depth: number): string | null {
   let end = 0;
@@ -102,7 +102,7 @@ function textOf(key: string): string {
   return key.length <= TEXT_MAX ? key : `${key.slice(0, TEXT_MAX)}…`;
 }
 
-/** Of two prefixes that hold the same keys only the deeper one is reported. */
+/** If two prefixes cover the same keys, only the longer prefix is reported. */
 function largestOf(groups: readonly Groups[]): PrefixReport['prefixes'] {
   const all = groups.flatMap((group) => group.largest());
   const kept = all.filter(

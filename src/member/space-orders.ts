@@ -5,21 +5,21 @@ import type { SpaceDone } from '../protocol/member-status.ts';
 import type { Finding, OrderBody, Receipt } from '../protocol/orders.ts';
 import { measureSpace } from './space-measure.ts';
 
-/** The orders about etcd's database. */
+/** The orders that maintain or inspect etcd's database. */
 export type SpaceOrder = OrderBody & {
   readonly kind: 'defragment' | 'compact' | 'disarm' | 'hash-kv' | 'measure-space';
 };
 
-/** What goes through raft, as a change of the cluster does. */
+/** The timeout for requests that go through Raft. Membership changes use the same value. */
 const RAFT_MS_MAX = 8_000;
-/** How long the pages of a compaction are waited for; it goes on by itself once a quorum has it. */
+/** How long to wait for physical compaction. Once committed, a compaction continues even after this timeout. */
 const COMPACT_MS_MAX = 60_000;
-/** It reads the whole database: a second for each 2 GiB. */
+/** Hashing reads the entire database, at about 2 GiB per second. */
 const HASH_MS_MAX = 60_000;
-/** Beyond its own limit, for the page that is being read. */
+/** Extra time beyond a measurement's time limit, to finish reading the current page of keys. */
 const PAGE_MS_MAX = 5_000;
 
-/** What the status reports once the order is done. */
+/** Adds the result of a completed order to the member's space status. */
 export function withDone(before: SpaceDone, { kind, args }: SpaceOrder, { finding }: Receipt): SpaceDone {
   if (kind === 'defragment') return { ...before, defragmented: args.run };
   if (kind === 'compact') {
@@ -31,7 +31,7 @@ export function withDone(before: SpaceDone, { kind, args }: SpaceOrder, { findin
   return { ...before, hash };
 }
 
-/** Has our own etcd work on its database, or read from it. Rejects with an `EtcdError`. */
+/** Executes a database order on the local etcd. Rejects with an `EtcdError`. */
 export async function workOnSpace(
   { clock, client }: { readonly clock: Clock; readonly client: EtcdClient },
   { kind, args }: SpaceOrder,

@@ -1,19 +1,18 @@
 import type { Clock } from '../base/ports.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 
-/** A status without its number. */
 export type StatusDraft = Omit<MemberStatus, 'sequence'>;
 
-/** Counts the changes of the status and wakes those who wait for one. */
+/** Assigns sequence numbers to status changes and wakes long-polling callers. */
 export interface StatusBoard {
   readonly sequence: number;
-  /** Compares the status with the one before and counts a significant change. */
+  /** Increments the sequence number if the status has changed significantly. */
   publish(draft: StatusDraft): void;
-  /** Resolves when the sequence is another than `after`, after `waitMs`, or when `signal` aborts. */
+  /** Resolves when the sequence number differs from `after`, when `waitMs` elapses, or when `signal` aborts. */
   wait(after: number, waitMs: number, signal: AbortSignal): Promise<void>;
 }
 
-/** Progress of the data alone wakes those who wait at most this often; more often while a learner catches up. */
+/** Routine write progress is published at most once per interval. Learners use a shorter interval. */
 const PROGRESS_MS = 1_000;
 const LEARNER_PROGRESS_MS = 250;
 
@@ -53,7 +52,7 @@ export function createStatusBoard(clock: Clock): StatusBoard {
 /** Fields of the probe that change with every write. */
 const MOVING = ['ageMs', 'raftIndex', 'raftAppliedIndex', 'revision', 'dbSizeBytes', 'dbSizeInUseBytes'];
 
-/** A change of it is reported at once. */
+/** Serializes the status fields whose changes are published immediately. */
 function significantPart({ probe, floor: _, ...rest }: StatusDraft): string {
   const steady = JSON.stringify(probe, (key, value: unknown) => (MOVING.includes(key) ? undefined : value));
   return JSON.stringify(rest) + steady;

@@ -10,33 +10,31 @@ import { createStatusBoard, type StatusDraft } from './status-board.ts';
 import type { MemberVolume, StoredIdentity } from './volume.ts';
 import { VolumeState } from './volume-state.ts';
 
-/** Owns one etcd process and its data: carries out the orders of schedulers, keeps etcd running, reports its status. */
+/** Owns one etcd process and its data. Executes the scheduler's orders, keeps etcd running and reports its status. */
 export interface Supervisor {
   /**
-   * Ends what an earlier supervisor left running, opens the volume, then serves until `signal` aborts; then stops etcd
-   * and resolves. Whatever is found wrong is reported in the status and does not end it. Rejects only when what was left
-   * running does not end.
+   * Kills orphaned processes, opens the volume, and serves until `signal` aborts. Stops etcd before resolving. Rejects
+   * only if an orphaned process cannot be killed. All other problems are reported in the status.
    */
   run(signal: AbortSignal): Promise<void>;
   /**
-   * Resolves when nothing of ours holds the ports any more and the volume was read: an earlier status would report an
-   * empty volume. Rejects as `run` does.
+   * Resolves once orphaned processes have released the ports and the volume has been read. Before then, the status
+   * would wrongly report an empty volume. Rejects with the same errors as `run`.
    */
   readonly ready: Promise<void>;
   status(): MemberStatus;
-  /** The status once its sequence is another than `after`, or after `waitMs`. */
+  /** Resolves with the status once its sequence number differs from `after`, or when `waitMs` elapses. */
   waitStatus(after: number, waitMs: number, signal: AbortSignal): Promise<MemberStatus>;
-  /** Carries out one order. Orders are carried out one at a time, in the order of their arrival. */
+  /** Executes an order. Orders run one at a time, first in, first out. */
   order(signed: SignedOrder): Promise<Receipt>;
 }
 
 export interface SupervisorOptions extends MemberEtcdOptions {
-  /** From the launch's `schedulerKey`. */
   readonly schedulerKey: KeyObject;
   readonly volume: MemberVolume;
-  /** Version and short hash of this code. */
+  /** The version and short hash of this etcd-mesos build. */
   readonly build: string;
-  /** Known defects of that version of etcd, for people. */
+  /** Human-readable warnings about known bugs in this etcd version. */
   readonly warnings: readonly string[];
 }
 
@@ -98,13 +96,13 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       await start(signal);
       while (!signal.aborted) {
         await clock.sleep(VOLUME_RETRY_MS, signal);
-        // A blank volume may be the directory on which its disk is to be mounted yet.
+        // Keep rechecking an empty volume, because its disk may not have been mounted yet.
         const isOpen = volume.known.trouble === null && volume.known.identity !== null;
         if (isOpen || etcd.process.state !== 'down' || signal.aborted) continue;
         await orders.between(async () => await volume.open());
       }
       await etcd.close();
-      log.info('supervisor ends');
+      log.info('supervisor exiting');
     },
   };
 }

@@ -5,22 +5,23 @@ import { describeError, hasCode } from '../base/errors.ts';
 import { VolumeError } from './volume.ts';
 
 /**
- * Where a volume must lie so that its data outlives the task. Mesos links it into the sandbox (posix isolation) or mounts
- * it there (linux isolation). An agent that does neither may leave a plain directory, which is removed with the sandbox.
+ * Used to check that a volume will outlive its task. Mesos either links the volume into the sandbox (posix isolation)
+ * or mounts it there (linux isolation). An agent that does neither may leave a plain directory, which is deleted with
+ * the sandbox.
  */
 export interface VolumeLocation {
-  /** The task's, absolute. */
+  /** The absolute path of the task's sandbox. */
   readonly sandbox: string;
-  /** `sandbox`: the data is to lie in the sandbox, and its directory is made. */
+  /** With `sandbox`, the supervisor creates a plain directory in the sandbox for the data. */
   readonly storage: 'persistent' | 'sandbox';
-  /** Default: read from the proc file system. */
+  /** Lists the mount points. By default, they are read from `/proc`. */
   readonly mountPoints?: () => Promise<ReadonlySet<string>>;
 }
 
 /**
- * The real path of the volume. Rejects with a {@link VolumeError}: `missing` if there is none, `io` if it cannot be reached
- * at the moment (no permission, a disk or a network file system that fails).
- * @param location `null`: the path is known to be the volume.
+ * Returns the real path of the volume. Rejects with a {@link VolumeError}. The code is `missing` if the volume does not
+ * exist, or `io` if it is inaccessible (permission denied, or a failing disk or network file system).
+ * @param location `null` to skip the check that the path is a persistent volume.
  */
 export async function locateVolume(path: string, location: VolumeLocation | null): Promise<string> {
   const hint = 'The task was started without its volume, or the volume’s disk is not mounted.';
@@ -34,16 +35,16 @@ export async function locateVolume(path: string, location: VolumeLocation | null
   } catch (cause) {
     if (cause instanceof VolumeError) throw cause;
     if (hasCode(cause, 'ENOENT', 'ENOTDIR')) {
-      throw new VolumeError('missing', `the promised volume is not at ${path}`, { cause, hint });
+      throw new VolumeError('missing', `the volume was not found at ${path}`, { cause, hint });
     }
     throw new VolumeError('io', `the volume at ${path} cannot be used: ${describeError(cause)}`, {
       cause,
-      hint: 'Members need to read and write it as the user that they run as.',
+      hint: 'The user that runs the members needs read and write access to the volume.',
     });
   }
   if (location?.storage === 'persistent' && (await endsWithTask(real, path, location))) {
-    throw new VolumeError('missing', `${path} is a directory of the sandbox, and no volume`, {
-      hint: 'The agent did not put the volume in its place; a pod’s task needs its isolator volume/sandbox_path or filesystem/linux.',
+    throw new VolumeError('missing', `${path} is a plain sandbox directory, not a volume`, {
+      hint: 'The agent did not mount the volume. Pod tasks need the volume/sandbox_path or filesystem/linux isolator.',
     });
   }
   return real;
@@ -56,12 +57,12 @@ async function endsWithTask(real: string, path: string, location: VolumeLocation
   return !mounts.has(real) && !mounts.has(resolve(location.sandbox, path));
 }
 
-/** A task of a pod has its sandbox in that of its executor, and both end together. */
+/** In a pod, the task's sandbox is nested in the executor's sandbox, and both are deleted together. */
 function executorSandbox(sandbox: string): string {
   return /^.*\/executors\/[^/]+\/runs\/[^/]+(?=\/|$)/.exec(sandbox)?.[0] ?? sandbox;
 }
 
-/** The fifth field of every line; white space in it is written in octal. */
+/** The mount point is the fifth field of each mountinfo line, with whitespace escaped in octal. */
 async function readMountPoints(): Promise<ReadonlySet<string>> {
   const text = await readFile(join('/proc', 'self', 'mountinfo'), 'utf8');
   return new Set(

@@ -11,29 +11,27 @@ import {
   type VolumeOwner,
 } from './volume.ts';
 
-/** What keeps a member from serving. */
+/** A problem that prevents a member from serving. */
 export interface Trouble {
-  /** What it means for the data; `null`: nothing, it may pass. */
+  /** The resulting data problem, or `null` if the error may be temporary. */
   readonly dataProblem: DataProblem | null;
-  /** For people. */
   readonly message: string;
 }
 
-/** What is known of a volume. */
 export interface KnownVolume {
   readonly fence: Fence | null;
   readonly identity: StoredIdentity | null;
-  /** Of the identity's epoch, when it was last read. */
+  /** The last known state of the data directory for `identity.epoch`. */
   readonly data: DataState;
-  /** An etcd log was seen in the identity's directory: from then on it must be there (S5). */
+  /** True once a WAL has been seen for this identity. After that, a missing WAL means data loss (invariant S5). */
   readonly logSeen: boolean;
-  /** The highest position that may be reported to others: stored before it is reported (S4). */
+  /** The highest Raft log position stored on the volume. Only a stored position may be reported (invariant S4). */
   readonly floor: LogPosition | null;
   /** Why the volume cannot be used at all. */
   readonly trouble: Trouble | null;
-  /** What is wrong with the data on a volume that can be used. Only other data ends it. */
+  /** A problem with the data on an otherwise usable volume. Cleared only when the data is replaced. */
   readonly dataTrouble: Trouble | null;
-  /** Why the newest of the writes that can wait has failed. */
+  /** The error from the latest best-effort write, if that write failed. */
   readonly writeTrouble: string | null;
 }
 const NOTHING_KNOWN: KnownVolume = {
@@ -56,10 +54,10 @@ export interface VolumeStateOptions {
   readonly onOpen: () => void;
 }
 
-/** The floor is stored at most this often while it rises with every write. */
+/** The minimum interval between writes of the log position, which advances with every etcd write. */
 const FLOOR_MS = 2_000;
 
-/** What a supervisor knows of its volume. Writes follow each other, whoever requests them. */
+/** Caches the state of the supervisor's volume and serializes all writes to the volume. */
 export class VolumeState {
   readonly #options: VolumeStateOptions;
   readonly #inTurn = createWorkQueue();
@@ -74,7 +72,7 @@ export class VolumeState {
     return this.#known;
   }
 
-  /** Opens the volume and reads all of it again. Never rejects: {@link KnownVolume.trouble} has the result. */
+  /** Opens the volume and reloads its state. Never rejects. Errors are recorded in {@link KnownVolume.trouble}. */
   async open(): Promise<void> {
     const { volume, owner, onOpen } = this.#options;
     await this.#read('volume unusable', async () => {
@@ -90,7 +88,7 @@ export class VolumeState {
     onOpen();
   }
 
-  /** Looks for the log again. Never rejects: {@link KnownVolume.trouble} has the result. */
+  /** Rechecks whether the WAL exists. Never rejects. Errors are recorded in {@link KnownVolume.trouble}. */
   async readData(): Promise<void> {
     await this.#read('data directory unusable', async () => await this.#readDataState());
   }
@@ -104,7 +102,7 @@ export class VolumeState {
     this.#note({ dataTrouble });
   }
 
-  /** Rejects with a `VolumeError`, as do the next two. */
+  /** Like `storeIdentity` and `createData`, rejects with a `VolumeError` if the write fails. */
   async raiseFence(fence: Fence): Promise<void> {
     await this.#inTurn(async () => {
       await this.#options.volume.writeFence(fence);
@@ -129,7 +127,7 @@ export class VolumeState {
     this.#note({ dataTrouble: null });
   }
 
-  /** Stores what etcd reported of itself, unless other data has replaced its own. Never rejects. */
+  /** Stores the IDs that etcd reported, unless the data directory has since been replaced. Never rejects. */
   async learnIdentity(identity: StoredIdentity): Promise<void> {
     await this.#tryToWrite('identity not stored', identity, async () => {
       await this.#options.volume.writeIdentity(identity);
@@ -137,7 +135,7 @@ export class VolumeState {
     });
   }
 
-  /** Known at once, and stored if the volume accepts it. Never rejects. */
+  /** Marks the member as removed in memory, then tries to persist the flag. Never rejects. */
   async markRemoved(): Promise<void> {
     if (this.#known.identity === null) return;
     const removed = { ...this.#known.identity, removed: true };
@@ -147,7 +145,7 @@ export class VolumeState {
     });
   }
 
-  /** Stores a higher floor, at most every {@link FLOOR_MS}. Never rejects. */
+  /** Stores the log position if it has advanced, at most once per {@link FLOOR_MS}. Never rejects. */
   async notePosition(position: LogPosition): Promise<void> {
     const { identity, floor: known } = this.#known;
     const floor = raiseFloor(known, position);
@@ -182,7 +180,7 @@ export class VolumeState {
     }
   }
 
-  /** Without it etcd serves on for as long as it can write itself. Nothing is written once `data` was replaced. */
+  /** Performs a best-effort write, whose failure does not stop etcd. Skips the write if `data` has been replaced. */
   async #tryToWrite(event: string, data: StoredIdentity, work: () => Promise<void>): Promise<void> {
     try {
       await this.#inTurn(async () => {
@@ -199,7 +197,7 @@ export class VolumeState {
 
 function describeData(problem: DataProblem, identity: StoredIdentity | null): string {
   if (problem === 'data-missing') {
-    return `etcd was started on epoch ${identity?.epoch ?? 0} before, and its log is not there`;
+    return `etcd has run in epoch ${identity?.epoch ?? 0} before, but its WAL is missing`;
   }
   return `the volume holds data of cluster ${identity?.cluster ?? 'unknown'}, slot ${identity?.slot ?? 'unknown'}`;
 }
@@ -217,7 +215,7 @@ function troubleOf(error: unknown): Trouble {
     case 'newer':
     case 'full':
     case 'io':
-      // May pass: an older release, or a disk that is full or fails for a moment, is no reason to replace the data.
+      // These errors may be temporary (a downgrade, a full disk, an I/O error), so the data must not be replaced.
       return { dataProblem: null, message };
   }
 }

@@ -4,54 +4,54 @@ import { etcdId, slotName } from '../protocol/identifiers.ts';
 import type { LogPosition } from '../protocol/member-status.ts';
 
 /**
- * The persistent volume of a seat:
+ * A member's persistent volume, with this layout:
  *
- *     volume.json             who this volume belongs to: written once, by rename, at its first use
- *     fence.json              the highest (epoch, generation) whose order was accepted
- *     epoch-<n>/identity.json what the directory holds: written by rename, last
- *     epoch-<n>/floor.json    the highest log position reported to anybody
- *     epoch-<n>/data/         etcd's data directory
+ *     volume.json             the volume's owner, written atomically on first use.
+ *     fence.json              the highest (epoch, generation) of any accepted order.
+ *     epoch-<n>/identity.json identifies the data; written atomically after the data directory is created.
+ *     epoch-<n>/floor.json    the highest Raft log position that the member has reported.
+ *     epoch-<n>/data/         etcd's data directory.
  *
- * Where etcd's log has a volume of its own, that volume holds
+ * A separate WAL volume, if configured, has this layout:
  *
- *     volume.json             as above, and the volume that holds the data
- *     epoch-<n>/log.json      the attempt whose log it is: written before the identity
- *     epoch-<n>/wal/          etcd's log
+ *     volume.json             the volume's owner and the ID of the data volume.
+ *     epoch-<n>/log.json      the bootstrap attempt that the WAL belongs to, written before identity.json.
+ *     epoch-<n>/wal/          etcd's WAL.
  *
- * Neither is of use without the other: the log of other data is as bad as no data.
+ * The two volumes are only usable together. If the WAL does not match the data, the data is treated as missing.
  *
- * Every write is durable when it resolves (file and directory are synced). Every read is checked: a file that exists and
- * cannot be read is an error, never "absent".
+ * Every write syncs both the file and its directory before it resolves. Every read is validated, and an unreadable file
+ * is reported as an error rather than as absent.
  */
 export interface MemberVolume {
   /**
-   * Checks that the volume is there, and is the same as before. Rejects with `missing` (no volume at its path) or
-   * `foreign` (another volume, cluster or slot).
+   * Checks that the volume exists and belongs to `owner`. Rejects with `missing` if the volume does not exist, or with
+   * `foreign` if the volume ID, cluster or slot does not match.
    */
   open(owner: VolumeOwner): Promise<void>;
   readFence(): Promise<Fence | null>;
   writeFence(fence: Fence): Promise<void>;
-  /** The newest epoch's identity, `null` on a volume that holds none. */
+  /** Returns the identity of the newest epoch, or `null` if the volume has no identity file. */
   readIdentity(): Promise<StoredIdentity | null>;
-  /** Makes an empty data directory and then the identity. Removes what an older attempt that never formed left there. */
+  /** Creates an empty data directory, then writes the identity. Deletes any data left by a failed bootstrap attempt. */
   createData(identity: StoredIdentity): Promise<void>;
-  /** Rewrites the identity beside its data. */
+  /** Rewrites the identity file without touching the data. */
   writeIdentity(identity: StoredIdentity): Promise<void>;
   readFloor(epoch: number): Promise<LogPosition | null>;
   writeFloor(epoch: number, floor: LogPosition): Promise<void>;
   /**
-   * `absent`: no directory, or not the log that belongs to it. `present`: an etcd member's log. `empty`: no log, so its
-   * etcd has acknowledged nothing to anybody. Other files in the directory do not matter.
+   * Returns `present` if a WAL exists, and `absent` if the data directory or its matching WAL directory is missing.
+   * `empty` means that there is no WAL yet, so etcd cannot have acknowledged any writes. Other files are ignored.
    */
   dataState(epoch: number): Promise<'absent' | 'empty' | 'present'>;
-  /** Absolute. */
+  /** Returns an absolute path. */
   dataDirectory(epoch: number): string;
-  /** Where etcd's log is, absolute; `null`: in the data directory. */
+  /** Returns the absolute path of the WAL directory, or `null` if the WAL is inside the data directory. */
   logDirectory(epoch: number): string | null;
 }
 export interface VolumeOwner {
   readonly volumeId: string;
-  /** Of the volume for the log; `null`: the log lies with the data. */
+  /** The ID of the WAL volume, or `null` if the WAL is on the data volume. */
   readonly walVolumeId: string | null;
   readonly cluster: string;
   readonly slot: string;
@@ -69,14 +69,14 @@ export const identitySchema = z.strictObject({
   epoch: z.number().int().min(1),
   attempt: z.number().int().min(1),
   token: z.string().min(1),
-  /** Stored before etcd is first started on the data (S5). */
+  /** Set before etcd is first started with this data (invariant S5). */
   started: z.boolean(),
-  /** The cluster removed this member: etcd is never started on the data again (S4). */
+  /** True if the member was removed from the cluster. Its data is then never used again (invariant S4). */
   removed: z.boolean(),
   clusterId: etcdId.nullable(),
   memberId: etcdId.nullable(),
 });
 export type StoredIdentity = Readonly<z.infer<typeof identitySchema>>;
 
-/** What is wrong with a member's volume. It is reported and never repaired automatically. */
+/** A problem with a member's volume. Such problems are reported but never repaired automatically. */
 export class VolumeError extends CodedError<'missing' | 'foreign' | 'corrupt' | 'newer' | 'full' | 'io'> {}

@@ -13,7 +13,7 @@ async function check(setpriv: Program | null) {
   return { outcome, processes };
 }
 
-test('the version is read in the way in which etcd will be run', async () => {
+test('the version check runs etcd the same way as a real start', async () => {
   const { outcome, processes } = await check(async (context) => {
     context.say('etcd Version: 3.4.23');
     context.say('Git SHA: abc');
@@ -46,14 +46,14 @@ test.for([
     '/opt/etcd',
   ],
   [
-    'an etcd of another machine',
+    'an etcd built for another platform',
     says('setpriv: failed to execute /opt/etcd: Exec format error', 126),
     'not-found',
     'Exec',
   ],
   ['an etcd that crashes', says('illegal instruction', 132), 'not-run', 'illegal'],
   ['an etcd that hangs', untilEnded, 'not-run', '10000 ms'],
-  ['an etcd that is none', says('hello', 0), 'unparsable', 'hello'],
+  ['a program that is not etcd', says('hello', 0), 'unparsable', 'hello'],
   ['a version that is not supported', says('etcd Version: 3.3.27', 0), 'refused', '3.3.27'],
 ] as const)('%s', async ([, program, code, named]) => {
   const { outcome, processes } = await check(program);

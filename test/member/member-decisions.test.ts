@@ -41,7 +41,7 @@ const view = (changes: Partial<MemberView> = {}): MemberView => ({
   ...changes,
 });
 
-/** What a member may be in, each as it comes about. */
+/** The states that a member can be in. */
 const situations = {
   blank: view(),
   prepared: view({ identity: fresh, data: 'empty' }),
@@ -84,7 +84,7 @@ const starts = (
 });
 const prepare = (token = 'token-2-2'): OrderBody => ({ kind: 'prepare', args: { token } });
 
-/** One word for what comes of an order. */
+/** Summarizes the result of an order in one word. */
 const outcome = (work: Work): string => (work.kind === 'refuse' ? work.problem : work.kind);
 
 type Row = Readonly<Record<Situation, string>>;
@@ -98,7 +98,7 @@ const FIRST_START: Partial<Row> = {
   removed: 'removed',
 };
 const RESUMED: Partial<Row> = {
-  // Its volume knows of nothing, and a position was reported.
+  // The member reported a log position, but none is stored on its volume.
   'started, not formed': 'data-rolled-back',
   stopped: 'start',
   running: 'nothing',
@@ -299,7 +299,7 @@ test.for([
   expect(isBehind(known, reported)).toBe(behind);
 });
 
-test('a floor rises in each part and never falls', () => {
+test('the stored term and index never decrease', () => {
   expect(raiseFloor(null, floor)).toEqual(floor);
   expect(raiseFloor(floor, { term: '4', index: '7' })).toEqual({ term: '4', index: '100' });
   expect(raiseFloor(floor, { term: '2', index: '1000' })).toEqual({ term: '3', index: '1000' });
@@ -307,7 +307,7 @@ test('a floor rises in each part and never falls', () => {
 
 const died = { exit: { code: null, signal: 'SIGKILL' }, saidRemoved: false, stopping: false, servedMs: 0 };
 
-test('etcd is restarted at once, then after growing pauses, and at once again after it was healthy', () => {
+test('etcd is restarted immediately, then with a backoff that resets once etcd is stable', () => {
   const pauses: number[] = [];
   let failures = 0;
   for (let end = 0; end < 10; end += 1) {
@@ -325,7 +325,7 @@ test('etcd is restarted at once, then after growing pauses, and at once again af
   });
 });
 
-test('exit code 0, or a log line that says so, means removed, even during a stop', () => {
+test('exit code 0 or a removal log line marks the member as removed, even during a stop', () => {
   const exited = { ...died, exit: { code: 0, signal: null }, failures: 0 };
   expect(judgeExit(exited)).toEqual({ kind: 'removed' });
   expect(judgeExit({ ...exited, stopping: true })).toEqual({ kind: 'removed' });
@@ -375,7 +375,7 @@ test('a member that does not start because its peers’ data differs is started 
   });
 });
 
-test('the ids are stored once a quorum has answered our own etcd', () => {
+test('the IDs are stored once the local etcd has completed a quorum read', () => {
   const unformed = situations['started, not formed'];
   expect(judgeLook(unformed, look)).toEqual({ kind: 'learned', identity: formed });
   expect(judgeLook(unformed, { ...look, confirmed: false })).toEqual({ kind: 'fine' });
@@ -391,7 +391,7 @@ test('an etcd of another cluster or member is foreign', () => {
   }
 });
 
-test('a position below the floor is lag until the member has caught up, and then lost data', () => {
+test('a log position below the stored position counts as data loss only after the member has caught up', () => {
   const behind = { ...look, status: { ...status, raftIndex: '99' } };
   expect(judgeLook(situations.running, behind)).toMatchObject({ kind: 'rolled-back' });
   expect(judgeLook(situations.running, { ...behind, confirmed: false })).toEqual({ kind: 'fine' });

@@ -13,7 +13,7 @@ import { createVirtualClock, type VirtualClock } from '../sim/virtual-clock.ts';
 
 export const peerUrl = 'http://10.0.0.1:2380';
 export const TOKEN = 'token-1';
-/** The scheduler's, whose orders its supervisors take. */
+/** The scheduler's key for signing orders. */
 export const key = createOrderKey().key;
 export const launch: Launch = {
   protocol: 1,
@@ -30,29 +30,29 @@ export const launch: Launch = {
   etcd: { heartbeatIntervalMs: 100, electionTimeoutMs: 1000, quotaBytes: 2 ** 31, snapshotCount: 10_000 },
 };
 
-/** The etcd of a world with one member: what it answers is set by the test, how it runs by its program. */
+/** A fake single-member etcd. Tests control its responses, and `program` controls its process. */
 export interface ModelMemberEtcd {
-  /** What it answers who asks for its alarms, and how often somebody has. */
+  /** The alarms that etcd reports. */
   alarms: readonly { readonly memberId: string; readonly alarm: string }[];
   alarmsAsked: number;
   status: EtcdStatus;
   members: readonly EtcdMember[];
   quorum: boolean;
-  /** With its authentication on: to be changed alone, as 3.4 does, or also to tell how it is. */
+  /** Whether etcd requires authentication only for changes (like 3.4) or also for status requests. */
   asksForUser: 'no' | 'for-changes' | 'always';
-  /** Answers at all. */
+  /** Whether etcd responds to requests. */
   serves: boolean;
-  /** What its process does; the default writes a log and runs until a signal. */
+  /** Simulates the etcd process. The default creates a WAL and runs until it receives a signal. */
   program: (context: ProgramContext) => Promise<number>;
   /** Calls that changed the cluster. */
   readonly calls: string[];
   /** Thrown by the next call that changes the cluster. */
   refusal: EtcdError | null;
-  /** Settled when it has rewritten its database. */
+  /** Settles when defragmentation has finished. */
   rewriting: Promise<void>;
-  /** In their order, with the bytes of key and value. */
+  /** The keys in sorted order, each with the combined size of key and value. */
   keys: readonly (readonly [key: string, bytes: number])[];
-  /** What a page of them takes. */
+  /** The time it takes to read one page of keys. */
   pageMs: number;
 }
 
@@ -68,11 +68,11 @@ export interface ModelWorld {
 }
 export interface RunningSupervisor extends Supervisor {
   readonly task: string;
-  /** SIGTERM. */
+  /** Abort this controller to simulate SIGTERM. */
   readonly stop: AbortController;
   readonly ended: Promise<void>;
   give(body: OrderBody, envelope?: Partial<Envelope>): Promise<Receipt>;
-  /** Prepares, bootstraps, and waits until it is known to serve. */
+  /** Prepares and bootstraps the member, then waits until etcd is serving. */
   bootstrap(): Promise<void>;
 }
 export interface Envelope {

@@ -38,7 +38,7 @@ test.for([
   expect(check.kind === 'accept' ? 'accept' : check.receipt.problem).toBe(expected);
 });
 
-test('a repeated order gets the same answer, whoever leads by then', () => {
+test('a duplicate order gets the same receipt, even if the active scheduler has changed', () => {
   const receipt = receiptOf('order-9', 'done', null, 'it is done');
   const remembered = new Map([['order-9', { counter: 10, receipt }]]);
   const later = state({ remembered, counter: 10, fence: { epoch: 2, generation: 7 } });

@@ -26,7 +26,7 @@ describe('orders', () => {
     expect(supervisor.status().fence).toEqual({ epoch: 0, generation: 0 });
   });
 
-  test('an order that is sent twice is carried out once, while it is under way and afterwards', async () => {
+  test('a duplicate order is not executed again, whether the original is in progress or finished', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     const add = { kind: 'member-add', args: { peerUrl: 'http://10.0.0.2:2380', voters: ['f1'] } } as const;
@@ -42,7 +42,7 @@ describe('orders', () => {
     expect(await supervisor.give(add, { id: 'other', counter: 99 })).toMatchObject({ problem: 'replayed' });
   });
 
-  test('an order succeeds if the cluster is as ordered already: a listed peer URL, a removed member, a voter, another leader', async () => {
+  test('an add, removal, promotion or leader transfer succeeds if it has already been applied', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     const give = async (kind: 'member-remove' | 'member-promote', memberId: string) =>
@@ -86,7 +86,7 @@ describe('orders', () => {
     },
   );
 
-  test('a change that was decided for other voters than a quorum lists is not made', async () => {
+  test('a change is rejected if the voters have changed since the order was issued', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     const add = {
@@ -120,7 +120,7 @@ describe('orders', () => {
     expect(world.clock.monotonicMs() - beforeMs).toBeLessThanOrEqual(8000);
   });
 
-  test('orders beyond the limit of those that wait are rejected, and none is lost', async () => {
+  test('orders beyond the queue limit are rejected, and no order is lost', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     world.etcd.quorum = false;
@@ -129,7 +129,7 @@ describe('orders', () => {
       async () => await supervisor.give({ kind: 'member-remove', args: { memberId: 'f2', voters: ['f1'] } }),
     );
     const receipts = await Promise.all(many);
-    expect(receipts.filter(({ message }) => message.includes('wait already'))).toHaveLength(4);
+    expect(receipts.filter(({ message }) => message.includes('already queued'))).toHaveLength(4);
     expect(receipts.every(({ outcome, problem }) => outcome === 'failed' && problem === 'timeout')).toBe(
       true,
     );

@@ -13,7 +13,7 @@ beforeEach(async () => {
 
 const defragment = (run: string): OrderBody => ({ kind: 'defragment', args: { run, limitMs: 60_000 } });
 
-test('the status says that a member defragments, and afterwards which run it was', async () => {
+test('the status reports a defragmentation in progress, and its run ID afterwards', async () => {
   const rewriting = Promise.withResolvers<void>();
   world.etcd.rewriting = rewriting.promise;
   const given = supervisor.give(defragment('run-1'));
@@ -27,7 +27,7 @@ test('the status says that a member defragments, and afterwards which run it was
   expect(supervisor.status()).toMatchObject({ busy: null, space: { defragmented: 'run-1' } });
 });
 
-test('a run is done only once, and another one after it', async () => {
+test('each defragmentation run is executed only once', async () => {
   await supervisor.give(defragment('run-1'));
   expect(await supervisor.give(defragment('run-1'))).toMatchObject({ outcome: 'done' });
   await supervisor.give(defragment('run-2'));
@@ -84,7 +84,7 @@ test('the largest prefixes are reported by path segment, and keys that differ on
   const of = (prefix: string) => report.prefixes.find((entry) => entry.prefix === prefix);
   expect(report.prefixes[0]).toEqual({ prefix: '/registry/', keys: 3_500, bytes: 3_050_000 });
   expect(of('/registry/pods/a/')).toEqual({ prefix: '/registry/pods/a/', keys: 3_000, bytes: 3_000_000 });
-  // All of it lies in one of its children, which is told instead.
+  // All keys under this prefix share one longer prefix, which is reported instead.
   expect(of('/registry/pods/')).toBeUndefined();
   expect(of('/registry/leases/')).toEqual({ prefix: '/registry/leases/', keys: 500, bytes: 50_000 });
   expect(of('key-')).toEqual({ prefix: 'key-', keys: 10, bytes: 100_000 });
@@ -110,7 +110,7 @@ test('the report of an empty store has no keys', async () => {
   });
 });
 
-test('when the time is up the report says how far it came', async () => {
+test('a report that hits the time limit includes the last key read', async () => {
   world.etcd.keys = Array.from(
     { length: 5_000 },
     (_, index) => [`k${String(index).padStart(5, '0')}`, 1] as const,

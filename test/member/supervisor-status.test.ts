@@ -6,8 +6,8 @@ beforeEach(() => {
   world = createModelWorld();
 });
 
-describe('what it reports', () => {
-  test('local evidence does not wait for the linearizable read', async () => {
+describe('the supervisor status', () => {
+  test('the local status does not wait for the linearizable read', async () => {
     world.etcd.quorum = false;
     world.etcd.status = { ...world.etcd.status, leaderId: null, errors: ['etcdserver: no leader'] };
     const supervisor = await world.start();
@@ -36,7 +36,7 @@ describe('what it reports', () => {
     expect(supervisor.status().probe?.confirmedMembers?.map(({ id }) => id)).toEqual(['f1', 'a1']);
   });
 
-  test('an etcd that requires a user counts as answering, and what it does not report is unknown', async () => {
+  test('an etcd that requires authentication counts as responsive, with an unknown status', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     const { floor } = supervisor.status();
@@ -65,7 +65,7 @@ describe('what it reports', () => {
       needsUser: { quorum: true },
       probe: { confirmedMembers: [own] },
     });
-    // What it would refuse is not asked for; what it answers tells of the quorum as ever.
+    // Quorum loss is still detected, using only requests that need no authentication.
     world.etcd.quorum = false;
     await world.clock.runUntil(() => supervisor.status().needsUser === null, 3000);
     expect(supervisor.status().probe).toMatchObject({ confirmedMembers: null });
@@ -98,7 +98,7 @@ describe('what it reports', () => {
   test.for([
     ['3.4 to 3.6', 'memberID:241 alarm:NOSPACE '],
     ['3.7, in one build', 'memberID:241  alarm:NOSPACE'],
-    ['a version to come', 'alarm: "NOSPACE" of 241'],
+    ['a future version', 'alarm: "NOSPACE" of 241'],
   ] as const)('an alarm is reported whatever text the status has for it: %s', async ([, error]) => {
     world.etcd.status = { ...world.etcd.status, errors: [error] };
     world.etcd.alarms = [{ memberId: 'f1', alarm: 'NOSPACE' }];
@@ -200,7 +200,7 @@ describe('the floor', () => {
     expect(supervisor.status()).toMatchObject({ problem: null, floor: { index: '501' } });
   });
 
-  test('an etcd of another cluster that took our port says nothing of our data', async () => {
+  test('an unrelated etcd on our port does not mark our data as foreign', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     world.etcd.status = { ...world.etcd.status, clusterId: 'fff' };

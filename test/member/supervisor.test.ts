@@ -7,7 +7,7 @@ beforeEach(() => {
   world = createModelWorld();
 });
 
-describe('its life', () => {
+describe('the supervisor lifecycle', () => {
   test('a member on an empty volume is idle, one whose volume is missing has failed and reports it', async () => {
     expect((await world.start()).status()).toMatchObject({ phase: 'idle', identity: null, problem: null });
     world.disk.lose();
@@ -85,7 +85,7 @@ describe('its life', () => {
 });
 
 describe('starting', () => {
-  test('the volume says that etcd was started before it runs', async () => {
+  test('the started flag is stored on the volume before etcd runs', async () => {
     const supervisor = await world.start();
     await supervisor.give(prepare);
     let stored: boolean | undefined;
@@ -97,7 +97,7 @@ describe('starting', () => {
     expect(stored).toBe(true);
   });
 
-  test('a supervisor that died between the two does not start etcd on the empty directory', async () => {
+  test('etcd is not started on an empty directory if the supervisor died after storing the started flag', async () => {
     const disk = world.disk.connect();
     await (await world.start()).give(prepare);
     const identity = await disk.readIdentity();
@@ -168,7 +168,7 @@ describe('starting', () => {
 });
 
 describe('L0', () => {
-  test('etcd is restarted at once, then after growing pauses; a start order ends a pause', async () => {
+  test('etcd is restarted immediately, then with backoff, and a start order skips the delay', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     const startedAtMs: number[] = [];
@@ -184,7 +184,7 @@ describe('L0', () => {
     expect(supervisor.status()).toMatchObject({
       phase: 'backing-off',
       probe: null,
-      problem: 'etcd ended with code 1: discovery failed: the disk hiccups',
+      problem: 'etcd exited with code 1: discovery failed: the disk hiccups',
     });
     const before = startedAtMs.length;
     expect(await supervisor.give(starts('resume'))).toMatchObject({ outcome: 'done' });
@@ -192,7 +192,7 @@ describe('L0', () => {
     expect(startedAtMs.length).toBe(before + 1);
   });
 
-  test('the problem of an etcd that ended on a full disk names the disk, not the quota', async () => {
+  test('an exit caused by a full disk is blamed on the disk, not on the quota', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     world.etcd.program = async (context) => {
@@ -204,12 +204,12 @@ describe('L0', () => {
     await world.clock.runUntil(() => supervisor.status().phase === 'backing-off', 5000);
     await world.clock.advance(1000);
     expect(supervisor.status().problem).toMatch(
-      /^the disk under its volume is full: .*; etcd ended with code 1: failed to commit tx: write .* no space left/,
+      /^the volume’s disk is full \(.*\); etcd exited with code 1: failed to commit tx: write .* no space left/,
     );
     expect(supervisor.status().dataProblem).toBeNull();
   });
 
-  test('a stop order during a pause keeps etcd down', async () => {
+  test('a stop order during the restart delay keeps etcd down', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     world.etcd.program = async () => 1;
@@ -295,7 +295,7 @@ describe('a disk that cannot be read for a moment', () => {
     expect(next.status()).toMatchObject({ phase: 'stopped', identity: { started: true } });
   });
 
-  test('keeps etcd from being restarted, which would take an unreadable log for none', async () => {
+  test('delays the restart, because etcd would treat an unreadable WAL as missing', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     world.disk.setUnreadable(true);
