@@ -1,32 +1,32 @@
 import { CodedError } from '../base/errors.ts';
 
-/** Why an archive cannot be used. */
+/** An error that prevents an archive from being used. */
 export class ArchiveError extends CodedError<
-  /** Bytes were altered: a hash differs, or the content is impossible. */
+  /** A hash does not match, or the content is invalid. */
   | 'corrupt'
-  /** A newer release wrote it. */
+  /** The archive was written by a newer release. */
   | 'unsupported'
-  /** An object that must exist does not. */
+  /** A required object does not exist. */
   | 'missing'
-  /** The store has another archive than the expected one. */
+  /** The store contains an archive with a different ID than expected. */
   | 'other-archive'
-  /** It belongs to another cluster or framework. */
+  /** The archive belongs to another cluster or framework. */
   | 'other-owner'
-  /** A scheduler of a later generation writes it, so this one must stop. */
+  /** A newer scheduler has taken over the archive, so this scheduler must stop writing. */
   | 'fenced'
-  /** It is encrypted, and no key was given. */
+  /** The archive is encrypted, but no key was provided. */
   | 'encrypted'
-  /** A key was given, and it is not encrypted. */
+  /** A key was provided, but the archive is not encrypted. */
   | 'not-encrypted'
-  /** It is encrypted with another key than the one that was given. */
+  /** The archive is encrypted with a different key. */
   | 'wrong-key'
 > {}
 
 const DAMAGE: ReadonlySet<ArchiveError['code']> = new Set(['corrupt', 'wrong-key', 'not-encrypted']);
 
 /**
- * Whether a single object is damaged. After an archive was opened, an object with another key or none is one whose first
- * bytes were altered.
+ * Whether the error indicates a damaged object. Once the archive is open, the key is known to be correct, so
+ * `wrong-key` and `not-encrypted` also mean that the object's header is damaged.
  */
 export const isDamage = (error: unknown): error is ArchiveError =>
   error instanceof ArchiveError && DAMAGE.has(error.code);

@@ -4,38 +4,38 @@ import type { DoneVerification } from '../upkeep/scheduled-verification.ts';
 import type { KnownFull } from './full-taker.ts';
 
 export interface ArchiverStatus {
-  /** `away`: the archive's store fails. */
+  /** `away` means that the archive store is unavailable. */
   readonly state: 'starting' | 'following' | 'no-member' | 'away' | 'ended';
-  /** All revisions up to this one are durable in the archive. */
+  /** The latest revision that is durably stored in the archive. */
   readonly archivedRevision: bigint;
   /** The last revision that was received from a member. */
   readonly seenRevision: bigint;
-  /** How long the oldest revision has been waiting; 0 if none waits. */
+  /** How long the oldest pending revision has been waiting to be archived, or 0 if none is pending. */
   readonly lagMs: number;
-  /** What waits in memory. */
+  /** The size of the revisions that are buffered in memory. */
   readonly waitingBytes: number;
-  /** What waits in the spool. */
+  /** The size of the revisions that are buffered in the on-disk spool. */
   readonly spooledBytes: number;
-  /** The newest that this archiver has found. */
+  /** The most recent gaps in the log that this archiver has detected. */
   readonly gaps: readonly Gap[];
   readonly lastFull: KnownFull | null;
-  /** Why a full backup is needed; `null` if none is. */
+  /** The reason why a full backup is needed, or `null` if no backup is needed. */
   readonly fullWanted: string | null;
-  /** By the schedule; `null` without one. In the past while the backup is in progress or fails. */
+  /** When the next scheduled full backup is due (a past time if overdue), or `null` if there is no schedule. */
   readonly nextFullAtMs: number | null;
   readonly lastProof: Proof | null;
   readonly lastVerification: DoneVerification | null;
   readonly memberUrl: string | null;
-  /** For people; `null` if there is none. */
+  /** A human-readable description of the current problem, or `null` if the archiver is healthy. */
   readonly problem: string | null;
 }
 
 /**
- * Measures how long the oldest revision has been waiting, also if the wall clock jumps. The result has to be called from
- * time to time with the wall time at which that revision was received, or `null` if none waits.
+ * Returns a function that measures the age of the oldest pending revision, even if the wall clock jumps. Call the
+ * function periodically with that revision's wall-clock arrival time, or with `null` if no revision is pending.
  */
 export function createLagMeter(clock: Clock): (oldestAtMs: number | null) => number {
-  /** When no revision was waiting, monotonic. */
+  /** The last monotonic time at which no revision was pending. */
   let idleAtMs = Number.NEGATIVE_INFINITY;
   let oldest: { readonly atMs: number; readonly seenAtMs: number } | null = null;
   return (oldestAtMs) => {

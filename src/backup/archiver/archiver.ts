@@ -27,27 +27,27 @@ import { openSpool } from './spool-recovery.ts';
 import { StoreRetry } from './store-retry.ts';
 
 /**
- * Keeps the archive of a cluster up to date: a log of all revisions, and full backups. A revision takes this way:
+ * Keeps a cluster's archive up to date by logging every revision and taking full backups. The data flow is:
  *
- *     member ── watch ──► Follower ──► LogQueue ──► LogWriter ──► log segment in the archive's store
+ *     member ── watch ──► Follower ──► LogQueue ──► LogWriter ──► log segment in the archive store
  *                                         │ ▲
- *                                         ▼ │ if memory is full or the store is away
+ *                                         ▼ │ if memory is full or the store is unavailable
  *                                        Spool on the local disk
  *
- * The follower puts complete revisions into the queue. An entry leaves the queue only after it is durable in the archive.
- * If the queue is full, nothing is read from the member; what that compacts meanwhile is a gap in the log, and a full
- * backup is taken.
+ * The follower adds complete revisions to the queue. An entry leaves the queue only after it is durably archived. While
+ * the queue is full, the follower stops reading from the member. If etcd compacts unread revisions during that time,
+ * the archiver records a gap in the log and takes a full backup.
  */
 export interface Archiver {
   status(): ArchiverStatus;
   /**
-   * Takes a full backup as soon as possible. Rejects if that attempt fails, or when the archiver ends.
-   * @param options.verify whether all of it is read back before it counts; default `false`
+   * Takes a full backup as soon as possible. Rejects if the attempt fails or the archiver stops.
+   * @param options.verify whether to verify the backup by reading it back. Defaults to `false`.
    */
   fullNow(reason: string, options?: { readonly verify?: boolean }): Promise<Full>;
   /**
-   * Resolves after the archiver was stopped by its signal. It has some seconds to write what it had received, and is not
-   * waited for if it hangs. Rejects with an `ArchiveError` if it must not continue, above all `fenced`.
+   * Resolves once the signal has stopped the archiver, which gets at most a few seconds to flush pending revisions.
+   * Rejects with an `ArchiveError` on a fatal error, typically `fenced`.
    */
   readonly ended: Promise<void>;
 }
@@ -55,51 +55,51 @@ export interface Archiver {
 export interface ArchiverOptions {
   readonly archive: Archive;
   readonly epoch: Epoch;
-  /** Of the leader. */
+  /** The generation of the active scheduler. */
   readonly generation: number;
   /**
-   * A UUID of the leader's run. An archiver with the same one may continue the log that an earlier archiver left.
-   * Default: a new one.
+   * A UUID that identifies this run of the active scheduler. An archiver may resume the log of a previous archiver that
+   * had the same UUID. Defaults to a new UUID.
    */
   readonly writer?: string;
-  /** In the order in which they are tried: followers first, since reading costs them least. */
+  /** Lists the members in order of preference. Followers come first, to keep the read load off the leader. */
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
   readonly connect: (url: string) => StreamClient;
   readonly clock: Clock;
   readonly ids: Ids;
   readonly logger: Logger;
   /**
-   * Opens the place of the spool. Without one (`null`, or after an {@link ArchiveStoreError}, which the status reports)
-   * revisions wait in memory alone.
+   * Opens the storage for the on-disk spool. If the spool is unavailable, revisions are buffered only in memory. An
+   * {@link ArchiveStoreError} disables the spool and is reported in the status.
    */
   readonly spool: (() => Promise<SpoolPlace | null>) | null;
-  /** `null`: full backups are taken only when they are needed or requested. */
+  /** If `null`, full backups are taken only when they are needed or requested. */
   readonly fullSchedule: Schedule | null;
-  /** Removes old backups; called after each full backup. Errors are only reported. `null`: everything is kept. */
+  /** Prunes old backups after each full backup. Errors are reported but not fatal. `null` disables pruning. */
   readonly retain: ((signal: AbortSignal) => Promise<void>) | null;
-  /** `null`: never. */
+  /** `null` disables scheduled verification. */
   readonly verification: VerificationOptions | null;
   readonly limits?: Partial<ArchiverLimits>;
 }
 
 export interface ArchiverLimits {
-  /** Time to gather revisions before they are written. 0 is only for stores with objects that grow. */
+  /** How long to batch revisions before writing them. Use 0 only with stores that support appending. */
   readonly segmentMs: number;
-  /** So many bytes are written without further delay. */
+  /** A batch is written immediately once it reaches this size. */
   readonly batchBytesMax: number;
-  /** In memory. Beyond that entries move to the spool, or the member is not read from. */
+  /** The size of the memory buffer. When the buffer is full, entries spill to disk or the watch is paused. */
   readonly waitingBytesMax: number;
-  /** A growing segment of this size is followed by the next. */
+  /** The size at which an appendable segment is rotated. */
   readonly segmentBytesMax: number;
-  /** A growing segment of this age is followed by the next. */
+  /** The age at which an appendable segment is rotated. */
   readonly segmentAgeMsMax: number;
-  /** The longest time between two proofs. */
+  /** The maximum interval between proofs (recorded HashKV results). */
   readonly proofMs: number;
-  /** Between two checks whether users or roles were changed. */
+  /** The interval between checks for changes to etcd users or roles. */
   readonly authMs: number;
-  /** After so many bytes of log a full backup is due; `null`: no limit. */
+  /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
   readonly logBytesPerFull: number | null;
-  /** A store that has not answered for so long counts as away. */
+  /** The store is considered unavailable if it has not responded within this time. */
   readonly silenceMsMax: number;
 }
 
@@ -120,7 +120,7 @@ export function startArchiver(options: ArchiverOptions, signal: AbortSignal): Ar
   return new RunningArchiver(options, signal);
 }
 
-/** Gaps in the status. */
+/** The maximum number of gaps listed in the status. */
 const GAPS_SHOWN_MAX = 20;
 
 class RunningArchiver implements Archiver {
@@ -175,7 +175,7 @@ class RunningArchiver implements Archiver {
     });
     this.#lagOf = createLagMeter(clock);
     this.ended = shutdown.limit(this.#run());
-    // Nobody has to handle its rejection.
+    // Avoid an unhandled rejection if the caller never awaits this promise.
     this.ended.catch(() => undefined);
   }
 
@@ -231,7 +231,7 @@ class RunningArchiver implements Archiver {
     this.#log = log;
     const { lastRevision, sequence } = log.position;
     const position = { epoch: epoch.document.epoch, revision: String(lastRevision), sequence };
-    logger.info('the log continues', position);
+    logger.info('resuming the archive log', position);
     const { batchBytesMax, waitingBytesMax: bytesMax } = this.#limits;
     const spooling = await this.#openSpool(log, author);
     const queue = new LogQueue({ bytesMax, batchBytesMax, clock, spooling });
@@ -251,7 +251,7 @@ class RunningArchiver implements Archiver {
     let isComplete = false;
     try {
       await Promise.all(parts);
-      // Everything that was received is written, so the log can end with a hash of it.
+      // If every received revision has been written, finish the log with a final HashKV result.
       const proof = queue.isEmpty ? await this.#proofs.take(closed) : null;
       if (proof !== null) await this.#write(log, { kind: 'proof', proof });
       isComplete = true;
@@ -275,7 +275,7 @@ class RunningArchiver implements Archiver {
     }
   }
 
-  /** `null` if there is no spool, or if the disk fails. */
+  /** Returns `null` if no spool is configured or the disk fails. */
   async #openSpool(log: LogWriter, author: SegmentAuthor): Promise<Spooling | null> {
     const { logger } = this.#options;
     const { lastRevision } = log.position;
@@ -294,8 +294,8 @@ class RunningArchiver implements Archiver {
       return { spool, after: spool.lastRevision ?? lastRevision, isStoreAway, onLost, logger };
     } catch (error) {
       if (!(error instanceof ArchiveStoreError)) throw error;
-      this.#spoolProblem = `there is no spool: ${describeError(error)}`;
-      logger.warn('there is no spool', { problem: describeError(error) });
+      this.#spoolProblem = `the spool is unavailable: ${describeError(error)}`;
+      logger.warn('the spool is unavailable', { problem: describeError(error) });
       return null;
     }
   }
@@ -314,7 +314,7 @@ class RunningArchiver implements Archiver {
     });
   }
 
-  /** Runs until the archiver stops and everything that was received before is written, or the store fails. */
+  /** Writes queued entries to the log. During shutdown, returns once the queue is empty or a write fails. */
   async #writeQueue(queue: LogQueue, log: LogWriter): Promise<void> {
     const { stopping, closed } = this.#shutdown;
     for (;;) {

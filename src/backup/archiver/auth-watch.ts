@@ -4,38 +4,35 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
 
 export interface AuthWatchOptions {
-  /** The URL of the member that is followed; `null` if there is none. */
+  /** Returns the URL of the member being watched, or `null` if no member is being watched. */
   readonly member: () => string | null;
   readonly connect: (url: string) => StreamClient;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Between two checks. */
   readonly intervalMs: number;
-  /** The auth revision of the newest full backup; `null` if there is none, or if it is unknown. */
+  /** Returns the auth revision of the latest full backup, or `null` if that revision is unknown. */
   readonly archived: () => bigint | null;
-  /** Called once for each change since the newest full backup. */
+  /** Called once for each change to users or roles that is detected after the latest full backup. */
   readonly onChange: (authRevision: bigint) => void;
 }
 
-/** Time that a member has to answer. */
-const ANSWER_MS_MAX = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
- * Checks from time to time whether users or roles were changed, until `signal` aborts. No watch reports that, and etcd
- * before 3.5 has no counter for it: there a change is archived with the next full backup.
+ * Polls for changes to users and roles until `signal` aborts, because watches do not report such changes. etcd versions
+ * before 3.5 do not expose the auth revision, so their changes are archived only by the next full backup.
  */
 export async function watchAuth(options: AuthWatchOptions, signal: AbortSignal): Promise<void> {
   const { clock } = options;
-  /** The last one that was seen. */
-  let known: bigint | null = null;
+  let lastSeen: bigint | null = null;
   for (;;) {
     await clock.sleep(options.intervalMs, signal);
     if (signal.aborted) return;
     const seen = await authRevisionOf(options, signal);
     if (seen === null) continue;
     const archived = options.archived();
-    const before = known === null || (archived !== null && archived > known) ? archived : known;
-    known = seen;
+    const before = lastSeen === null || (archived !== null && archived > lastSeen) ? archived : lastSeen;
+    lastSeen = seen;
     if (before !== null && seen > before) options.onChange(seen);
   }
 }
@@ -46,9 +43,9 @@ async function authRevisionOf(options: AuthWatchOptions, signal: AbortSignal): P
   if (url === null) return null;
   const client = options.connect(url);
   try {
-    return await withDeadline(clock, ANSWER_MS_MAX, signal, (within) => client.authRevision(within));
+    return await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, (within) => client.authRevision(within));
   } catch (error) {
-    logger.debug('the auth revision was not read', { problem: describeError(error) });
+    logger.debug('failed to read the auth revision', { problem: describeError(error) });
     return null;
   } finally {
     client.close();

@@ -10,52 +10,51 @@ import { LeaseGrants } from './lease-grants.ts';
 import type { LogQueue } from './log-queue.ts';
 import { createWatchAssembly, type WatchEnding } from './watch-assembly.ts';
 
-/** A member that can be followed. */
+/** An etcd member that the archiver can watch. */
 export interface ArchiveSource {
-  /** Its client URL. */
+  /** The member's client URL. */
   readonly url: string;
 }
 
 export interface FollowerOptions {
   readonly clusterId: string;
-  /** The first revision to read; 0: the next one that the member writes. */
+  /** The first revision to read. Use 0 to start at the member's next revision. */
   readonly start: bigint;
-  /** In the order in which they are tried. */
+  /** Lists the members in order of preference. */
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
   readonly connect: (url: string) => StreamClient;
   readonly queue: Pick<LogQueue, 'room' | 'addRevisions' | 'addGap'>;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Revisions are missing, and the queue has the gap. */
+  /** Called when revisions are missing, after the gap has been added to the queue. */
   readonly onGap: (gap: Gap) => void;
 }
 
 export interface FollowerStatus {
-  /** Of the member that is followed; `null` if there is none. */
+  /** The URL of the member being watched, or `null` if no watch is active. */
   readonly url: string | null;
   /** The last revision that was received. */
   readonly seenRevision: bigint;
-  /** Why the last member is not followed any more; `null` while one is. */
+  /** The reason why the last watch failed, or `null` while a watch is active. */
   readonly problem: string | null;
 }
 
-/** gRPC's code for errors without one of their own. */
+/** The gRPC status code for unclassified errors. */
 const UNKNOWN = 2;
-/** Between two members; doubles up to the maximum. */
-const PAUSE_FIRST_MS = 50;
-const PAUSE_MAX_MS = 5_000;
-/** Time that a member has to answer a request. */
-const ANSWER_MS_MAX = 5_000;
+/** The initial delay before trying the next member. The delay doubles after each failure. */
+const RETRY_FIRST_MS = 50;
+const RETRY_MAX_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 
-/** Watches all keys of one member after the other, and puts complete revisions into the queue. */
+/** Watches all keys on one member at a time and adds complete revisions to the queue. */
 export class Follower {
   readonly #options: FollowerOptions;
   readonly #leases: LeaseGrants;
-  /** The first revision that was not received. */
+  /** The next revision to receive. */
   #next: bigint;
   /**
-   * The events of the revision before. Each watch begins with that revision, to check that the member has the same
-   * history: it may have been restored from a backup, and have continued from there.
+   * The events of the last received revision. Each new watch replays that revision to check that the member has the
+   * same history. The history can differ if the member was restored from a backup and then accepted new writes.
    */
   #lastEvents: readonly Uint8Array[] = [];
   #url: string | null = null;
@@ -73,14 +72,14 @@ export class Follower {
     return { url: this.#url, seenRevision, problem: this.#problem };
   }
 
-  /** Reads everything after this revision again, since it was lost before it was archived. */
+  /** Re-reads all revisions after `to`. Used when buffered revisions were lost before they were archived. */
   rewind(to: bigint): void {
     this.#continueAfter(to);
     this.#leases.clear();
     this.#watch.abort();
   }
 
-  /** Runs until `signal` aborts. Rejects only because of a bug. */
+  /** Runs until `signal` aborts. A rejection indicates a bug. */
   async run(signal: AbortSignal): Promise<void> {
     const { members, clock, logger } = this.#options;
     let failures = 1;
@@ -96,14 +95,14 @@ export class Follower {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError)) throw error;
         this.#problem = describeError(error);
-        logger.debug('a member is not followed any more', { problem: this.#problem });
+        logger.debug('lost the watch on a member', { problem: this.#problem });
       }
       failures = this.#next > before ? 1 : failures + 1;
-      await clock.sleep(backoffMs(failures, PAUSE_FIRST_MS, PAUSE_MAX_MS), signal);
+      await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
     }
   }
 
-  /** Resolves if another watch can continue. */
+  /** Watches one member. Resolves when the watch needs to be restarted, and rejects if the member fails. */
   async #follow({ url }: ArchiveSource, signal: AbortSignal): Promise<void> {
     const { clusterId, connect, queue, clock } = this.#options;
     const client = connect(url);
@@ -112,13 +111,13 @@ export class Follower {
       const assembly = createWatchAssembly(clusterId, this.#next, this.#lastEvents);
       const start = this.#lastEvents.length === 0 ? this.#next : this.#next - 1n;
       let grants: LeaseGrant[] = [];
-      for await (const answer of client.watchAll(start, signal)) {
+      for await (const response of client.watchAll(start, signal)) {
         [this.#url, this.#problem] = [url, null];
-        const { revisions, leases, ending } = assembly.take(answer);
+        const { revisions, leases, ending } = assembly.take(response);
         const readTtl = async (id: bigint) =>
           await this.#request(signal, async (within) => await client.leaseTtl(id, within));
         grants.push(...(await this.#leases.missingOf(leases, readTtl)));
-        if (signal.aborted) throw new EtcdError('aborted', 'the watch was given up');
+        if (signal.aborted) throw new EtcdError('aborted', 'the watch was aborted');
         if (revisions.length > 0) {
           queue.addRevisions({ atMs: clock.wallMs(), leases: grants, revisions });
           this.#leases.remember(grants);
@@ -126,7 +125,7 @@ export class Follower {
         }
         [this.#next, this.#lastEvents] = [assembly.next, assembly.lastEvents];
         if (ending?.kind === 'compacted' && start < this.#next && ending.compactRevision <= this.#next) {
-          // Only the revision before is compacted, which was wanted for the check alone.
+          // No data was lost, because the compacted revision was requested only for the history check.
           this.#lastEvents = [];
           return;
         }
@@ -143,14 +142,17 @@ export class Follower {
     }
   }
 
-  /** A watch of a later revision than the member has would wait silently, and then report another history. */
+  /** A watch that starts beyond the member's revision would block silently and then deliver a diverged history. */
   async #assertNotBehind(client: StreamClient, signal: AbortSignal): Promise<void> {
     const status = await this.#request(signal, async (within) => await client.status(within));
     if (status.clusterId !== this.#options.clusterId) throw this.#otherCluster(status.clusterId);
     const revision = BigInt(status.revision);
     if (this.#next === 0n) this.#skip({ reason: 'begin', from: '1', to: String(revision) });
     else if (revision < this.#next - 1n) {
-      throw new EtcdError('other', `it is at revision ${revision}, the archive at ${this.#next - 1n}`);
+      throw new EtcdError(
+        'other',
+        `the member is at revision ${revision}, but the archive is at ${this.#next - 1n}`,
+      );
     }
   }
 
@@ -159,7 +161,7 @@ export class Follower {
       case 'other-cluster':
         throw this.#otherCluster(ending.clusterId);
       case 'compacted':
-        // The compacted revision itself may lack a deletion.
+        // The gap includes the compaction revision, because etcd may have dropped a delete event at that revision.
         this.#skip({ reason: 'compacted', from: String(this.#next), to: String(ending.compactRevision) });
         return;
       case 'lost':
@@ -183,11 +185,14 @@ export class Follower {
   }
 
   #otherCluster(clusterId: string): EtcdError {
-    return new EtcdError('other', `it is of cluster ${clusterId}, not of ${this.#options.clusterId}`);
+    return new EtcdError(
+      'other',
+      `the member belongs to cluster ${clusterId}, not ${this.#options.clusterId}`,
+    );
   }
 
   async #request<T>(signal: AbortSignal, send: (within: AbortSignal) => Promise<T>): Promise<T> {
-    const deadline = startDeadline(this.#options.clock, ANSWER_MS_MAX, signal);
+    const deadline = startDeadline(this.#options.clock, REQUEST_TIMEOUT_MS, signal);
     try {
       return await send(deadline.signal);
     } finally {

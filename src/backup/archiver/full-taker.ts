@@ -9,14 +9,14 @@ import type { Archive, Epoch } from '../log/archive.ts';
 import { dropFull, type Full, lookAtFulls, revisionOf, takeFull, verifyFull } from '../log/full.ts';
 
 export interface KnownFull extends Full {
-  /** When all of it was read back; `null` if this archiver has not done so. */
+  /** When the backup was verified by reading it back, or `null` if this archiver has not verified it. */
   readonly verifiedAtMs: number | null;
 }
 
 export interface FullRequest {
-  /** For people. */
+  /** A human-readable reason for the backup. */
   readonly reason: string;
-  /** Whether the backup counts only after all of it was read back. */
+  /** Whether to verify the backup by reading it back. */
   readonly verify: boolean;
 }
 
@@ -24,58 +24,57 @@ export interface FullTakerOptions {
   readonly archive: Archive;
   readonly epoch: Epoch;
   readonly generation: number;
-  /** The URL of a member to take a backup of; `null` if none is known. */
+  /** Returns the URL of the member to back up, or `null` if no member is known. */
   readonly member: (signal: AbortSignal) => Promise<string | null>;
   readonly connect: (url: string) => StreamClient;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** `null`: full backups are taken only when they are needed or requested. */
+  /** If `null`, full backups are taken only when they are needed or requested. */
   readonly schedule: Schedule | null;
-  /** After so many bytes of log the next full backup is due; `null`: no limit. */
+  /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
   readonly logBytesMax: number | null;
-  /** Called after each full backup, with the signal of {@link FullTaker.run}. */
+  /** Called after each full backup, with the signal that was passed to {@link FullTaker.run}. */
   readonly onTaken: (signal: AbortSignal) => void;
 }
 
 export interface FullTakerStatus {
   readonly lastFull: KnownFull | null;
-  /** Why a full backup is needed; `null` if none is. */
+  /** The reason why a full backup is needed, or `null` if no backup is needed. */
   readonly wanted: string | null;
-  /** By the schedule; `null` without one. In the past while the backup is in progress or fails. */
+  /** When the next scheduled full backup is due (a past time if overdue), or `null` if there is no schedule. */
   readonly nextAtMs: number | null;
   readonly problem: string | null;
 }
 
-/** Between two attempts; doubles up to the maximum, since each may transfer all data. */
+/** The initial retry delay. Retries back off exponentially because each one may transfer the entire database. */
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5 * 60_000;
-/** Between two looks at the wall clock, which may jump. */
-const LOOK_MS_MAX = 60_000;
-/** Of a reason in a full backup. */
+/** The wall clock can jump, so it is re-read at least this often. */
+const CLOCK_CHECK_MS_MAX = 60_000;
 const REASON_CHARACTERS_MAX = 300;
 
-/** A need stays until a full backup meets it. */
+/** A condition that requires a full backup. Backups are retried until the condition is satisfied. */
 interface Need extends FullRequest {
-  /** @param isLater whether the backup began after the need arose. Its times do not show that, since clocks jump. */
+  /** @param isLater whether the backup started after the condition arose (clock jumps make timestamps unreliable) */
   readonly isMet: (full: Full, isLater: boolean) => boolean;
 }
-/** A request gets a single attempt. */
+/** An explicit backup request, which is not retried on failure. */
 interface PendingRequest extends FullRequest {
   readonly settle: (result: Full | Error) => void;
 }
 
-/** Takes full backups, one at a time: when one is needed, due or requested. */
+/** Takes required, scheduled and requested full backups, one at a time. */
 export class FullTaker {
   readonly #options: FullTakerOptions;
   #lastFull: KnownFull | null = null;
   #needs: readonly Need[] = [];
   #requests: PendingRequest[] = [];
   #problem: string | null = null;
-  /** Ends a pause. */
+  /** Aborted to wake up the run loop. */
   #wake = new AbortController();
-  /** Bytes of log since the last full backup began, as far as this archiver knows. */
+  /** The number of log bytes that this archiver has written since the last full backup started. */
   #logBytes = 0;
-  /** The schedule counts from here. A backup that was taken while the clock was ahead delays nothing. */
+  /** The base time for the schedule. Capped at the current time so that a future timestamp cannot delay backups. */
   #countedFromMs = Number.POSITIVE_INFINITY;
 
   constructor(options: FullTakerOptions) {
@@ -87,7 +86,7 @@ export class FullTaker {
     return { lastFull: this.#lastFull, wanted, nextAtMs: this.#nextAtMs(), problem: this.#problem };
   }
 
-  /** Looks for a full backup to which the log, which begins after `base`, can be added. If there is none it is needed. */
+  /** Loads the existing full backups. Schedules a new backup if they all predate `base`, where the log starts. */
   async load(base: bigint, signal: AbortSignal): Promise<void> {
     const { archive, epoch } = this.#options;
     const { sound: fulls } = await lookAtFulls(archive, epoch, signal);
@@ -95,10 +94,10 @@ export class FullTaker {
     this.#lastFull = newest === undefined ? null : { ...newest, verifiedAtMs: null };
     const isMet = (full: Full): boolean => revisionOf(full) >= base;
     if (fulls.some(isMet)) return;
-    this.#need({ reason: 'the log has to begin from one', verify: false, isMet });
+    this.#need({ reason: 'the log needs a base backup', verify: false, isMet });
   }
 
-  /** The log lacks revisions, so a full backup must have them. */
+  /** Schedules a full backup to cover revisions that are missing from the log. */
   needAfterGap({ reason, from, to }: Gap): void {
     this.#need({
       reason: `revisions ${from} to ${to} are not in the log: ${reason}`,
@@ -107,7 +106,7 @@ export class FullTaker {
     });
   }
 
-  /** No log has users and roles. @param authRevision etcd's counter of their changes */
+  /** Schedules a full backup after a change to users or roles, because the log does not record those changes. */
   needAfterAuthChange(authRevision: bigint): void {
     this.#need({
       reason: `users or roles were changed: auth revision ${authRevision}`,
@@ -117,13 +116,13 @@ export class FullTaker {
     });
   }
 
-  /** A verification has failed. */
+  /** Schedules a full backup after a failed verification. */
   needAfterDamage(problem: string): void {
     const reason = `a verification found: ${problem}`.slice(0, REASON_CHARACTERS_MAX);
     this.#need({ reason, verify: true, isMet: (_full, isLater) => isLater });
   }
 
-  /** The log has grown. */
+  /** Records that the log has grown by `bytes`. */
   noteWritten(bytes: number): void {
     const wasDue = this.#isLogLong;
     this.#logBytes += bytes;
@@ -134,19 +133,19 @@ export class FullTaker {
   async now(request: FullRequest, signal: AbortSignal): Promise<Full> {
     return await new Promise<Full>((resolve, reject) => {
       const settle = (result: Full | Error): void => {
-        signal.removeEventListener('abort', giveUp);
+        signal.removeEventListener('abort', onAbort);
         if (result instanceof Error) reject(result);
         else resolve(result);
       };
-      const giveUp = (): void => settle(new ArchiveError('missing', 'the archiver has ended'));
-      if (signal.aborted) giveUp();
-      signal.addEventListener('abort', giveUp, { once: true });
+      const onAbort = (): void => settle(new ArchiveError('missing', 'the archiver has stopped'));
+      if (signal.aborted) onAbort();
+      signal.addEventListener('abort', onAbort, { once: true });
       this.#requests.push({ ...request, settle });
       this.#wake.abort();
     });
   }
 
-  /** Runs until `signal` aborts. Rejects only because of a bug. */
+  /** Runs until `signal` aborts. A rejection indicates a bug. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, onTaken } = this.#options;
     for (let failures = 0; !signal.aborted; ) {
@@ -160,14 +159,14 @@ export class FullTaker {
         await this.#takeOne(reason, signal);
         onTaken(signal);
         if (this.#needs.length === 0) failures = 0;
-        // The member may lag behind. A need that arose meanwhile is treated the same.
+        // Either the member is lagging or another backup became necessary in the meantime. Retry after a delay.
         else throw new ArchiveError('missing', 'the full backup lacks revisions that are needed');
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof CodedError)) throw error;
         failures += 1;
         const pauseMs = backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
-        // A new request ends the pause.
+        // A new backup request interrupts the backoff.
         await clock.sleep(pauseMs, AbortSignal.any([signal, this.#wake.signal]));
       }
     }
@@ -192,11 +191,11 @@ export class FullTaker {
     return schedule.nextMs(this.#countedFromMs);
   }
 
-  /** Why a full backup has to be taken now; `null` if none has to. */
+  /** Returns the reason to take a full backup now, or `null` if no backup is due. */
   #dueReason(): string | null {
     const first = this.#requests[0] ?? this.#needs[0];
     if (first !== undefined) return first.reason;
-    if (this.#isLogLong) return `${this.#logBytes} bytes of log since the newest one`;
+    if (this.#isLogLong) return `${this.#logBytes} bytes logged since the last full backup`;
     const atMs = this.#nextAtMs();
     return atMs !== null && atMs <= this.#options.clock.wallMs() ? 'scheduled' : null;
   }
@@ -204,7 +203,7 @@ export class FullTaker {
   async #pause(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const leftMs = (this.#nextAtMs() ?? Number.POSITIVE_INFINITY) - clock.wallMs();
-    const pauseMs = Math.max(1, Math.min(LOOK_MS_MAX, leftMs));
+    const pauseMs = Math.max(1, Math.min(CLOCK_CHECK_MS_MAX, leftMs));
     await clock.sleep(pauseMs, AbortSignal.any([signal, this.#wake.signal]));
   }
 
@@ -222,12 +221,18 @@ export class FullTaker {
       this.#logBytes -= bytesBefore;
       this.#problem = null;
       const { revision, sizeBytes } = full.document;
-      logger.info('a full was taken', { name: full.name, revision, sizeBytes, reason, verified: verify });
+      logger.info('a full backup was taken', {
+        name: full.name,
+        revision,
+        sizeBytes,
+        reason,
+        verified: verify,
+      });
       this.#needs = this.#needs.filter((need) => !need.isMet(full, neededBefore.includes(need)));
       for (const { settle } of requests) settle(full);
     } catch (error) {
-      this.#problem = `no full: ${describeError(error)}`;
-      if (!signal.aborted) logger.warn('a full was not taken', { reason, problem: this.#problem });
+      this.#problem = `the full backup failed: ${describeError(error)}`;
+      if (!signal.aborted) logger.warn('failed to take a full backup', { reason, problem: this.#problem });
       for (const { settle } of requests) settle(error instanceof Error ? error : new Error(String(error)));
       throw error;
     }
@@ -245,7 +250,7 @@ export class FullTaker {
     }
   }
 
-  /** Resolves with the time. A damaged backup is removed. */
+  /** Verifies the backup and returns the time of verification. Deletes the backup if it is damaged. */
   async #verify(full: Full, signal: AbortSignal): Promise<number> {
     const { archive, clock } = this.#options;
     try {

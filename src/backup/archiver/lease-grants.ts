@@ -1,24 +1,24 @@
 import type { Clock } from '../../base/ports.ts';
 import type { LeaseGrant } from '../format/batch.ts';
 
-/** Requests for TTLs at the same time. */
+/** The maximum number of concurrent TTL requests. */
 const REQUESTS_MAX = 16;
-/** Leases that are remembered. Beyond that they are read and written again. */
+/** The maximum number of cached leases. Evicted leases are fetched and logged again. */
 const KNOWN_MAX = 100_000;
-/** After this time a lease is read again: it may have expired, and its id may have been granted again. */
+/** How long a lease is cached. The limit is needed because a lease can expire and its ID can be reused. */
 const KNOWN_MS = 60_000;
 
-/** Reads the TTLs of leases from a member, since no watch reports them. */
+/** Fetches lease TTLs from a member, because watch events do not include TTLs. */
 export class LeaseGrants {
   readonly #clock: Clock;
-  /** When the TTLs that the log has were read, monotonic. */
+  /** Maps each logged lease ID to the monotonic time at which its TTL was fetched. */
   readonly #known = new Map<bigint, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** The grants that the log needs in order to contain all of these leases. */
+  /** Fetches the TTL of each of the given leases that has not been logged recently. */
   async missingOf(
     leases: readonly bigint[],
     readTtl: (id: bigint) => Promise<bigint | null>,
@@ -30,11 +30,11 @@ export class LeaseGrants {
       const some = unknown.slice(at, at + REQUESTS_MAX);
       grants.push(...(await Promise.all(some.map(async (id) => ({ id, ttlSeconds: await readTtl(id) })))));
     }
-    // If a known lease has expired, the log keeps the TTL with which its keys were put.
+    // Skip logged leases that have since expired, so that the log keeps their original TTL.
     return grants.filter(({ id, ttlSeconds }) => ttlSeconds !== null || !this.#known.has(id));
   }
 
-  /** The log will have them. */
+  /** Marks the leases as logged. */
   remember(grants: readonly LeaseGrant[]): void {
     if (this.#known.size + grants.length > KNOWN_MAX) this.#known.clear();
     for (const { id } of grants) this.#known.set(id, this.#clock.monotonicMs());

@@ -9,23 +9,23 @@ import { ArchiveStoreError } from '../store/store-port.ts';
 import type { Spool } from './spool.ts';
 
 export interface LogQueueOptions {
-  /** Nothing more is read from a member while so much is in memory. */
+  /** Reading from the member pauses while this many bytes are buffered in memory. */
   readonly bytesMax: number;
-  /** A batch ends with the revision that makes it so long. */
+  /** A batch is closed as soon as it reaches or exceeds this size. */
   readonly batchBytesMax: number;
   readonly clock: Clock;
-  /** `null`: everything waits in memory. */
+  /** If `null`, all entries are buffered in memory. */
   readonly spooling: Spooling | null;
 }
 export interface Spooling {
   readonly spool: Spool;
-  /** The last revision before the first that will be added. */
+  /** The revision that immediately precedes the first revision to be queued. */
   readonly after: bigint;
-  /** Whether the archive's store fails at present. */
+  /** Whether the archive store is currently unavailable. */
   readonly isStoreAway: () => boolean;
   /**
-   * The spool is unreadable, so the queue was emptied. Its revisions must be read from a member again, from the one
-   * after the result.
+   * Called after the queue was cleared because the spool is unreadable. Must return the last archived revision and
+   * arrange for all later revisions to be re-read from a member.
    */
   readonly onLost: () => bigint;
   readonly logger: Logger;
@@ -33,9 +33,9 @@ export interface Spooling {
 
 /** Revisions that arrived together. */
 export interface Arrival {
-  /** Wall clock. */
+  /** The wall-clock arrival time. */
   readonly atMs: number;
-  /** Leases that the revisions are the first to use. */
+  /** The leases that appear for the first time in these revisions. */
   readonly leases: readonly LeaseGrant[];
   readonly revisions: readonly RevisionEvents[];
 }
@@ -51,26 +51,26 @@ type Item =
   | { readonly kind: 'gap'; readonly gap: Gap }
   | { readonly kind: 'proof'; readonly proof: Proof };
 
-/** Between two checks whether entries have to move to the spool. */
+/** How often to check whether entries need to move to the spool. */
 const CHECK_MS = 1_000;
-/** After so many checks with a store that is away everything moves to the spool, so that it outlives this process. */
+/** If the store is down for this many consecutive checks, all entries move to disk so that they survive a crash. */
 const AWAY_CHECKS = 5;
 
 /**
- * Everything that was received from a member and is not durable in the archive, in its order. New entries are in memory.
- * If that is full, or the archive's store is away for longer, the oldest move to a spool on disk. If that is full too,
- * {@link room} makes the member wait.
+ * A FIFO queue of the entries that were received from a member but are not yet durably archived. New entries are
+ * buffered in memory. If the buffer fills up or the archive store stays unavailable, the oldest entries move to an
+ * on-disk spool. If the spool is also full, {@link room} applies backpressure to the watch.
  */
 export class LogQueue {
   readonly #options: LogQueueOptions;
-  /** The newest entries. Those in the spool are older. */
+  /** The entries in memory, which are always newer than the entries in the spool. */
   #items: Item[] = [];
   #itemsBytes = 0;
-  /** Gaps and proofs in memory. */
+  /** The number of gap and proof entries in memory. */
   #markers = 0;
-  /** The result of {@link peek}, until {@link drop}. */
+  /** The entry that {@link peek} last returned. Cleared by {@link drop}. */
   #head: { readonly entry: LogEntry; isSpooled: boolean } | null = null;
-  /** The last revision that has left memory. */
+  /** The last revision that was moved from memory to the spool or the archive. */
   #lastRevision: bigint;
   #problem: string | null = null;
   #turn: Promise<unknown> = Promise.resolve();
@@ -81,7 +81,7 @@ export class LogQueue {
     this.#lastRevision = options.spooling?.after ?? 0n;
   }
 
-  /** Resolves when more may be added, or when `signal` aborts. */
+  /** Resolves when the queue has room for more entries, or when `signal` aborts. */
   async room(signal: AbortSignal): Promise<void> {
     await this.#until(() => this.#hasRoom, signal);
   }
@@ -89,7 +89,7 @@ export class LogQueue {
   addRevisions({ atMs, leases, revisions }: Arrival): void {
     for (const [index, revision] of revisions.entries()) {
       const sizeBytes = eventsSizeBytes(revision.events);
-      // The first revision has the leases, so that the log has them before anything that uses them.
+      // Attach the leases to the first revision so that they are logged before any event that uses them.
       const item = {
         kind: 'revision',
         atMs,
@@ -111,10 +111,7 @@ export class LogQueue {
     this.#addMarker({ kind: 'proof', proof });
   }
 
-  /**
-   * Waits for an entry, then until revisions were gathered for `gatherMs` or fill a batch. Resolves earlier if `signal`
-   * aborts.
-   */
+  /** Waits for an entry, and then waits up to `gatherMs` for a batch to fill. Resolves early if `signal` aborts. */
   async ready(gatherMs: number, signal: AbortSignal): Promise<void> {
     await this.#until(() => !this.isEmpty, signal);
     const { batchBytesMax } = this.#options;
@@ -122,7 +119,7 @@ export class LogQueue {
     if (gatherMs > 0) await this.#untilOrAfter(gatherMs, isEnough, signal);
   }
 
-  /** The oldest entry; `null` if there is none. It stays in the queue until {@link drop}. */
+  /** Returns the oldest entry without removing it, or `null` if the queue is empty. */
   async peek(signal: AbortSignal): Promise<LogEntry | null> {
     return await this.#exclusively(async () => {
       const spooled = await this.#peekSpool(signal);
@@ -132,18 +129,18 @@ export class LogQueue {
     });
   }
 
-  /** Removes the entry that was peeked, which is durable in the archive. */
+  /** Removes the entry that {@link peek} returned. Call this once the entry is durably archived. */
   async drop(): Promise<void> {
     await this.#exclusively(async () => {
       const head = this.#head;
       this.#head = null;
       if (head?.isSpooled === false) this.#removeFromMemory(head.entry);
-      // It may have moved to the spool since it was peeked: then it has to be read there first.
+      // The entry may have moved to the spool after it was peeked, so peek the spool before dropping the entry.
       else if (head !== null && (await this.#peekSpool(NEVER)) !== null) this.#options.spooling?.spool.drop();
     });
   }
 
-  /** Moves entries to the spool when that is necessary, until `signal` aborts. */
+  /** Moves entries to the spool as needed, until `signal` aborts. */
   async spill(signal: AbortSignal): Promise<void> {
     const { spooling } = this.#options;
     if (spooling === null) return;
@@ -158,7 +155,7 @@ export class LogQueue {
     }
   }
 
-  /** Closes the spool, which the next run continues. @param keep whether entries in memory move there before */
+  /** Closes the spool and leaves its files for the next archiver. @param keep whether to spill memory to disk first */
   async close(keep: boolean): Promise<void> {
     const { spooling } = this.#options;
     if (keep && spooling !== null) await this.#spillAll(spooling);
@@ -169,7 +166,7 @@ export class LogQueue {
     return this.#items.length === 0 && !this.#isSpooled;
   }
 
-  /** In memory. */
+  /** The number of bytes buffered in memory. */
   get waitingBytes(): number {
     return this.#itemsBytes;
   }
@@ -178,13 +175,13 @@ export class LogQueue {
     return this.#options.spooling?.spool.sizeBytes ?? 0;
   }
 
-  /** When the oldest revision arrived, wall clock; `null` if there is none. */
+  /** The wall-clock arrival time of the oldest revision, or `null` if no revision is queued. */
   get oldestAtMs(): number | null {
     const oldest = this.#items.find((item) => item.kind === 'revision');
     return this.#options.spooling?.spool.oldestAtMs ?? oldest?.atMs ?? null;
   }
 
-  /** Why the spool fails, for people; `null` if it does not. */
+  /** A description of the current spool error, or `null` if the spool is working. */
   get problem(): string | null {
     return this.#problem;
   }
@@ -203,7 +200,7 @@ export class LogQueue {
     this.#notify();
   }
 
-  /** Consecutive revisions are one entry. */
+  /** Returns the oldest entry in memory, combining consecutive revisions into one batch. */
   #firstInMemory(): LogEntry | null {
     const [first] = this.#items;
     if (first?.kind !== 'revision') return first ?? null;
@@ -212,7 +209,7 @@ export class LogQueue {
     let sizeBytes = 0;
     for (const item of this.#items) {
       if (item.kind !== 'revision' || sizeBytes >= this.#options.batchBytesMax) break;
-      // No revision of a batch is older than its first. If the clock was set back, the next batch begins.
+      // Start a new batch if the clock went backwards, because no revision may be older than its batch.
       if (item.atMs < first.atMs) break;
       const isLater = item.atMs > first.atMs;
       revisions.push(isLater ? { ...item.revision, atMs: item.atMs } : item.revision);
@@ -224,7 +221,7 @@ export class LogQueue {
 
   #removeFromMemory(entry: LogEntry): void {
     const count = entry.kind === 'batch' ? entry.batch.revisions.length : 1;
-    assert(this.#items.length >= count, 'only what was peeked is removed');
+    assert(this.#items.length >= count, 'only peeked entries may be removed');
     for (const item of this.#items.slice(0, count)) {
       if (item.kind === 'revision') this.#itemsBytes -= item.sizeBytes;
       else this.#markers -= 1;
@@ -235,7 +232,7 @@ export class LogQueue {
     this.#notify();
   }
 
-  /** If the spool is unreadable, everything after that is read from a member again. */
+  /** If the spool is unreadable, clears the queue so that the revisions are re-read from a member. */
   async #peekSpool(signal: AbortSignal): Promise<LogEntry | null> {
     const { spooling } = this.#options;
     if (spooling === null) return null;
@@ -243,7 +240,7 @@ export class LogQueue {
       return await spooling.spool.peek(signal);
     } catch (error) {
       if (signal.aborted) return null;
-      this.#noteProblem(spooling, 'what was spooled is lost', error);
+      this.#noteProblem(spooling, 'the spooled revisions were lost', error);
       await spooling.spool.clear();
       this.#items = [];
       [this.#itemsBytes, this.#markers] = [0, 0];
@@ -253,7 +250,7 @@ export class LogQueue {
     }
   }
 
-  /** Resolves with whether memory is empty. */
+  /** Returns `true` if no entries remain in memory. */
   async #spillAll(spooling: Spooling): Promise<boolean> {
     while (this.#items.length > 0) {
       if (!(await this.#exclusively(async () => await this.#spillFirst(spooling)))) break;
@@ -261,7 +258,7 @@ export class LogQueue {
     return this.#items.length === 0;
   }
 
-  /** Resolves with whether an entry has moved. */
+  /** Returns `true` if an entry was moved to the spool. */
   async #spillFirst(spooling: Spooling): Promise<boolean> {
     const head = this.#head?.isSpooled === false ? this.#head : null;
     const entry = head?.entry ?? this.#firstInMemory();
@@ -270,7 +267,7 @@ export class LogQueue {
       if (!(await spooling.spool.add(entry, this.#lastRevision))) return false;
     } catch (error) {
       if (!(error instanceof ArchiveStoreError)) throw error;
-      this.#noteProblem(spooling, 'the spool takes nothing', error);
+      this.#noteProblem(spooling, 'cannot write to the spool', error);
       return false;
     }
     this.#problem = null;
@@ -281,7 +278,7 @@ export class LogQueue {
 
   #noteProblem({ logger }: Spooling, what: string, error: unknown): void {
     const problem = `${what}: ${describeError(error)}`;
-    if (this.#problem !== problem) logger.warn('the spool fails', { problem });
+    if (this.#problem !== problem) logger.warn('a spool operation failed', { problem });
     this.#problem = problem;
   }
 

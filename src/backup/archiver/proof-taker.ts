@@ -4,39 +4,39 @@ import { EtcdError, type StreamClient } from '../../etcd/port.ts';
 import type { Proof } from '../format/documents.ts';
 
 export interface ProofTakerOptions {
-  /** Another cluster may listen at the old address of a member. */
+  /** The expected cluster ID. A different cluster may be listening on a member's old address. */
   readonly clusterId: string;
-  /** The URL of the member that is followed; `null` if there is none. */
+  /** Returns the URL of the member being watched, or `null` if no member is being watched. */
   readonly member: () => string | null;
-  /** The last revision that was received from it; 0 before the first. */
+  /** Returns the last revision received from the member, or 0 if none has been received. */
   readonly seenRevision: () => bigint;
   readonly connect: (url: string) => StreamClient;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The longest time between two proofs. */
+  /** The maximum interval between HashKV requests. */
   readonly intervalMs: number;
 }
 
-/** Between two checks whether a proof is due. */
+/** How often to check whether a HashKV request is due. */
 const CHECK_MS = 1_000;
-/** The shortest interval is this part of the longest. */
+/** The minimum interval is the maximum interval divided by this factor. */
 const SPEEDUP_MAX = 16;
-/** An interval that was short enough grows by this factor. */
+/** The interval grows by this factor if no revisions were compacted before they could be hashed. */
 const SLOWDOWN = 1.125;
-/** A member spends at most one of so many milliseconds with hashes. */
+/** To limit the load on the member, wait at least this many times as long as the last HashKV request took. */
 const REST_FACTOR = 10;
 
 /**
- * Reads HashKV from a member from time to time: a proof, with which restores compare their result. A hash reveals events
- * that the watch has lost only until they are compacted. So if compactions overtake the proofs, these are taken more
- * often.
+ * Periodically records a member's HashKV result (a "proof"), which is used to verify restored data. A hash cannot
+ * detect lost watch events once they have been compacted. Proofs are therefore taken more often if etcd compacts
+ * revisions before they are hashed.
  */
 export class ProofTaker {
   readonly #options: ProofTakerOptions;
   #last: Proof | null = null;
   #intervalMs: number;
   #dueMs = Number.NEGATIVE_INFINITY;
-  /** The last member that was followed, since none is when the archiver stops. */
+  /** The URL of the last watched member. Needed for the final hash, which is taken after the watch has closed. */
   #url: string | null = null;
 
   constructor(options: ProofTakerOptions) {
@@ -48,7 +48,7 @@ export class ProofTaker {
     return this.#last;
   }
 
-  /** Makes a proof due now. */
+  /** Schedules the next HashKV request as soon as possible. */
   soon(): void {
     this.#dueMs = Number.NEGATIVE_INFINITY;
   }
@@ -65,7 +65,7 @@ export class ProofTaker {
     }
   }
 
-  /** `null` if there are no new revisions, or if the member fails. */
+  /** Returns `null` if there are no new revisions or the request fails. */
   async take(signal: AbortSignal): Promise<Proof | null> {
     const { clock, logger, connect, member, seenRevision } = this.#options;
     this.#url = member() ?? this.#url;
@@ -79,7 +79,7 @@ export class ProofTaker {
       this.#last = proof;
       return proof;
     } catch (error) {
-      logger.debug('no proof was taken', { problem: describeError(error) });
+      logger.debug('failed to get a HashKV result', { problem: describeError(error) });
       return null;
     } finally {
       client.close();
@@ -91,7 +91,8 @@ export class ProofTaker {
   async #read(client: StreamClient, revision: string, signal: AbortSignal): Promise<Proof> {
     const { clusterId: wanted, clock } = this.#options;
     const { version, memberId, clusterId } = await client.status(signal);
-    if (clusterId !== wanted) throw new EtcdError('other', `it is of cluster ${clusterId}, not of ${wanted}`);
+    if (clusterId !== wanted)
+      throw new EtcdError('other', `the member belongs to cluster ${clusterId}, not ${wanted}`);
     const { hash, compactRevision } = await client.hashKv(revision, signal);
     return { revision, hash, compactRevision, etcdVersion: version, memberId, atMs: clock.wallMs() };
   }
@@ -103,6 +104,9 @@ export class ProofTaker {
       return;
     }
     this.#intervalMs = Math.max(intervalMs / SPEEDUP_MAX, this.#intervalMs / 2);
-    logger.debug('revisions were compacted before a proof', { from: last.revision, to: compactRevision });
+    logger.debug('revisions were compacted before they were hashed', {
+      from: last.revision,
+      to: compactRevision,
+    });
   }
 }

@@ -1,7 +1,7 @@
 import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 
-/** Removes old backups in the background, since a day of segments takes long. One run at a time. */
+/** Prunes old backups in the background, because deleting a day's segments is slow. Runs never overlap. */
 export class Pruner {
   readonly #prune: ((signal: AbortSignal) => Promise<void>) | null;
   readonly #logger: Logger;
@@ -9,18 +9,18 @@ export class Pruner {
   #isDue = false;
   #runs: Promise<void> = Promise.resolve();
 
-  /** @param prune `null`: everything is kept */
+  /** @param prune the function that deletes old backups, or `null` to keep all backups */
   constructor(prune: ((signal: AbortSignal) => Promise<void>) | null, logger: Logger) {
     this.#prune = prune;
     this.#logger = logger;
   }
 
-  /** Why the last run failed, for people; `null` if it did not. */
+  /** The error message of the last run, or `null` if the run succeeded. */
   get problem(): string | null {
     return this.#problem;
   }
 
-  /** Starts a run as soon as the present one has ended, unless `signal` has aborted by then. */
+  /** Starts another run as soon as the current run finishes, unless `signal` has aborted by then. */
   soon(signal: AbortSignal): void {
     if (this.#isDue) return;
     this.#isDue = true;

@@ -1,18 +1,18 @@
 import type { Clock, Logger } from '../../base/ports.ts';
 
-/** Time to write what was received before the archiver was stopped. */
+/** The time allowed for flushing pending revisions during shutdown. */
 export const FLUSH_MS_MAX = 3_000;
-/** Time to end everything after that. */
+/** The time allowed for cleanup after the flush. */
 const END_MS_MAX = 1_000;
 
-/** Stops an archiver. It has some time to write what it has received; if it hangs after that, nobody waits for it. */
+/** Coordinates an archiver's shutdown. Waits a limited time for the archiver to flush its pending revisions. */
 export class Shutdown {
   /** Aborts when the archiver has to stop. */
   readonly stopping: AbortSignal;
   readonly #stop = new AbortController();
   readonly #close = new AbortController();
   readonly #end = new AbortController();
-  /** Resolves if the archiver still hangs after the time limit. */
+  /** Resolves when the shutdown timeout expires, even if the archiver is still running. */
   readonly #abandoned: Promise<void>;
 
   constructor(signal: AbortSignal, clock: Clock, logger: Logger) {
@@ -22,7 +22,7 @@ export class Shutdown {
         await clock.sleep(FLUSH_MS_MAX, this.closed);
         this.#close.abort();
         await clock.sleep(END_MS_MAX, this.ended);
-        if (!this.ended.aborted) logger.warn('an archiver that was stopped still hangs');
+        if (!this.ended.aborted) logger.warn('timed out waiting for the archiver to stop');
         resolve();
       };
       if (this.stopping.aborted) void limit();
@@ -30,22 +30,21 @@ export class Shutdown {
     });
   }
 
-  /** Aborts when nothing may be written any more. */
+  /** Aborts when writes are no longer allowed. */
   get closed(): AbortSignal {
     return this.#close.signal;
   }
 
-  /** Aborts when the archiver has ended. */
+  /** Aborts when the archiver has terminated. */
   get ended(): AbortSignal {
     return this.#end.signal;
   }
 
-  /** Stops the archiver. */
   stop(): void {
     this.#stop.abort();
   }
 
-  /** Settles as `work`, which is everything that the archiver does, or resolves if that hangs after a stop. */
+  /** Waits for `work`, the archiver's main task. Resolves anyway if `work` exceeds the shutdown timeout. */
   async limit(work: Promise<void>): Promise<void> {
     try {
       await Promise.race([work, this.#abandoned]);

@@ -5,23 +5,24 @@ import { readSegment } from '../format/segment.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { Spool, type SpoolFile, type SpoolOptions } from './spool.ts';
 
-/** Names in messages. */
+/** The maximum number of file names listed in a message. */
 const NAMES_SHOWN_MAX = 3;
 
-/** What an earlier run left. */
+/** The spool files left behind by a previous archiver. */
 interface Remains {
   readonly files: readonly SpoolFile[];
   readonly lastRevision: bigint | null;
-  /** Those that the archive does not have. */
+  /** The gaps that are not yet recorded in the archive. */
   readonly gaps: readonly Gap[];
 }
 const NOTHING: Remains = { files: [], lastRevision: null, gaps: [] };
 
 /**
- * Opens a spool. What an earlier run left is used if it continues exactly where the archive ends. A file that a crash
- * truncated counts up to there. Files that do not count are removed; files of other programs stay.
+ * Opens the spool. Files from a previous archiver are reused if they continue the archive without a gap. A file that
+ * was truncated by a crash is used up to its last complete entry. Unusable spool files are deleted, but unrelated files
+ * are left alone.
  * @param archived the last revision in the archive
- * @returns also the gaps that the archive does not have yet, and a problem with the files, `null` if there is none
+ * @returns the spool, the gaps that are not yet archived, and a description of any problem with the files
  */
 export async function openSpool(
   options: SpoolOptions,
@@ -39,13 +40,13 @@ export async function openSpool(
   for (const key of dropped) await place.store.remove(key, signal);
   const spool = new Spool(options, files, lastRevision);
   if (isUseful) {
-    logger.info('the spool of an earlier run continues the archive', {
+    logger.info('recovered unarchived revisions from the spool', {
       to: String(lastRevision),
       bytes: spool.sizeBytes,
       filesDropped: dropped.length,
     });
   } else if (keys.length > 0) {
-    logger.info('the spool of an earlier run is not needed', { files: keys.length });
+    logger.info('discarded spool files that are no longer needed', { files: keys.length });
   }
   return { spool, gaps, problem };
 }
@@ -58,11 +59,11 @@ async function keysIn(store: ArchiveStore, signal: AbortSignal) {
     else others.push(key);
   }
   const shown = others.slice(0, NAMES_SHOWN_MAX).join(', ') + (others.length > NAMES_SHOWN_MAX ? ', …' : '');
-  const problems = others.length === 0 ? [] : [`it has other files, which stay: ${shown}`];
+  const problems = others.length === 0 ? [] : [`ignoring unrelated files: ${shown}`];
   return { keys, problems };
 }
 
-/** The first file must begin where the archive ends or before, each other one where the file before it ends. */
+/** Reads the spool files in order. Stops at the first file that does not continue the archive or the previous file. */
 async function readRemains(
   options: SpoolOptions,
   keys: readonly string[],
@@ -80,7 +81,7 @@ async function readRemains(
         if (item.kind === 'header') {
           const { previous, gap, archiveId, epoch } = item.header;
           if (!isOurs(options, item.header)) {
-            onProblem(`${key} was of epoch ${epoch} of archive ${archiveId} and is dropped`);
+            onProblem(`discarding ${key}, which belongs to epoch ${epoch} of archive ${archiveId}`);
             return { files, lastRevision, gaps };
           }
           const before = BigInt(previous.lastRevision);
@@ -98,8 +99,8 @@ async function readRemains(
       if (file.sizeBytes === 0) continue;
     }
     if (file.sizeBytes > 0) files.push(file);
-    // Every file was created with its header.
-    else onProblem(`${key} is too short to be one of its files`);
+    // A valid spool file always contains at least a header.
+    else onProblem(`${key} is too short to be a spool file`);
   }
   return { files, lastRevision, gaps };
 }

@@ -12,11 +12,10 @@ import { newSegmentHeader, type SegmentAuthor } from '../log/log-segments.ts';
 import type { LogEntry } from '../log/log-writer.ts';
 import { type ArchiveStore, ArchiveStoreError, type GrowingObject } from '../store/store-port.ts';
 
-/** Where a spool is. */
+/** The storage that backs a spool. */
 export interface SpoolPlace {
-  /** On this machine, for this spool alone, with objects that grow. Encrypted if the archive is. */
+  /** A dedicated local store that supports appending. The store is encrypted if the archive is encrypted. */
   readonly store: ArchiveStore;
-  /** Limit for the size of the spool. */
   readonly bytesMax: number;
 }
 
@@ -27,15 +26,15 @@ export interface SpoolOptions extends SegmentAuthor {
 
 export interface SpoolFile {
   readonly key: string;
-  /** When its first batch was received; `null` as long as it has none. */
+  /** When the file's first batch was received, or `null` if the file contains no batch yet. */
   atMs: number | null;
-  /** Bytes that were written completely. */
+  /** The file size, excluding any partially written entry. */
   sizeBytes: number;
 }
 
-/** A file of this size is followed by the next. Files are removed one by one, as they are read. */
+/** The size at which a spool file is rotated. Each file is deleted as soon as it has been read. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
-/** Bytes that a file may have beside its entry. */
+/** The space reserved for file overhead when checking whether an entry fits. */
 const FILE_ROOM_BYTES = 4096;
 
 interface OpenFile {
@@ -45,8 +44,8 @@ interface OpenFile {
 }
 
 /**
- * A queue on the local disk, for entries that the archive's store does not take at present. Its files have the form of
- * log segments, so every byte is checked when it is read. `openSpool` opens it.
+ * An on-disk queue for entries that cannot be written to the archive store yet. Spool files use the log segment format,
+ * so every byte is verified on read. Use `openSpool` to create an instance.
  */
 export class Spool {
   readonly #options: SpoolOptions;
@@ -55,12 +54,12 @@ export class Spool {
   #lastRevision: bigint | null;
   #nextNumber: number;
   #writing: OpenFile | null = null;
-  /** Of the oldest file. */
+  /** The reader for the oldest file. */
   #reading: AsyncGenerator<SegmentItem, void, undefined> | null = null;
   #readBytes = 0;
   #head: LogEntry | null = null;
 
-  /** @param files what an earlier run left, up to `lastRevision` */
+  /** @param files the files left by a previous archiver, which end at `lastRevision` */
   constructor(options: SpoolOptions, files: readonly SpoolFile[], lastRevision: bigint | null) {
     this.#options = options;
     this.#files = [...files];
@@ -72,7 +71,7 @@ export class Spool {
     return this.#files.reduce((sum, file) => sum + file.sizeBytes, 0);
   }
 
-  /** When the oldest revision was received, wall clock; `null` if there is none. */
+  /** The wall-clock arrival time of the oldest revision, or `null` if no revision is spooled. */
   get oldestAtMs(): number | null {
     if (this.#head?.kind === 'batch') return this.#head.batch.atMs;
     return this.#files.find(({ atMs }) => atMs !== null)?.atMs ?? null;
@@ -84,14 +83,13 @@ export class Spool {
   }
 
   /**
-   * Adds an entry at the end. Resolves with `false` if the spool is full. After an `ArchiveStoreError` the entry does not
-   * count.
+   * Appends an entry, or returns `false` if the spool is full. On an `ArchiveStoreError`, the entry is not added.
    * @param before the last revision before the entry
    */
   async add(entry: LogEntry, before: bigint): Promise<boolean> {
     const entryBytes = entry.kind === 'batch' ? batchSizeBytes(entry.batch) : 0;
     if (this.sizeBytes + entryBytes + FILE_ROOM_BYTES > this.#options.place.bytesMax) return false;
-    // A gap is in the header of a file.
+    // A gap requires a new file because gaps are recorded in the file header.
     const isFull = (this.#writing?.file.sizeBytes ?? 0) >= FILE_BYTES_MAX;
     if (isFull || entry.kind === 'gap') await this.#closeFile();
     const { file, encoder } =
@@ -104,8 +102,8 @@ export class Spool {
   }
 
   /**
-   * The first entry; `null` if there is none. It stays until {@link drop}. Rejects if the files are unreadable: then
-   * the spool has to be cleared.
+   * Returns the oldest entry without removing it, or `null` if the spool is empty. Rejects if the files are unreadable,
+   * in which case the caller must clear the spool.
    */
   async peek(signal: AbortSignal): Promise<LogEntry | null> {
     for (let [file] = this.#files; this.#head === null && file !== undefined; [file] = this.#files) {
@@ -119,14 +117,14 @@ export class Spool {
     this.#head = null;
   }
 
-  /** Removes everything. Never rejects: a file that stays has no effect. */
+  /** Deletes all spool files. Errors are ignored because leftover files are harmless. */
   async clear(): Promise<void> {
     await this.close();
     [this.#head, this.#lastRevision] = [null, null];
     for (const { key } of this.#files.splice(0)) await this.#remove(key);
   }
 
-  /** The files stay. Must be the last call. */
+  /** Closes the spool without deleting its files. The spool must not be used afterwards. */
   async close(): Promise<void> {
     await this.#closeFile();
     await this.#reading?.return().catch(() => undefined);
@@ -136,7 +134,8 @@ export class Spool {
   async #beginFile(entry: LogEntry, before: bigint): Promise<OpenFile> {
     const { epoch, place } = this.#options;
     const { growing } = place.store;
-    if (growing === null) throw new ArchiveStoreError('unsuitable', 'a spool needs objects that grow');
+    if (growing === null)
+      throw new ArchiveStoreError('unsuitable', 'the spool requires a store that supports appending');
     const sequence = this.#nextNumber;
     this.#nextNumber += 1;
     const header = newSegmentHeader(this.#options, {
@@ -165,7 +164,7 @@ export class Spool {
     try {
       await open.object.append(bytes);
     } catch (error) {
-      // The file may end with a part of the entry. It counts up to `sizeBytes`, and the next entry begins a new file.
+      // The file may now end with a partial entry. Readers stop at `sizeBytes`, and the next entry goes to a new file.
       await this.#closeFile();
       throw error;
     }
@@ -179,10 +178,10 @@ export class Spool {
     await open?.object.close().catch(() => undefined);
   }
 
-  /** Reads on in the oldest file. `null` at its end: then the file was removed. */
+  /** Reads the next item from the oldest file. At the end of the file, deletes the file and returns `null`. */
   async #nextItem(file: SpoolFile, signal: AbortSignal): Promise<SegmentItem | null> {
     const { store } = this.#options.place;
-    // Nothing is appended to a file that is being read.
+    // Stop appending to the file before reading it.
     if (this.#writing?.file === file) await this.#closeFile();
     const range = { offset: 0, length: file.sizeBytes };
     this.#reading ??= readSegment(file.key, store.read(file.key, { range, signal }));
@@ -204,17 +203,17 @@ export class Spool {
   async #remove(key: string): Promise<void> {
     const { place, logger } = this.#options;
     await place.store.remove(key, NEVER).catch((error: unknown) => {
-      logger.debug('a file of the spool was not removed', { problem: describeError(error) });
+      logger.debug('failed to remove a spool file', { problem: describeError(error) });
     });
   }
 }
 
-/** Writing to a local disk is fast, and must succeed also while the archiver stops. */
+/** Spool writes are never aborted, because they are fast and must also succeed during shutdown. */
 const NEVER = new AbortController().signal;
 
 function encode(encoder: SegmentEncoder, entry: LogEntry): Buffer {
   if (entry.kind === 'batch') return encoder.batch(entry.batch);
-  // A gap is in the header.
+  // A gap needs no record because it is stored in the file header.
   return entry.kind === 'proof' ? encoder.proof(entry.proof) : Buffer.alloc(0);
 }
 

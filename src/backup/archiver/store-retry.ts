@@ -6,17 +6,17 @@ import type { Shutdown } from './shutdown.ts';
 
 export interface StoreRetryOptions {
   readonly shutdown: Pick<Shutdown, 'stopping' | 'closed' | 'ended'>;
-  /** A store that has not answered for so long counts as away. */
+  /** The store is considered unavailable if it has not responded within this time. */
   readonly silenceMsMax: number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Between two attempts; doubles up to the maximum. */
+/** The initial retry delay, which doubles after each failure. */
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 10_000;
 
-/** Repeats what fails because the archive's store is away. */
+/** Retries operations while the archive store is unavailable. */
 export class StoreRetry {
   readonly #options: StoreRetryOptions;
   #problem: string | null = null;
@@ -25,15 +25,12 @@ export class StoreRetry {
     this.#options = options;
   }
 
-  /** Why the store is away, for people; `null` if it is not. */
+  /** The reason why the store is unavailable, or `null` if it is available. */
   get problem(): string | null {
     return this.#problem;
   }
 
-  /**
-   * Repeats `work` until it succeeds. Resolves with `null` if the archiver stops first. Only an `ArchiveStoreError` is a
-   * reason to repeat: other errors are passed on.
-   */
+  /** Retries `work` on `ArchiveStoreError` and rethrows other errors. Returns `null` if the archiver stops first. */
   async persist<T>(what: string, work: () => Promise<T>): Promise<T | null> {
     const { shutdown, silenceMsMax, clock, logger } = this.#options;
     const { stopping, closed, ended } = shutdown;
@@ -44,12 +41,12 @@ export class StoreRetry {
       void afterSilence(clock, silenceMsMax, over, (problem) => this.#noteProblem(problem));
       try {
         const result = await work();
-        if (this.#problem !== null) logger.info('the archive is written again', { what });
+        if (this.#problem !== null) logger.info('the archive is writable again', { what });
         this.#problem = null;
         return result;
       } catch (error) {
         if (!(error instanceof ArchiveStoreError)) throw error;
-        // One attempt is enough then: the next archiver reads the rest from the spool or from a member.
+        // Do not retry during shutdown. The next archiver recovers the revisions from the spool or a member.
         if (stopping.aborted) return null;
         this.#noteProblem(describeError(error));
       } finally {
@@ -61,14 +58,14 @@ export class StoreRetry {
   }
 
   #noteProblem(problem: string): void {
-    if (this.#problem === null) this.#options.logger.warn('the archive is not written', { problem });
+    if (this.#problem === null) this.#options.logger.warn('cannot write to the archive', { problem });
     this.#problem = problem;
   }
 }
 
 /**
- * Reports a problem if `answered` has not aborted after `silenceMsMax`. A store may hang for minutes before it fails, and
- * a mount for ever.
+ * Calls `onProblem` unless the `answered` signal fires within `silenceMsMax`. A store request can hang for minutes
+ * before it fails, and a mounted file system can hang forever.
  */
 export async function afterSilence(
   clock: Clock,
@@ -77,5 +74,5 @@ export async function afterSilence(
   onProblem: (problem: string) => void,
 ): Promise<void> {
   await clock.sleep(silenceMsMax, answered);
-  if (!answered.aborted) onProblem(`it has not answered for ${silenceMsMax / 1000} s`);
+  if (!answered.aborted) onProblem(`the archive store has not responded for ${silenceMsMax / 1000} s`);
 }

@@ -2,39 +2,39 @@ import type { WatchAnswer } from '../../etcd/port.ts';
 import { type RevisionEvents, readEvent } from '../format/events.ts';
 
 /**
- * Assembles complete revisions from the answers to a watch of all keys, and checks that none is missing. Every revision
- * has an event, so their numbers must be consecutive.
+ * Assembles complete revisions from the responses of a watch on all keys, and detects missing revisions. Every revision
+ * has at least one event, so the revision numbers must be consecutive.
  */
 export interface WatchAssembly {
-  /** Processes the next answer. Must not be called again after an `ending`. */
-  take(answer: WatchAnswer): WatchStep;
-  /** The first revision that is not complete, where a new watch has to begin. */
+  /** Processes the next watch response. Must not be called again once a result has `ending` set. */
+  take(response: WatchAnswer): WatchStep;
+  /** The first incomplete revision. A new watch must resume from this revision. */
   readonly next: bigint;
-  /** The events of the revision before; empty if unknown. */
+  /** The events of revision `next - 1`, or an empty array if they are unknown. */
   readonly lastEvents: readonly Uint8Array[];
 }
 
 export interface WatchStep {
-  /** Complete and consecutive. */
+  /** The consecutive revisions that this response completed. */
   readonly revisions: readonly RevisionEvents[];
-  /** All that the answer's events use. */
+  /** The IDs of all leases used by the events in the response. */
   readonly leases: readonly bigint[];
-  /** Why this watch is of no more use; `null` while it is. */
+  /** The reason why the watch cannot continue, or `null` if it can. */
   readonly ending: WatchEnding | null;
 }
 
 export type WatchEnding =
   /** The member belongs to another cluster. */
   | { readonly kind: 'other-cluster'; readonly clusterId: string }
-  /** The next revision is compacted, as everything before `compactRevision`. */
+  /** The next revision is unavailable because etcd has compacted its history up to `compactRevision`. */
   | { readonly kind: 'compacted'; readonly compactRevision: bigint }
-  /** Revisions are missing, or parts of them. */
+  /** Some revisions are missing or incomplete. */
   | { readonly kind: 'lost'; readonly from: bigint; readonly to: bigint }
   | { readonly kind: 'cancelled'; readonly reason: string };
 
 /**
- * @param start the first revision that is wanted
- * @param before the events of the revision before. If the watch reports that one too, its events must be the same.
+ * @param start the first revision to return
+ * @param before the events of revision `start - 1`. If the watch replays that revision, the events must match.
  */
 export function createWatchAssembly(
   clusterId: string,
@@ -42,11 +42,11 @@ export function createWatchAssembly(
   before: readonly Uint8Array[] = [],
 ): WatchAssembly {
   let next = start;
-  /** The events of `next` that have arrived. */
+  /** The events received so far for revision `next`. */
   let open: Uint8Array[] = [];
   let lastEvents = before;
 
-  const take = (answer: WatchAnswer): WatchStep => {
+  const take = (response: WatchAnswer): WatchStep => {
     const revisions: RevisionEvents[] = [];
     const leases = new Set<bigint>();
     const closeRevision = (): void => {
@@ -57,15 +57,15 @@ export function createWatchAssembly(
     };
     const endedBy = (ending: WatchEnding | null): WatchStep => ({ revisions, leases: [...leases], ending });
 
-    if (answer.clusterId !== clusterId) {
-      return endedBy({ kind: 'other-cluster', clusterId: answer.clusterId });
+    if (response.clusterId !== clusterId) {
+      return endedBy({ kind: 'other-cluster', clusterId: response.clusterId });
     }
-    for (const event of answer.events) {
+    for (const event of response.events) {
       const { modRevision, lease } = readEvent(event);
       if (modRevision < next) {
-        // Old versions of etcd repeat old events (etcd issue 20221). But an unknown event of the last revision has come
-        // too late, or is from another history with the same numbers.
-        if (modRevision === next - 1n && lastEvents.length > 0 && !holds(lastEvents, event)) {
+        // Ignore duplicate events, which old etcd versions can send (etcd issue 20221). However, a new event for the
+        // last completed revision means that the event arrived late or that the member's history has diverged.
+        if (modRevision === next - 1n && lastEvents.length > 0 && !includesEvent(lastEvents, event)) {
           return endedBy({ kind: 'lost', from: modRevision, to: modRevision });
         }
         continue;
@@ -75,17 +75,17 @@ export function createWatchAssembly(
       open.push(event);
       if (lease !== 0n) leases.add(lease);
     }
-    if (!answer.isFragment) closeRevision();
-    return endedBy(endingOf(answer));
+    if (!response.isFragment) closeRevision();
+    return endedBy(endingOf(response));
   };
 
-  const endingOf = (answer: WatchAnswer): WatchEnding | null => {
-    const { cancelled, created, compactRevision, cancelReason, revision, events } = answer;
+  const endingOf = (response: WatchAnswer): WatchEnding | null => {
+    const { cancelled, created, compactRevision, cancelReason, revision, events } = response;
     if (cancelled && compactRevision > 0n) return { kind: 'compacted', compactRevision };
     if (cancelled)
       return { kind: 'cancelled', reason: cancelReason === '' ? 'no reason given' : cancelReason };
-    const isProgress = !created && events.length === 0 && !answer.isFragment;
-    // A progress notification: the member has sent all events up to that revision.
+    const isProgress = !created && events.length === 0 && !response.isFragment;
+    // A progress notification means that the member has already sent all events up to `revision`.
     if (isProgress && revision >= next) return { kind: 'lost', from: next, to: revision };
     return null;
   };
@@ -101,6 +101,6 @@ export function createWatchAssembly(
   };
 }
 
-function holds(events: readonly Uint8Array[], event: Uint8Array): boolean {
+function includesEvent(events: readonly Uint8Array[], event: Uint8Array): boolean {
   return events.some((known) => Buffer.compare(known, event) === 0);
 }

@@ -1,18 +1,18 @@
 import { CodedError } from '../../base/errors.ts';
 
-/** Why a backend of etcd could not be read or made. */
+/** An error while reading or writing an etcd backend file. */
 export class BackendError extends CodedError<
-  /** It contains what etcd 3.4 to 3.6 does not write. An etcd of its own version can still read it. */
+  /** The schema does not match etcd 3.4 to 3.6. The etcd version that wrote the file can still read it. */
   | 'schema-unknown'
   /** A record is invalid. */
   | 'malformed'
   /** The revision was compacted, so its content is lost. */
   | 'compacted'
-  /** The revision is later than the newest one. */
+  /** The requested revision does not exist yet. */
   | 'future-revision'
-  /** The file does not end with its hash. */
+  /** The file has no trailing hash. */
   | 'hash-missing'
-  /** The hash at its end is wrong: the file was altered or damaged. */
+  /** The trailing hash does not match, so the file was modified or damaged. */
   | 'hash-mismatch'
   /** A revision is missing. */
   | 'gap'

@@ -5,12 +5,12 @@ import { type BoltBucket, type BoltDatabase, openBolt } from '../bolt/reader.ts'
 import { BackendError } from './backend-error.ts';
 import { checkRevisionKey, revisionOf } from './revision-key.ts';
 
-/** The buckets of etcd's backend, as 3.4 to 3.6 have them. */
+/** The backend buckets of etcd 3.4 to 3.6. */
 export const BUCKETS = {
   /** The records of all revisions. */
   key: Buffer.from('key'),
   lease: Buffer.from('lease'),
-  /** The position in the log, the compactions, the version of the layout. */
+  /** Holds the applied Raft index, the compaction revisions and the storage version. */
   meta: Buffer.from('meta'),
   alarm: Buffer.from('alarm'),
   cluster: Buffer.from('cluster'),
@@ -22,53 +22,53 @@ export const BUCKETS = {
 } as const;
 const KNOWN_BUCKETS: ReadonlySet<string> = new Set(Object.values(BUCKETS).map(String));
 
-/** Keys of the bucket `meta`. */
+/** The keys in the `meta` bucket. */
 export const META = {
   consistentIndex: Buffer.from('consistent_index'),
   scheduledCompactRevision: Buffer.from('scheduledCompactRev'),
   finishedCompactRevision: Buffer.from('finishedCompactRev'),
-  /** From 3.5. */
+  /** Added in etcd 3.5. */
   term: Buffer.from('term'),
-  /** From 3.5. */
+  /** Added in etcd 3.5. */
   confState: Buffer.from('confState'),
-  /** From 3.6. */
+  /** Added in etcd 3.6. */
   storageVersion: Buffer.from('storageVersion'),
 } as const;
 const KNOWN_META: ReadonlySet<string> = new Set(Object.values(META).map(String));
 
-/** The minor version of etcd whose layout the file has. The layout of the bucket `key` is the same in all three. */
+/** The file's schema, identified by etcd minor version. The `key` bucket is the same in all three schemas. */
 export type BackendSchema = '3.4' | '3.5' | '3.6';
 
-/** The data file of an etcd member: all revisions since the last compaction, leases, users. */
+/** An etcd member's data file, which holds the leases, the users and all revisions since the last compaction. */
 export interface EtcdBackend {
   readonly database: BoltDatabase;
   readonly schema: BackendSchema;
-  /** The newest revision, which etcd would report. 1 if nothing was ever written. */
+  /** The current revision as etcd would report it. A new store is at revision 1. */
   readonly revision: bigint;
-  /** The last compaction that was begun; records before it may still be there. 0 without any. */
+  /** The revision of the last scheduled compaction, or 0 if there was none. Older records may still exist. */
   readonly compactRevision: bigint;
-  /** The last compaction that was finished. 0 without any. */
+  /** The revision of the last completed compaction, or 0 if there was none. */
   readonly finishedCompactRevision: bigint;
   /** Index of the last log entry that was applied. */
   readonly consistentIndex: bigint;
-  /** It rises with every change of users, roles and their permissions. */
+  /** A counter that increases with every change to users, roles or permissions. */
   readonly authRevision: bigint;
-  /** The records of all revisions, by revision and sub-revision. */
+  /** The records of all revisions, keyed by revision and sub-revision. */
   readonly keys: BoltBucket;
-  /** By id. */
+  /** Yields the leases in ID order. */
   leases(): AsyncGenerator<StoredLease, void, undefined>;
   members(): Promise<readonly StoredMember[]>;
   alarms(): Promise<readonly StoredAlarm[]>;
 }
 export interface StoredLease {
   readonly id: bigint;
-  /** As it was granted. After a restore the lease has all of it again. */
+  /** The granted TTL. A restore resets the lease to this full TTL. */
   readonly ttlSeconds: bigint;
 }
 export interface StoredMember {
   /** Hex without leading zeros, as etcd prints it. */
   readonly id: string;
-  /** As etcd keeps it, JSON. */
+  /** The JSON that etcd stores for the member. */
   readonly description: string;
 }
 export interface StoredAlarm {
@@ -77,21 +77,22 @@ export interface StoredAlarm {
 }
 
 /**
- * Opens a backend. Throws a BoltError for an incomplete database, a {@link BackendError} `schema-unknown` for a layout
- * that etcd 3.4 to 3.6 does not write, and `malformed` for contradictions.
- * @param file the database alone: a snapshot without the hash at its end.
+ * Opens a backend. Throws a BoltError if the database is incomplete. Throws a {@link BackendError} if the schema is
+ * unsupported (`schema-unknown`) or the data is inconsistent (`malformed`).
+ * @param file the database without the snapshot's trailing hash
  */
 export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   const database = await openBolt(file);
   const buckets = await bucketsOf(database);
   const keys = buckets.get('key');
   const meta = await pairsOf(buckets.get('meta'), 'meta');
-  // "meta" is empty in a 3.4 without any data.
+  // The "meta" bucket must exist, but it is empty in a new etcd 3.4 database.
   if (keys === undefined || !buckets.has('meta')) {
-    throw unknownSchema('it has no bucket "key" or no bucket "meta"');
+    throw unknownSchema('the "key" or "meta" bucket is missing');
   }
   for (const name of meta.keys()) {
-    if (!KNOWN_META.has(name)) throw unknownSchema(`its bucket "meta" has the key ${JSON.stringify(name)}`);
+    if (!KNOWN_META.has(name))
+      throw unknownSchema(`the "meta" bucket contains the unknown key ${JSON.stringify(name)}`);
   }
   const scheduled = compactionOf(meta, META.scheduledCompactRevision);
   const finished = compactionOf(meta, META.finishedCompactRevision);
@@ -102,7 +103,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   return {
     database,
     schema: schemaOf(meta),
-    // A compaction may have removed the newest record, if that was a delete.
+    // Compaction may have removed the newest record if that record was a tombstone.
     revision: newest > compactRevision ? newest : compactRevision,
     compactRevision,
     finishedCompactRevision: finished,
@@ -121,7 +122,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
 
 const AUTH_REVISION = Buffer.from('authRevision');
 const COMPACTION_BYTES = 17;
-/** Buckets without user data are small, or were not written by etcd. */
+/** A sanity limit. In a real etcd database, the metadata buckets are small. */
 const SMALL_BUCKET_PAIRS_MAX = 100_000;
 
 async function bucketsOf(database: BoltDatabase): Promise<ReadonlyMap<string, BoltBucket>> {
@@ -130,7 +131,7 @@ async function bucketsOf(database: BoltDatabase): Promise<ReadonlyMap<string, Bo
     for (let index = 0; index < leaf.count; index += 1) {
       const name = leaf.key(index);
       if (!KNOWN_BUCKETS.has(name.toString('latin1')))
-        throw unknownSchema(`it has a bucket ${nameText(name)}`);
+        throw unknownSchema(`unknown bucket ${nameText(name)}`);
       const bucket = await database.root.bucket(name);
       if (bucket !== null) buckets.set(name.toString('latin1'), bucket);
     }
@@ -138,7 +139,7 @@ async function bucketsOf(database: BoltDatabase): Promise<ReadonlyMap<string, Bo
   return buckets;
 }
 
-/** A small bucket, its keys as latin1. */
+/** Loads a small bucket into a map, decoding the keys as latin1. */
 async function pairsOf(bucket: BoltBucket | undefined, name: string): Promise<ReadonlyMap<string, Buffer>> {
   const pairs = new Map<string, Buffer>();
   if (bucket === undefined) return pairs;
@@ -159,7 +160,7 @@ async function pairsOf(bucket: BoltBucket | undefined, name: string): Promise<Re
 function schemaOf(meta: ReadonlyMap<string, Buffer>): BackendSchema {
   const version = meta.get(String(META.storageVersion))?.toString();
   if (version !== undefined && !/^3\.6\.\d+$/.test(version)) {
-    throw unknownSchema(`its storage version is ${JSON.stringify(version)}`);
+    throw unknownSchema(`the storage version is ${JSON.stringify(version)}`);
   }
   if (version !== undefined) return '3.6';
   return meta.has(String(META.term)) || meta.has(String(META.confState)) ? '3.5' : '3.4';
@@ -169,7 +170,7 @@ function compactionOf(meta: ReadonlyMap<string, Buffer>, key: Buffer): bigint {
   const value = meta.get(String(key));
   if (value === undefined) return 0n;
   if (value.length !== COMPACTION_BYTES)
-    throw malformed(`${nameText(key)} of the bucket "meta" is no revision`);
+    throw malformed(`${nameText(key)} in the "meta" bucket is not a valid revision`);
   checkRevisionKey(value);
   return revisionOf(value);
 }
@@ -188,7 +189,7 @@ async function* leasesOf(bucket: BoltBucket | undefined): AsyncGenerator<StoredL
   }
 }
 
-/** `leasepb.Lease`. */
+/** Decodes a `leasepb.Lease`. */
 function decodeLease(value: Buffer): StoredLease {
   const fields = decoded(value, 'lease');
   return { id: BigInt.asIntN(64, uint64Of(fields, 1)), ttlSeconds: BigInt.asIntN(64, uint64Of(fields, 2)) };
@@ -196,7 +197,7 @@ function decodeLease(value: Buffer): StoredLease {
 
 const ALARMS: readonly StoredAlarm['alarm'][] = ['unknown', 'NOSPACE', 'CORRUPT'];
 
-/** `etcdserverpb.AlarmMember`; the value is empty. */
+/** Decodes an `etcdserverpb.AlarmMember`, which etcd stores as a key with an empty value. */
 function decodeAlarm(key: string): StoredAlarm {
   const fields = decoded(Buffer.from(key, 'latin1'), 'alarm');
   return {
@@ -209,14 +210,14 @@ function decoded(bytes: Buffer, bucket: string) {
   try {
     return decodeFields(bytes);
   } catch (cause) {
-    throw new BackendError('malformed', `a record of the bucket "${bucket}" is not what it holds`, { cause });
+    throw new BackendError('malformed', `cannot decode a record in the "${bucket}" bucket`, { cause });
   }
 }
 
 const malformed = (what: string): BackendError => new BackendError('malformed', what);
 
 function unknownSchema(what: string): BackendError {
-  return new BackendError('schema-unknown', `no etcd of 3.4 to 3.6 writes such a backend: ${what}`, {
-    hint: 'Restore it with the etcdutl of the etcd that wrote it, and take a newer etcd-mesos for that version.',
+  return new BackendError('schema-unknown', `the database was not written by etcd 3.4 to 3.6: ${what}`, {
+    hint: 'Restore the file with the matching etcdutl, and upgrade to an etcd-mesos that supports that etcd version.',
   });
 }

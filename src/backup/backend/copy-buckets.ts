@@ -3,12 +3,12 @@ import type { BoltWriter } from '../bolt/writer.ts';
 import { BUCKETS, type EtcdBackend } from './backend.ts';
 import { BackendError } from './backend-error.ts';
 
-/** They describe the old cluster, not its data. */
+/** These buckets are not copied because they describe the old cluster rather than its data. */
 const LEFT_EMPTY: readonly Buffer[] = [BUCKETS.members, BUCKETS.membersRemoved, BUCKETS.alarm];
-/** Users, their roles, and the version of the cluster. */
+/** The buckets that hold users, roles and the cluster version. */
 const COPIED: readonly Buffer[] = [BUCKETS.auth, BUCKETS.authUsers, BUCKETS.authRoles, BUCKETS.cluster];
 
-/** Copies the buckets that do not depend on the keys, and empties those that belong to the old cluster. */
+/** Copies the auth and cluster buckets, and creates empty member and alarm buckets. */
 export async function copySettings(
   backend: EtcdBackend,
   writer: BoltWriter,
@@ -22,14 +22,14 @@ export async function copySettings(
   }
 }
 
-/** Appends the pairs of a bucket to the bucket that is open in the writer. */
+/** Appends the key-value pairs of `bucket` to the writer's current bucket. */
 export async function copyBucket(
   bucket: BoltBucket,
   writer: BoltWriter,
   options: {
     /** Throws for an invalid key. */
     readonly check?: (key: Buffer) => void;
-    /** Which pairs are copied. Default: all. */
+    /** Selects the keys to copy. By default, all keys are copied. */
     readonly keeps?: (key: Buffer) => boolean;
     readonly signal?: AbortSignal | undefined;
   },
@@ -37,7 +37,7 @@ export async function copyBucket(
   const { check, keeps, signal } = options;
   for await (const leaf of bucket.leaves()) {
     signal?.throwIfAborted();
-    if (leaf.hasBuckets) throw new BackendError('malformed', 'a bucket of etcd’s holds a bucket');
+    if (leaf.hasBuckets) throw new BackendError('malformed', 'found an unexpected nested bucket');
     for (let index = 0; check !== undefined && index < leaf.count; index += 1) check(leaf.key(index));
     if (keeps === undefined) writer.appendLeaf(leaf);
     for (let index = 0; keeps !== undefined && index < leaf.count; index += 1) {
@@ -47,7 +47,7 @@ export async function copyBucket(
   }
 }
 
-/** Writes the bucket `meta` with some values changed or added. */
+/** Copies the `meta` bucket and applies `changes` to the copy. */
 export async function writeMeta(
   backend: EtcdBackend,
   writer: BoltWriter,

@@ -4,7 +4,7 @@ import { crc32c } from './crc32c.ts';
 import { checkRevisionKey, firstKeyOf } from './revision-key.ts';
 import { type Survivors, survivorsOf } from './survivors.ts';
 
-/** The answer of HashKV. Stores with the same hash at the same revision and compact revision are equal. */
+/** A HashKV result. Two stores hold the same data if all three fields match. */
 export interface HashKv {
   /** CRC-32C. */
   readonly hash: number;
@@ -13,12 +13,12 @@ export interface HashKv {
 }
 
 /**
- * Computes HashKV of a backend as members of 3.4, 3.5 and 3.6 do after a finished compaction. The backend itself need
- * not be compacted there.
- *
- * @param at revision: by default the newest. compactRevision: that of the answer to compare with, not older than that
- * of the backend (0 or -1: none); by default that of the backend. Throws a {@link BackendError}: `compacted`,
- * `future-revision` or `malformed`.
+ * Computes the HashKV result that etcd 3.4 to 3.6 would return after compacting at `compactRevision`. The backend does
+ * not have to be compacted at that revision. Throws a {@link BackendError} with code `compacted`, `future-revision` or
+ * `malformed`.
+ * @param at.revision the revision to hash. Defaults to the latest revision.
+ * @param at.compactRevision the compaction to assume, or 0 or -1 for none. Defaults to the backend's own compaction
+ * revision and must not be lower than that revision.
  */
 export async function hashKv(
   backend: EtcdBackend,
@@ -28,14 +28,15 @@ export async function hashKv(
   if (revision > backend.revision) {
     throw new BackendError(
       'future-revision',
-      `revision ${revision} is after ${backend.revision}, the newest`,
+      `revision ${revision} is beyond the latest revision, ${backend.revision}`,
     );
   }
   const asked = compactRevision > 0n ? compactRevision : 0n;
   if (revision < asked || asked < backend.compactRevision) {
     throw new BackendError(
       'compacted',
-      `the hash at revision ${revision}, compacted at ${asked}, is not in a backend that was compacted at ${backend.compactRevision}`,
+      `cannot hash revision ${revision} with compact revision ${asked}: ` +
+        `the backend was compacted at ${backend.compactRevision}`,
     );
   }
   const skips = await skippedRecords(backend, revision, asked);
@@ -59,9 +60,9 @@ export async function hashKv(
 }
 
 /**
- * Of the records up to the compacted revision etcd hashes only those that are still the newest of their keys at the
- * revision of the hash. But if no key exists at that revision, it hashes all that the compaction has kept. No version
- * hashes a delete at the compacted revision, although newer versions keep it.
+ * etcd hashes a record at or below the compaction revision only if it is still the latest version of its key at
+ * `revision`. However, if no key exists at `revision`, etcd hashes every record that survived the compaction. A
+ * tombstone at the compaction revision is never hashed, even though newer etcd versions keep it.
  */
 async function skippedRecords(
   { keys }: EtcdBackend,

@@ -3,21 +3,21 @@ import { BackendError } from './backend-error.ts';
 import { fieldsOf, keyOf } from './key-value.ts';
 import { checkRevisionKey, firstKeyOf, isTombstone } from './revision-key.ts';
 
-/** A key as it was at some revision, without its value. */
+/** The metadata of a key at a given revision. */
 export interface ListedKey {
   readonly key: Buffer;
   readonly createRevision: bigint;
   readonly modRevision: bigint;
-  /** How often it was written since it was created. */
+  /** The number of writes to the key since its creation. */
   readonly version: bigint;
-  /** 0 without a lease. */
+  /** The lease ID, or 0 if the key has no lease. */
   readonly lease: bigint;
   readonly valueBytes: number;
 }
 
 /**
- * The keys of a store at a revision, in order. Memory grows with their number. Throws a {@link BackendError}:
- * `compacted`, `future-revision` or `malformed`.
+ * Returns the sorted keys that exist at `revision`. Memory use is proportional to the number of keys. Throws a
+ * {@link BackendError} with code `compacted`, `future-revision` or `malformed`.
  */
 export async function listKeys(
   backend: EtcdBackend,
@@ -31,7 +31,7 @@ export async function listKeys(
   return [...found.values()].toSorted((left, right) => Buffer.compare(left.key, right.key));
 }
 
-/** All puts and deletes up to a revision, in the order in which they were made. */
+/** Yields all puts and deletes up to `revision` in chronological order. */
 export async function* recordsUpTo(
   backend: EtcdBackend,
   revision: bigint,
@@ -43,14 +43,14 @@ export async function* recordsUpTo(
   if (revision < backend.compactRevision) {
     throw new BackendError(
       'compacted',
-      `what revision ${revision} was is not known: the backend was compacted at ${backend.compactRevision}`,
-      { hint: 'Take a full from before that compaction.' },
+      `revision ${revision} is unavailable because the backend was compacted at ${backend.compactRevision}`,
+      { hint: 'Use a full backup that was taken before the compaction.' },
     );
   }
   if (revision > backend.revision) {
     throw new BackendError(
       'future-revision',
-      `revision ${revision} is after ${backend.revision}, the newest`,
+      `revision ${revision} is beyond the latest revision, ${backend.revision}`,
     );
   }
   const end = firstKeyOf(revision + 1n);
@@ -59,7 +59,7 @@ export async function* recordsUpTo(
     for (let index = 0; index < count; index += 1) {
       const [recordKey, record] = [leaf.key(index), leaf.value(index)];
       checkRevisionKey(recordKey);
-      // The mark of a raised revision is a record without a key.
+      // Skip the empty record that marks a revision bump.
       if (record.length > 0) yield { key: keyOf(record), isDeleted: isTombstone(recordKey), record };
     }
     if (count < leaf.count) return;

@@ -1,30 +1,24 @@
-/** The position of a key without one. */
+/** A sentinel value for a key that has no position. */
 export const NO_PLACE = 0xffff_ffff;
 
-/**
- * A map from keys to positions. It takes little more memory than the bytes of the keys; a `Map` of millions of strings
- * would take several times that.
- */
+/** A compact map from keys to positions. A `Map` with millions of strings would use several times more memory. */
 export class KeyPlaces {
-  /** All keys, one behind the other. */
+  /** The bytes of all keys, concatenated. */
   #bytes = Buffer.allocUnsafeSlow(64 * 1024);
   #count = 0;
-  /** For each key: its end in `#bytes`, its hash, its position. */
+  /** Parallel arrays that hold each key's end offset in `#bytes`, its hash and its position. */
   #ends = new Uint32Array(1024);
   #hashes = new Uint32Array(1024);
   #places = new Uint32Array(1024);
-  /**
-   * A hash table of key numbers plus one; 0 is free. A key is in the first free slot from its hash on. Half of it is
-   * free.
-   */
+  /** A linear-probing hash table that is at most half full. A slot holds a key's index plus one, or 0 if empty. */
   #slots = new Uint32Array(2048);
 
-  /** Of all keys together. */
+  /** The total size of all keys. */
   get sizeBytes(): number {
     return this.#end(this.#count - 1);
   }
 
-  /** Adds a key without a position, unless it is there. Returns its number. @param hash the same for the same key. */
+  /** Returns the key's index, adding the key with no position if it is new. Equal keys must have equal hashes. */
   add(key: Buffer, hash: number): number {
     const slot = this.#slotOf(key, hash);
     const known = this.#slots[slot] ?? 0;
@@ -38,11 +32,11 @@ export class KeyPlaces {
     this.#hashes[number] = hash;
     this.#places[number] = NO_PLACE;
     this.#slots[slot] = number + 1;
-    if (this.#count * 2 > this.#slots.length) this.#spread();
+    if (this.#count * 2 > this.#slots.length) this.#rehash();
     return number;
   }
 
-  /** The number of a key; -1 if it was not added. */
+  /** Returns the key's index, or -1 if the key is not in the map. */
   find(key: Buffer, hash: number): number {
     return (this.#slots[this.#slotOf(key, hash)] ?? 0) - 1;
   }
@@ -55,7 +49,7 @@ export class KeyPlaces {
     this.#places[number] = place;
   }
 
-  /** The slot that has the key, or that it would get. */
+  /** Returns the slot that holds the key, or the empty slot in which to insert it. */
   #slotOf(key: Buffer, hash: number): number {
     const last = this.#slots.length - 1;
     let slot = slotOfHash(hash, this.#slots.length);
@@ -90,7 +84,7 @@ export class KeyPlaces {
     ];
   }
 
-  #spread(): void {
+  #rehash(): void {
     const slots = new Uint32Array(this.#slots.length * 2);
     for (let number = 0; number < this.#count; number += 1) {
       let slot = slotOfHash(this.#hashes[number] ?? 0, slots.length);
@@ -101,7 +95,7 @@ export class KeyPlaces {
   }
 }
 
-/** Uses the upper bits of a product, since the lower bits of the hash may be the same for all keys here. */
+/** Uses multiplicative hashing because all keys in this table may share the same low hash bits. */
 function slotOfHash(hash: number, slots: number): number {
   return Math.imul(hash, 0x9e3779b1) >>> (32 - Math.log2(slots));
 }

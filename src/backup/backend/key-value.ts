@@ -2,13 +2,13 @@ import { decodeKeyValue, type KeyValueFields } from '../../etcd/messages.ts';
 import { encodeFields } from '../../etcd/protobuf.ts';
 import { BackendError } from './backend-error.ts';
 
-/** Tag of the field `key`, the first in every KeyValue that etcd stores. */
+/** The protobuf tag of the `key` field, which comes first in every KeyValue that etcd stores. */
 const KEY_TAG = 0x0a;
 const LENGTH_BYTES_MAX = 5;
 
 /**
- * The key of a stored KeyValue, without decoding the rest and without a copy. Empty for the record that marks a raised
- * revision. Throws a {@link BackendError} `malformed`.
+ * Returns the key of a stored KeyValue without copying it or decoding the other fields. The key is empty if the record
+ * marks a revision bump. Throws {@link BackendError} (`malformed`) if the record is invalid.
  */
 export function keyOf(record: Buffer): Buffer {
   if (record.length === 0) return record;
@@ -21,17 +21,17 @@ export function keyOf(record: Buffer): Buffer {
     if (record[0] === KEY_TAG && end <= record.length) return record.subarray(start, end);
     break;
   }
-  throw new BackendError('malformed', 'a record of the bucket "key" does not begin with its key');
+  throw new BackendError('malformed', 'a record in the "key" bucket does not start with a key field');
 }
 
-/** All fields of a stored KeyValue. Throws a {@link BackendError} `malformed`. */
+/** Decodes a stored KeyValue. Throws {@link BackendError} (`malformed`) if the record is invalid. */
 export function fieldsOf(record: Uint8Array): KeyValueFields {
   try {
     return decodeKeyValue(record);
   } catch (cause) {
-    throw new BackendError('malformed', 'a record of the bucket "key" is no KeyValue', { cause });
+    throw new BackendError('malformed', 'a record in the "key" bucket is not a valid KeyValue', { cause });
   }
 }
 
-/** What etcd stores for a delete. */
+/** Encodes the tombstone record that etcd stores for a deleted key. */
 export const tombstoneOf = (key: Uint8Array): Buffer => encodeFields([[1, key]]);

@@ -2,15 +2,15 @@ import { nameText } from '../bolt/format.ts';
 import { BackendError } from './backend-error.ts';
 
 /*
- * Keys of the bucket `key`: revision i64 big-endian | '_' | sub-revision i64 big-endian, and a 't' for a delete. So the
- * records are in the order in which they were made.
+ * Keys in the `key` bucket have the layout: revision i64 big-endian | '_' | sub-revision i64 big-endian. Tombstones
+ * have a trailing 't'. This layout sorts the records chronologically.
  */
 const KEY_BYTES = 17;
 const TOMBSTONE_KEY_BYTES = 18;
 const SEPARATOR_AT = 8;
 const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;
-/** Revisions are signed, so the highest bit is never set. */
+/** The sign bit, which is never set in a valid revision. */
 const NEGATIVE = 0x80;
 
 export const REVISION_MAX = 2n ** 63n - 1n;
@@ -25,21 +25,22 @@ export function revisionKey(revision: bigint, subRevision: number, isDelete: boo
   return key;
 }
 
-/** Every record of this revision or a later one has this key or a greater one; every earlier record a smaller one. */
+/** Returns the smallest possible key of `revision`. The keys of all earlier revisions sort before this key. */
 export const firstKeyOf = (revision: bigint): Buffer => revisionKey(revision, 0, false);
 
-/** Throws a {@link BackendError} `malformed` for what is no key of the bucket `key`. */
+/** Throws {@link BackendError} (`malformed`) if `key` is not a valid revision key. */
 export function checkRevisionKey(key: Buffer): void {
-  const isOne =
+  const isValid =
     (key.length === KEY_BYTES || (key.length === TOMBSTONE_KEY_BYTES && key[KEY_BYTES] === TOMBSTONE_MARK)) &&
     key[SEPARATOR_AT] === SEPARATOR &&
     ((key[0] ?? 0) & NEGATIVE) === 0 &&
     ((key[SEPARATOR_AT + 1] ?? 0) & NEGATIVE) === 0;
-  if (!isOne) throw new BackendError('malformed', `${nameText(key)} is no revision, in the bucket "key"`);
+  if (!isValid)
+    throw new BackendError('malformed', `${nameText(key)} in the "key" bucket is not a valid revision`);
 }
 
-/** Of a checked key. */
+/** The key must have passed {@link checkRevisionKey}. */
 export const revisionOf = (key: Buffer): bigint => key.readBigUInt64BE(0);
 
-/** Whether a checked key is that of a delete. */
+/** Whether a validated revision key marks a deletion. */
 export const isTombstone = (key: Buffer): boolean => key.length === TOMBSTONE_KEY_BYTES;

@@ -4,24 +4,20 @@ import { BackendError } from './backend-error.ts';
 
 /** A snapshot is a database followed by its SHA-256. */
 export const HASH_BYTES = 32;
-/** The size of a database is a multiple of this, so the remainder shows whether a hash follows it. */
+/** A database's size is a multiple of the sector size, so the remainder shows whether a hash is appended. */
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
 
 /**
- * Checks the hash at the end of a snapshot, and returns the database before it.
- * Throws a {@link BackendError}: `hash-missing` or `hash-mismatch`.
+ * Verifies a snapshot's trailing hash and returns the database without the hash. Throws a {@link BackendError} with
+ * code `hash-missing` or `hash-mismatch`.
  */
 export async function checkedDatabase(snapshot: ReadableFile): Promise<ReadableFile> {
   const sizeBytes = snapshot.sizeBytes - HASH_BYTES;
   if (snapshot.sizeBytes % SECTOR_BYTES !== HASH_BYTES || sizeBytes <= 0) {
-    throw new BackendError(
-      'hash-missing',
-      `a file of ${snapshot.sizeBytes} bytes does not end with its hash`,
-      {
-        hint: 'Take a snapshot from a running etcd: a copied backend file has no hash, and nothing shows that it is whole.',
-      },
-    );
+    throw new BackendError('hash-missing', `the file (${snapshot.sizeBytes} bytes) has no trailing hash`, {
+      hint: 'Take a snapshot from a running etcd. A copied backend file has no hash, so it cannot be verified.',
+    });
   }
   const database = databaseIn(snapshot);
   const stored = Buffer.alloc(HASH_BYTES);
@@ -30,12 +26,12 @@ export async function checkedDatabase(snapshot: ReadableFile): Promise<ReadableF
   if (found.equals(stored)) return database;
   throw new BackendError(
     'hash-mismatch',
-    `the snapshot’s hash is ${found.toString('hex')}, and it ends with ${stored.toString('hex')}`,
-    { hint: 'It was altered or damaged; use another one.' },
+    `the snapshot’s hash is ${found.toString('hex')}, but the stored hash is ${stored.toString('hex')}`,
+    { hint: 'The snapshot was modified or damaged. Use a different snapshot.' },
   );
 }
 
-/** The database in a snapshot whose hash was checked before. */
+/** Returns the database part of a snapshot. The caller must already have verified the hash. */
 export function databaseIn(snapshot: ReadableFile): ReadableFile {
   const sizeBytes = Math.max(0, snapshot.sizeBytes - HASH_BYTES);
   return {
@@ -47,7 +43,7 @@ export function databaseIn(snapshot: ReadableFile): ReadableFile {
   };
 }
 
-/** Makes a snapshot of a database by appending its hash. */
+/** Turns a database into a snapshot by appending its hash. */
 export async function sealSnapshot(database: ReadableFile & WritableFile): Promise<void> {
   await database.writeAt(await hashOf(database), database.sizeBytes);
 }
@@ -57,7 +53,7 @@ async function hashOf(file: ReadableFile): Promise<Buffer> {
   const piece = Buffer.allocUnsafe(READ_BYTES);
   for (let offset = 0; offset < file.sizeBytes; ) {
     const count = await file.readAt(piece.subarray(0, Math.min(READ_BYTES, file.sizeBytes - offset)), offset);
-    if (count === 0) throw new BackendError('hash-mismatch', `the file ends at byte ${offset} already`);
+    if (count === 0) throw new BackendError('hash-mismatch', `the file ends unexpectedly at byte ${offset}`);
     hash.update(piece.subarray(0, count));
     offset += count;
   }

@@ -9,58 +9,58 @@ import { tombstoneOf } from './key-value.ts';
 import { checkRevisionKey, REVISION_MAX, revisionKey } from './revision-key.ts';
 import { sealSnapshot } from './snapshot-file.ts';
 
-/** Changes after a full backup. */
+/** A batch of changes to apply on top of a full backup. */
 export interface SpliceBatch {
-  /** Without a gap. May begin with revisions that the full backup already has. */
+  /** Consecutive revisions. The first revisions may overlap with the full backup. */
   readonly revisions: readonly RevisionEvents[];
-  /** Leases that the events use and the full backup may not have. */
+  /** The leases used by the events. These leases may be missing from the full backup. */
   readonly leases: readonly SplicedLease[];
 }
 export interface SplicedLease {
   readonly id: bigint;
-  /** As it was granted; `null` if it had expired before etcd was asked for it. */
+  /** The granted TTL, or `null` if the lease expired before its TTL could be fetched. */
   readonly ttlSeconds: bigint | null;
 }
 
 export interface SpliceOptions {
   readonly full: EtcdBackend;
   readonly batches: AsyncIterable<SpliceBatch> | Iterable<SpliceBatch>;
-  /** The last revision of the result, not older than the full backup; `null`: the last one in the batches. */
+  /** The revision to stop at, which must not be older than the full backup. If `null`, all batches are applied. */
   readonly revision: bigint | null;
   /**
-   * A later revision from which the restored store goes on. It is compacted there, so that clients start every old
-   * watch and every cached list again. Default: `revision`.
+   * If set, the restored store is bumped to this revision and marked as compacted. The compaction forces clients to
+   * restart their watches and reload their caches.
    */
   readonly raiseTo?: bigint;
   readonly signal?: AbortSignal;
 }
 
 export interface SpliceResult {
-  /** The last revision whose changes are in it. */
+  /** The last revision whose changes are included in the snapshot. */
   readonly revision: bigint;
-  /** The revision that etcd will report: `revision`, or what it was raised to. */
+  /** The revision that etcd will report. Equals `revision` unless the revision was bumped. */
   readonly headRevision: bigint;
   readonly events: number;
-  /** Of the whole file, its trailing hash included. */
+  /** The file size, including the trailing hash. */
   readonly sizeBytes: number;
-  /** Leases of keys that are in no batch and not in the full backup; they got {@link UNKNOWN_LEASE_TTL_SECONDS}. */
+  /** The IDs of leases with no recorded TTL. These leases are restored with {@link UNKNOWN_LEASE_TTL_SECONDS}. */
   readonly unknownLeases: readonly bigint[];
 }
 
-/** For a lease with an unknown time to live: long enough for its owner to renew it. */
+/** The fallback for an unknown TTL, chosen to give the lease's owner enough time to renew the lease. */
 export const UNKNOWN_LEASE_TTL_SECONDS = 300n;
-/** etcd raises it to its minimum. */
+/** The TTL for leases that had already expired. etcd rounds this value up to its minimum TTL. */
 export const ENDED_LEASE_TTL_SECONDS = 1n;
 
 /**
- * Writes a snapshot that etcd's own restore accepts: a full backup with all later changes up to a revision. An event
- * contains a complete record, which is written to the bucket `key` as it is; so every field of the result is the same
- * as in the cluster. The members and alarms of the old cluster are left out; users, roles and leases are kept. Memory
- * grows with the number of leases in the events, and not with the size of the full backup.
+ * Applies logged changes to a full backup and writes a snapshot that etcd's own tools can restore. Each event contains
+ * a complete record that is copied verbatim into the `key` bucket, so every field matches the original. Users, roles
+ * and leases are kept, but the old cluster's members and alarms are dropped. Memory use depends on the number of leases
+ * in the events, not on the size of the full backup.
  *
  * Throws a {@link BackendError}: `gap` if a revision is missing, `future-revision` if the batches end before
- * `revision`, `compacted` if the full backup is later than that, `malformed` for an invalid event.
- * @param target an empty file; incomplete if this throws.
+ * `revision`, `compacted` if the full backup is newer than `revision`, or `malformed` if an event is invalid.
+ * @param target an empty file, which is left incomplete on error
  */
 export async function splice(
   target: ReadableFile & WritableFile,
@@ -87,7 +87,7 @@ interface SplicedKeys {
   readonly events: number;
   /** Leases that the events use. */
   readonly uses: ReadonlySet<bigint>;
-  /** Times to live of the leases in the batches. */
+  /** The TTLs recorded in the batches, keyed by lease ID. */
   readonly granted: ReadonlyMap<bigint, bigint | null>;
 }
 
@@ -97,8 +97,8 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
   if (end < full.revision) {
     throw new BackendError(
       'compacted',
-      `revision ${end} is wanted, and the full has ${full.revision} already`,
-      { hint: 'Begin with an older full.' },
+      `revision ${end} was requested, but the full backup is already at revision ${full.revision}`,
+      { hint: 'Use an older full backup.' },
     );
   }
   writer.begin(BUCKETS.key);
@@ -135,7 +135,7 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
   return { revision, events: count, uses, granted };
 }
 
-/** Adds an empty record with the wanted revision, as `etcdutl snapshot restore --bump-revision` does. */
+/** Adds an empty record at revision `raiseTo`, as `etcdutl snapshot restore --bump-revision` does. */
 function raise(writer: BoltWriter, revision: bigint, raiseTo: bigint): void {
   if (raiseTo <= revision || raiseTo > REVISION_MAX) {
     throw new BackendError(
@@ -151,15 +151,18 @@ function checkedEvent(bytes: Uint8Array, revision: bigint): EtcdEvent {
   try {
     event = readEvent(bytes);
   } catch (cause) {
-    throw new BackendError('malformed', `revision ${revision} has what is no event`, { cause });
+    throw new BackendError('malformed', `revision ${revision} contains an invalid event`, { cause });
   }
   if (event.modRevision !== revision || event.key.length === 0) {
-    throw new BackendError('malformed', `revision ${revision} has an event of revision ${event.modRevision}`);
+    throw new BackendError(
+      'malformed',
+      `revision ${revision} contains an event from revision ${event.modRevision}`,
+    );
   }
   return event;
 }
 
-/** Writes the leases of the full backup and those that the events use, by id. Returns those with an unknown time. */
+/** Merges the leases from the full backup and the events in ID order. Returns the IDs whose TTL is unknown. */
 async function writeLeases(
   writer: BoltWriter,
   full: EtcdBackend,
@@ -179,7 +182,10 @@ async function writeLeases(
     }))
     .toSorted((left, right) => Buffer.compare(left.key, right.key));
   let next = 0;
-  /** Adds the leases before a key, or all. Returns whether the next one has this key. */
+  /**
+   * Writes the new leases that sort before `key`, or all remaining leases if `key` is `null`. Returns `true` if `key`
+   * itself belongs to a new lease.
+   */
   const addBefore = (key: Buffer | null): boolean => {
     for (let lease = added[next]; lease !== undefined; lease = added[next]) {
       const order = key === null ? -1 : Buffer.compare(lease.key, key);
@@ -192,7 +198,7 @@ async function writeLeases(
   writer.begin(BUCKETS.lease);
   const bucket = await full.database.root.bucket(BUCKETS.lease);
   if (bucket !== null) {
-    // A lease that was granted again with the same id replaces the old one.
+    // If a lease ID was reused, the new lease replaces the lease from the full backup.
     await copyBucket(bucket, writer, { keeps: (key) => !addBefore(key) });
   }
   addBefore(null);
@@ -211,7 +217,7 @@ function leaseKey(id: bigint): Buffer {
 }
 
 function gap(last: bigint, next: bigint): BackendError {
-  return new BackendError('gap', `revision ${next} follows ${last}: what was between them is not there`, {
-    hint: 'Restore to the revision before the gap, or begin with a full from after it.',
+  return new BackendError('gap', `the log jumps from revision ${last} to ${next}`, {
+    hint: 'Restore to the revision before the gap, or use a full backup taken after the gap.',
   });
 }

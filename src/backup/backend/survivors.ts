@@ -3,27 +3,26 @@ import { KeyPlaces, NO_PLACE } from './key-places.ts';
 import { keyOf } from './key-value.ts';
 import { firstKeyOf, isTombstone } from './revision-key.ts';
 
-/** Of keys in memory at the same time, about a million. If there are more, the records are read several times. */
+/** The memory limit, which fits about a million keys. Larger key sets are processed one partition at a time. */
 const KEY_BYTES_MAX = 64 * 1024 * 1024;
-/** The most times that they are read; then the limit of the memory is ignored. */
+/** The maximum number of partitions. Once this number is reached, the memory limit is ignored. */
 const PARTS_MAX = 256;
 
-/** What a compaction does with the records up to its revision, by their position in the bucket. */
+/** Describes which records survive a compaction. Records are identified by their position in the bucket. */
 export interface Survivors {
   /** The number of records up to the compaction's revision. */
   readonly count: number;
-  /** Whether the compaction keeps the record: it is the newest of its key up to there, and no delete. */
+  /** Whether the record is the latest version of its key at the compaction revision and is not a tombstone. */
   isKept(ordinal: number): boolean;
-  /** Whether it is also the newest of its key up to the later revision. */
+  /** Whether the record survives the compaction and is still the latest version of its key at `revision`. */
   isNewest(ordinal: number): boolean;
-  /** Whether any record is that. */
+  /** Whether {@link isNewest} is true for any record. */
   readonly anyNewest: boolean;
 }
 
 /**
- * Finds out which records up to `compactRevision` a compaction there keeps, and which of them are still the newest of
- * their keys at `revision`, which is not earlier. Takes two bits of memory for each record and a bounded amount for the
- * keys.
+ * Determines which records survive a compaction at `compactRevision`, and which survivors are still current at
+ * `revision`. Requires `revision >= compactRevision`. Uses two bits per record, plus bounded memory for the keys.
  */
 export async function survivorsOf(
   keys: BoltBucket,
@@ -64,7 +63,7 @@ interface Part {
   readonly part: number;
 }
 
-/** Marks the records of one part of the keys; `null` if its keys take too much memory. */
+/** Marks the records of one key partition. Returns `null` if the partition exceeds the memory limit. */
 async function markPart(keys: BoltBucket, part: Part, marks: Marks): Promise<number | null> {
   const newest = new KeyPlaces();
   const [compactEnd, end] = [firstKeyOf(part.compactRevision + 1n), firstKeyOf(part.revision + 1n)];
@@ -95,7 +94,7 @@ async function markPart(keys: BoltBucket, part: Part, marks: Marks): Promise<num
   return ordinal;
 }
 
-/** FNV-1a, which only has to spread the keys evenly. */
+/** FNV-1a is sufficient because the hash only needs to distribute keys evenly. */
 function hashOf(key: Buffer): number {
   let hash = 0x811c9dc5;
   for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193);

@@ -1,10 +1,10 @@
 import { CodedError } from '../../base/errors.ts';
 
-/** Why a file cannot be read as a bbolt database, the format of etcd's backend. */
+/** An error while reading a bbolt database, the file format of etcd's backend. */
 export class BoltError extends CodedError<
-  /** Neither of its two meta pages is complete and has the right checksum. */
+  /** Both meta pages are incomplete or have a bad checksum. */
   | 'not-a-database'
-  /** The file is shorter than its newest meta page says. */
+  /** The file is shorter than the size recorded in its newest meta page. */
   | 'truncated'
   /** A page or a bucket is invalid. */
   | 'corrupt'

@@ -1,14 +1,12 @@
 /** A file that can be read at any offset. */
 export interface ReadableFile {
   readonly sizeBytes: number;
-  /**
-   * Fills `target` from `offset` on. Resolves with the number of bytes, which is smaller only at the end of the file.
-   */
+  /** Reads into `target`, starting at `offset`. Returns the number of bytes read. Short reads occur only at EOF. */
   readAt(target: Uint8Array, offset: number): Promise<number>;
 }
 
-/** A file that can be written at any offset. Its owner has to sync it. */
+/** A file that can be written at any offset. The owner is responsible for calling fsync. */
 export interface WritableFile {
-  /** Writes all of `bytes`, which must not change before it resolves. */
+  /** Writes all of `bytes`. The caller must not modify `bytes` until the promise resolves. */
   writeAt(bytes: Uint8Array, offset: number): Promise<void>;
 }

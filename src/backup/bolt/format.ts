@@ -1,22 +1,22 @@
 import { BoltError } from './bolt-error.ts';
 
 /*
- * The file format of bbolt, version 2. All integers are little-endian. The file is a sequence of pages; each begins with
+ * The bbolt file format, version 2. All integers are little-endian. The file is a sequence of pages with this header:
  *
  *     id u64 | flags u16 | count u16 | overflow u32
  *
- * and continues in the next `overflow` pages. The first two are meta pages, which transactions write in turn. They point to
- * the root bucket, whose elements are the buckets. Every bucket is a tree of branch and leaf pages.
+ * A page extends over `overflow` additional pages. Pages 0 and 1 are meta pages, which transactions write alternately.
+ * A meta page points to the root bucket, which holds the top-level buckets. Each bucket is a B+ tree.
  */
 export const PAGE_HEADER_BYTES = 16;
-/** Of an element in a branch page and in a leaf page. */
+/** The size of an element header, which is the same in branch and leaf pages. */
 export const ELEMENT_BYTES = 16;
-/** The value of a bucket: root page u64, sequence u64, and then the inline page if it has one. */
+/** A bucket header holds the root page (u64) and the sequence (u64). An inline page may follow the header. */
 export const BUCKET_HEADER_BYTES = 16;
 export const META_BYTES = 64;
-/** bbolt accepts no longer keys, and no empty ones. */
+/** bbolt rejects keys that are empty or longer than this limit. */
 export const KEY_BYTES_MAX = 32_768;
-/** bbolt uses the size of the memory pages of the machine. */
+/** bbolt uses the operating system's page size. */
 export const PAGE_SIZES = [1024, 2048, 4096, 8192, 16_384, 32_768, 65_536] as const;
 export const PAGE_FLAG = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
 /** The flag of a leaf element that holds a bucket. */
@@ -30,17 +30,16 @@ const FNV_PRIME = 0x100000001b3n;
 /** The state of the file after a transaction. */
 export interface Meta {
   readonly pageSizeBytes: number;
-  /** Page of the root bucket. */
   readonly rootPage: number;
   readonly rootSequence: bigint;
-  /** Page of the list of free pages, which the reader does not need. */
+  /** The ID of the freelist page. The reader does not use the freelist. */
   readonly freelistPage: bigint;
-  /** One more than the last page in use. */
+  /** The highest allocated page ID plus one. */
   readonly highWater: number;
   readonly transaction: bigint;
 }
 
-/** `null` unless the bytes are a complete meta page of this version with the right checksum. */
+/** Returns `null` if the meta page is incomplete or has the wrong version or checksum. */
 export function decodeMeta(page: Buffer): Meta | null {
   if (page.length < PAGE_HEADER_BYTES + META_BYTES) return null;
   const meta = page.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + META_BYTES);
@@ -58,7 +57,7 @@ export function decodeMeta(page: Buffer): Meta | null {
   };
 }
 
-/** @param index of the meta page, 0 or 1. */
+/** @param index the ID of the meta page, 0 or 1 */
 export function encodeMeta(meta: Meta, index: number): Buffer {
   const page = Buffer.alloc(meta.pageSizeBytes);
   writePageHeader(page, { id: index, flags: PAGE_FLAG.meta, count: 0, overflow: 0 });
@@ -79,7 +78,7 @@ export interface PageHeader {
   readonly id: number;
   readonly flags: number;
   readonly count: number;
-  /** The number of further pages that this one continues in. */
+  /** The number of additional pages that this page spans. */
   readonly overflow: number;
 }
 
@@ -99,18 +98,18 @@ export function writePageHeader(page: Buffer, header: PageHeader): void {
   page.writeUInt32LE(header.overflow, 12);
 }
 
-/** A page id. Impossibly large ones become infinite instead of losing digits, so that they fail every check. */
+/** Reads a page ID. Returns `Infinity` for an implausibly large ID, so that every bounds check fails. */
 export function pageIdAt(bytes: Buffer, offset: number): number {
   const high = bytes.readUInt32LE(offset + 4);
   return high >= 2 ** 20 ? Number.POSITIVE_INFINITY : high * 2 ** 32 + bytes.readUInt32LE(offset);
 }
 
-/** The name of a bucket in a message. */
+/** Formats a bucket name for an error message. */
 export const nameText = (name: Uint8Array): string => JSON.stringify(Buffer.from(name).toString('latin1'));
 
 export function corrupt(what: string): BoltError {
   return new BoltError('corrupt', `the database is corrupt: ${what}`, {
-    hint: 'Take another copy of it; one that was stored with its hash tells whether it was altered since.',
+    hint: 'Use another copy of the database, preferably a snapshot, whose hash reveals any modification.',
   });
 }
 

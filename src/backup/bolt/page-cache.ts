@@ -2,24 +2,24 @@ import { BoltError } from './bolt-error.ts';
 import type { ReadableFile } from './file-port.ts';
 import { corrupt, type Meta, PAGE_FLAG, type PageHeader, readPageHeader } from './format.ts';
 
-/** Several pages are read at once, so that reading in order takes few reads. A multiple of all page sizes. */
+/** Pages are read in blocks to speed up sequential scans. The block size is a multiple of every page size. */
 const BLOCK_BYTES = 64 * 1024;
-/** Together 8 MiB. */
+/** Limits the cache to 8 MiB. */
 const BLOCKS_MAX = 128;
-/** The largest page that is read. By default a request to etcd has at most 1.5 MiB, and two may share a page. */
+/** The maximum page size. A page can hold two large values, each up to etcd's request limit (1.5 MiB by default). */
 export const PAGE_BYTES_MAX = 128 * 1024 * 1024;
 
-/** A branch or leaf page with all pages that it continues in. */
+/** A branch or leaf page, including its overflow pages. */
 export interface TreePage {
   readonly header: PageHeader;
   readonly bytes: Buffer;
 }
 
-/** Reads the pages of a database, and keeps the last ones. */
+/** Reads database pages and caches the most recently loaded blocks. */
 export class PageCache {
   readonly #file: ReadableFile;
   readonly #meta: Meta;
-  /** By number, in the order in which they were read. */
+  /** The cached blocks, keyed by block number, oldest first. */
   readonly #blocks = new Map<number, Buffer>();
 
   constructor(file: ReadableFile, meta: Meta) {
@@ -27,18 +27,17 @@ export class PageCache {
     this.#meta = meta;
   }
 
-  /** The number of pages in use. */
   get pages(): number {
     return this.#meta.highWater;
   }
 
   /**
-   * A page of a tree. Returns no promise for a page in memory: waiting for promises would take most of the time of a
-   * scan. Throws or rejects with a {@link BoltError} if there is no such page.
+   * Returns a branch or leaf page. Cached pages are returned synchronously, because promise overhead would dominate a
+   * scan. Throws or rejects with a {@link BoltError} if the page does not exist.
    */
   page(id: number): TreePage | Promise<TreePage> {
     if (!(id >= 2 && id < this.#meta.highWater)) {
-      throw corrupt(`page ${id} is named, and it has ${this.#meta.highWater} pages`);
+      throw corrupt(`page ${id} is referenced, but the file has ${this.#meta.highWater} pages`);
     }
     const block = this.#blocks.get(this.#blockOf(id));
     return block === undefined ? this.#load(id) : this.#inBlock(id, block);
@@ -60,12 +59,12 @@ export class PageCache {
     const { pageSizeBytes, highWater } = this.#meta;
     const start = (id * pageSizeBytes) % BLOCK_BYTES;
     const header = readPageHeader(block.subarray(start, start + pageSizeBytes));
-    if (header.id !== id) throw corrupt(`page ${id} calls itself page ${header.id}`);
+    if (header.id !== id) throw corrupt(`page ${id} has ID ${header.id} in its header`);
     if (header.flags !== PAGE_FLAG.branch && header.flags !== PAGE_FLAG.leaf) {
-      throw corrupt(`page ${id} has the flags ${header.flags}, neither a branch nor a leaf`);
+      throw corrupt(`page ${id} is neither a branch nor a leaf (flags ${header.flags})`);
     }
     if (id + header.overflow >= highWater) {
-      throw corrupt(`page ${id} goes on through ${header.overflow} pages, beyond the last one`);
+      throw corrupt(`page ${id} has ${header.overflow} overflow pages, which extend past the last page`);
     }
     const sizeBytes = (header.overflow + 1) * pageSizeBytes;
     if (sizeBytes > PAGE_BYTES_MAX) {
@@ -89,6 +88,6 @@ export class PageCache {
     const bytes = Buffer.allocUnsafeSlow(sizeBytes);
     const count = await this.#file.readAt(bytes, offset);
     if (count === sizeBytes) return bytes;
-    throw new BoltError('truncated', `the database ends at byte ${offset + count}, within its pages`);
+    throw new BoltError('truncated', `the database ends unexpectedly at byte ${offset + count}`);
   }
 }

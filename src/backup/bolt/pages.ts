@@ -7,7 +7,7 @@ import {
   pageIdAt,
 } from './format.ts';
 
-/** The offsets of three fields in an element: the distance to its key, the length of the key, and that of the value. */
+/** The offsets of the key position, key length and value length fields within an element header. */
 interface ElementLayout {
   readonly position: number;
   readonly keyBytes: number;
@@ -18,13 +18,13 @@ const LEAF: ElementLayout = { position: 4, keyBytes: 8, valueBytes: 12 };
 const BRANCH: ElementLayout = { position: 0, keyBytes: 4, valueBytes: null };
 
 /**
- * The elements of a leaf page, in order of their keys. All were checked: each is within the page and after the one
- * before it, and its key is greater. So no method can fail, and all values together are not larger than the page. Keys
- * and values are views of the page: copy those that are kept for long.
+ * The elements of a leaf page in key order. Parsing verifies that the elements are sorted, lie within the page and do
+ * not overlap, so the accessors need no further checks. Keys and values are views into the page buffer, so copy them if
+ * you need to keep them for long.
  */
 export class Leaf {
   readonly #page: Buffer;
-  /** Index in the page of the first element. */
+  /** The index within the page at which this view starts. */
   readonly #first: number;
   readonly count: number;
 
@@ -34,18 +34,17 @@ export class Leaf {
     this.count = count;
   }
 
-  /** Throws a BoltError `corrupt` for an invalid page. @param name of the page, for the message. */
+  /** Throws BoltError (`corrupt`) if the page is invalid. @param name the page's name in error messages */
   static parse(page: Buffer, count: number, name: string): Leaf {
     const usedBytes = checkElements(page, count, LEAF, name);
     return new Leaf(page.subarray(0, usedBytes), 0, count);
   }
 
-  /** The page up to the end of its last value; `null` if elements were left out by {@link after}. */
+  /** The used bytes of the page, or `null` if {@link after} has skipped any elements. */
   get wholePage(): Buffer | null {
     return this.#first === 0 ? this.#page : null;
   }
 
-  /** Whether any of the values is a bucket. */
   get hasBuckets(): boolean {
     for (let index = 0; index < this.count; index += 1) if (this.isBucket(index)) return true;
     return false;
@@ -61,7 +60,6 @@ export class Leaf {
     return this.#page.subarray(start, start + this.#page.readUInt32LE(element + 12));
   }
 
-  /** Whether the value is a bucket. */
   isBucket(index: number): boolean {
     return (this.#page.readUInt32LE(this.#element(index)) & BUCKET_ELEMENT) !== 0;
   }
@@ -77,7 +75,7 @@ export class Leaf {
     return low;
   }
 
-  /** The same without its first `count` elements. */
+  /** Returns a view of this leaf that skips the first `count` elements. */
   after(count: number): Leaf {
     return count === 0 ? this : new Leaf(this.#page, this.#first + count, this.count - count);
   }
@@ -88,7 +86,7 @@ export class Leaf {
   }
 }
 
-/** The elements of a branch page: its children, and the first key of each. */
+/** A branch page, which stores the page ID and first key of each child. */
 export class Branch {
   readonly #page: Buffer;
   readonly count: number;
@@ -98,7 +96,7 @@ export class Branch {
     this.count = count;
   }
 
-  /** Throws a BoltError `corrupt` for an invalid page. @param name of the page, for the message. */
+  /** Throws BoltError (`corrupt`) if the page is invalid. @param name the page's name in error messages */
   static parse(page: Buffer, count: number, name: string): Branch {
     if (count === 0) throw corrupt(`${name} has no children`);
     checkElements(page, count, BRANCH, name);
@@ -109,7 +107,7 @@ export class Branch {
     return pageIdAt(this.#page, elementAt(index) + 8);
   }
 
-  /** Index of the only child that may have `key`. */
+  /** Returns the index of the only child that can contain `key`. */
   indexOf(key: Uint8Array): number {
     let [low, high] = [0, this.count - 1];
     while (low < high) {
@@ -142,7 +140,7 @@ function checkElements(page: Buffer, count: number, layout: ElementLayout, name:
       throw corrupt(`element ${index} of ${name} has a key of ${end - start} bytes`);
     }
     if (start < dataEnd || end + valueBytes > page.length) {
-      throw corrupt(`element ${index} of ${name} lies outside its place in the page`);
+      throw corrupt(`element ${index} of ${name} is out of bounds`);
     }
     if (index > 0 && !isLess(page, lastStart, lastEnd, start, end)) {
       throw corrupt(`the keys of ${name} are not in order at element ${index}`);

@@ -16,17 +16,17 @@ import {
 import { PageCache, type TreePage } from './page-cache.ts';
 import { Branch, Leaf } from './pages.ts';
 
-/** Branch pages above a leaf. Each has at least two children, so no real file has more levels. */
+/** The maximum tree depth. No valid file is deeper, because every branch page has at least two children. */
 const DEPTH_MAX = 48;
 
-/** A bbolt database. It is read without a lock, so nobody may write to it at the same time. */
+/** A bbolt database. The reader takes no lock, so the file must not be written concurrently. */
 export interface BoltDatabase {
   readonly pageSizeBytes: number;
-  /** Of all pages, in use or free. The file may be larger. */
+  /** The total size of all used and free pages. The file may be larger. */
   readonly sizeBytes: number;
-  /** Id of the newest transaction with a complete meta page. */
+  /** The ID of the newest transaction with a complete meta page. */
   readonly transaction: bigint;
-  /** Its elements are the top-level buckets. */
+  /** The root bucket, which contains the top-level buckets. */
   readonly root: BoltBucket;
 }
 
@@ -34,25 +34,25 @@ export interface BoltDatabase {
 export interface BoltBucket {
   readonly sequence: bigint;
   /**
-   * The leaf pages in order of their keys, without empty ones and without the keys before `from`. Even of an altered
-   * file every key is greater than the one before it, and the pages come to an end. Throws a {@link BoltError}.
+   * Yields the non-empty leaf pages in key order, starting at the key `from`. Even if the file is corrupt, the yielded
+   * keys are strictly increasing and the iteration terminates. Throws a {@link BoltError} on corruption.
    */
   leaves(from?: Uint8Array): AsyncGenerator<Leaf, void, undefined>;
-  /** `null` if there is no such key, or if it is that of a bucket. */
+  /** Returns `null` if the key does not exist or refers to a nested bucket. */
   get(key: Uint8Array): Promise<Buffer | null>;
-  /** The greatest key with its value; `null` for an empty bucket. */
+  /** Returns the last key and its value, or `null` if the bucket is empty. */
   last(): Promise<{ readonly key: Buffer; readonly value: Buffer } | null>;
-  /** A bucket in this one; `null` if there is no such key. Throws `corrupt` if it has a value instead. */
+  /** Returns a nested bucket, or `null` if it does not exist. Throws `corrupt` if `name` refers to a plain value. */
   bucket(name: Uint8Array): Promise<BoltBucket | null>;
 }
 
-/** Throws a {@link BoltError} for what is no complete database. */
+/** Throws a {@link BoltError} if the file is not a complete bbolt database. */
 export async function openBolt(file: ReadableFile): Promise<BoltDatabase> {
   const meta = await readMeta(file);
   const sizeBytes = meta.highWater * meta.pageSizeBytes;
   if (!(sizeBytes <= file.sizeBytes)) {
-    throw new BoltError('truncated', `the database has ${sizeBytes} bytes, the file ${file.sizeBytes}`, {
-      hint: 'Fetch it again; it was cut off on the way.',
+    throw new BoltError('truncated', `the file has only ${file.sizeBytes} of ${sizeBytes} bytes`, {
+      hint: 'The file is truncated. Download it again.',
     });
   }
   const pages = new PageCache(file, meta);
@@ -64,7 +64,7 @@ export async function openBolt(file: ReadableFile): Promise<BoltDatabase> {
   };
 }
 
-/** Reads the newest complete meta page. The other one may have been written only in part. */
+/** Reads the newest valid meta page. One of the two meta pages may be partially written. */
 async function readMeta(file: ReadableFile): Promise<Meta> {
   const head = Buffer.alloc(Math.min(file.sizeBytes, PAGE_HEADER_BYTES + META_BYTES));
   await file.readAt(head, 0);
@@ -78,8 +78,8 @@ async function readMeta(file: ReadableFile): Promise<Meta> {
   }
   const [newest] = found.toSorted((left, right) => (left.transaction > right.transaction ? -1 : 1));
   if (newest !== undefined) return newest;
-  throw new BoltError('not-a-database', 'the file has no meta page of a bbolt database', {
-    hint: 'Give the backend file of etcd or a snapshot; what is compressed or encrypted is unpacked first.',
+  throw new BoltError('not-a-database', 'the file has no valid bbolt meta page', {
+    hint: 'Specify an etcd backend file or snapshot. Decompress or decrypt the file first if necessary.',
   });
 }
 
@@ -104,13 +104,13 @@ function createBucket(pages: PageCache, root: number | TreePage, sequence: bigin
     bucket: async (name) => {
       const found = await find(name);
       if (found === null) return null;
-      if (!found.leaf.isBucket(0)) throw corrupt(`${nameText(name)} is a value where a bucket should be`);
+      if (!found.leaf.isBucket(0)) throw corrupt(`${nameText(name)} is a plain value, not a bucket`);
       return parseBucket(pages, found.leaf.value(0), nameText(name));
     },
   };
 }
 
-/** A small bucket has no page of its own: its content follows its header. */
+/** A small bucket is stored inline, directly after its header, instead of in a separate page. */
 function parseBucket(pages: PageCache, value: Buffer, name: string): BoltBucket {
   if (value.length < BUCKET_HEADER_BYTES) throw corrupt(`bucket ${name} has no header`);
   const sequence = value.readBigUInt64LE(8);
@@ -119,13 +119,13 @@ function parseBucket(pages: PageCache, value: Buffer, name: string): BoltBucket 
   const bytes = value.subarray(BUCKET_HEADER_BYTES);
   if (bytes.length < PAGE_HEADER_BYTES) throw corrupt(`bucket ${name} has no inline page`);
   const header = readPageHeader(bytes);
-  if (header.flags !== PAGE_FLAG.leaf) throw corrupt(`the inline page of bucket ${name} is no leaf`);
+  if (header.flags !== PAGE_FLAG.leaf) throw corrupt(`the inline page of bucket ${name} is not a leaf`);
   return createBucket(pages, { header: { ...header, id: 0 }, bytes }, sequence);
 }
 
 /**
- * The leaves of a tree in order. It ends also in an altered file: the depth is limited, the keys increase from leaf to
- * leaf (so no leaf comes twice), only a root may be empty, and all leaves together have no more pages than the file.
+ * Yields a tree's leaves in key order. Four checks guarantee termination on a corrupt file: the depth is limited, keys
+ * must increase, only the root may be empty, and the leaves must not span more pages than the file has.
  */
 async function* walk(
   pages: PageCache,
@@ -150,12 +150,12 @@ async function* walk(
       continue;
     }
     pagesLeft -= 1 + page.header.overflow;
-    if (pagesLeft < 0) throw corrupt('its leaves have more pages than it has');
+    if (pagesLeft < 0) throw corrupt('the leaves span more pages than the file contains');
     const leaf = Leaf.parse(page.bytes, page.header.count, name);
     if (leaf.count === 0 && path.length > 0) throw corrupt(`${name} is empty`);
     if (leaf.count > 0) {
       if (lastKey !== null && Buffer.compare(lastKey, leaf.key(0)) >= 0) {
-        throw corrupt(`the keys of ${name} do not follow those of the leaf before it`);
+        throw corrupt(`the keys of ${name} do not sort after the keys of the previous leaf`);
       }
       lastKey = leaf.key(leaf.count - 1);
       const wanted = seek === undefined ? leaf : leaf.after(leaf.indexFrom(seek));

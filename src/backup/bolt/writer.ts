@@ -13,20 +13,20 @@ import {
 } from './format.ts';
 import type { Leaf } from './pages.ts';
 
-/** How full a page becomes. etcd leaves the same space free for later changes if records come in order. */
+/** The page fill factor. etcd uses the same value for sequential writes. */
 const FILL = 0.9;
-/** A page of another database is copied unchanged if it has at least this part of {@link FILL}. */
+/** A source page is copied verbatim if it is filled to at least this fraction of {@link FILL}. */
 const WHOLE_FROM = 0.75;
-/** Pages are collected to pieces of this size before they are written. */
+/** Pages are buffered and written in chunks of this size. */
 const PIECE_BYTES = 1024 * 1024;
-/** After the two meta pages and the list of free pages. */
+/** Tree pages follow the two meta pages and the freelist page. */
 const FIRST_TREE_PAGE = 3;
 const FREELIST_PAGE = 2;
 
 /**
- * Writes a bbolt database from beginning to end: buckets with their keys in order, each branch page after its children,
- * the two meta pages last. Whatever the size of the database, only a few pages are in memory. The file is no database
- * before {@link BoltWriter.finish} has resolved.
+ * Writes a bbolt database sequentially, keeping only a few pages in memory. Keys are written in sorted order, each
+ * branch page follows its children, and the meta pages are written last. The file is not a valid database until
+ * {@link BoltWriter.finish} resolves.
  */
 export class BoltWriter {
   readonly #output: PageOutput;
@@ -37,37 +37,40 @@ export class BoltWriter {
     this.#output = new PageOutput(file, pageSizeBytes);
   }
 
-  /** Begins the next top-level bucket, to which keys are appended from now on. The names may come in any order. */
+  /** Starts a top-level bucket, which receives all subsequent appends. Buckets may be started in any order. */
   begin(name: Uint8Array, sequence = 0n): void {
     const bucket = Buffer.from(name);
-    assert(bucket.length > 0 && this.#buckets.every((known) => !known.name.equals(bucket)), 'a new bucket');
+    assert(
+      bucket.length > 0 && this.#buckets.every((known) => !known.name.equals(bucket)),
+      'a new bucket needs a unique, non-empty name',
+    );
     this.#close();
     this.#open = new TreeWriter(this.#output, 0);
     this.#buckets.push({ name: bucket, root: 0, sequence });
   }
 
-  /** Appends a key (1 … 32768 bytes), greater than the last one. Both must not change until the next {@link drain}. */
+  /** Keys must be ascending and 1 to 32768 bytes long. Do not modify either buffer until the next {@link drain}. */
   append(key: Uint8Array, value: Uint8Array): void {
-    assert(this.#open !== null, 'a bucket was begun');
+    assert(this.#open !== null, 'no bucket is open');
     this.#open.append(key, value);
   }
 
   /**
-   * Appends all elements of a leaf, none of them a bucket. A leaf that fills its page is copied as a whole, which is
-   * faster; of others the elements are copied, so that the result has no pages that are nearly empty.
+   * Appends all elements of a leaf, which must not contain buckets. A mostly full page is copied verbatim for speed.
+   * Other pages are copied element by element, to avoid nearly empty pages in the output.
    */
   appendLeaf(leaf: Leaf): void {
-    assert(this.#open !== null, 'a bucket was begun');
-    assert(!leaf.hasBuckets, 'a leaf without buckets');
+    assert(this.#open !== null, 'no bucket is open');
+    assert(!leaf.hasBuckets, 'the leaf must not contain buckets');
     this.#open.appendLeaf(leaf);
   }
 
-  /** Writes the finished pieces. Await it regularly, since this is what limits the memory. */
+  /** Flushes the completed chunks. Call this method regularly to keep memory use bounded. */
   async drain(): Promise<void> {
     await this.#output.drain(PIECE_BYTES);
   }
 
-  /** Writes the rest and the meta pages. The owner of the file has to sync it. */
+  /** Writes the remaining pages and the meta pages. The caller must sync the file. */
   async finish(): Promise<void> {
     this.#close();
     const root = new TreeWriter(this.#output, BUCKET_ELEMENT);
@@ -83,19 +86,19 @@ export class BoltWriter {
   #close(): void {
     if (this.#open === null) return;
     const bucket = this.#buckets.pop();
-    assert(bucket !== undefined, 'the open bucket is listed');
+    assert(bucket !== undefined, 'the open bucket must be in the bucket list');
     this.#buckets.push({ ...bucket, root: this.#open.close() });
     this.#open = null;
   }
 }
 
-/** An element that is not yet in a page: of a leaf with its value, of a branch with the page of its child. */
+/** An element waiting to be written. `value` is the data in a leaf, or the child's page ID in a branch. */
 interface Element {
   readonly key: Uint8Array;
   readonly value: Uint8Array | number;
 }
 
-/** Writes a tree from its leaves upwards. The second page of a level begins the level above it. */
+/** Builds a B+ tree bottom-up. A new level is added when the top level grows to two pages. */
 class TreeWriter {
   readonly #output: PageOutput;
   readonly #elementFlags: number;
@@ -103,7 +106,7 @@ class TreeWriter {
   #leaf: Element[] = [];
   #leafBytes = PAGE_HEADER_BYTES;
   #lastKey: Uint8Array | null = null;
-  /** The elements of each level that are not yet in a page, lowest level first. */
+  /** The unwritten elements of each branch level, lowest level first. */
   readonly #levels: { elements: Element[]; bytes: number }[] = [];
 
   constructor(output: PageOutput, elementFlags: number) {
@@ -113,8 +116,8 @@ class TreeWriter {
   }
 
   append(key: Uint8Array, value: Uint8Array): void {
-    assert(key.length > 0 && key.length <= KEY_BYTES_MAX, `a key of ${key.length} bytes`);
-    assert(this.#lastKey === null || Buffer.compare(this.#lastKey, key) < 0, 'keys come in order');
+    assert(key.length > 0 && key.length <= KEY_BYTES_MAX, `invalid key length: ${key.length} bytes`);
+    assert(this.#lastKey === null || Buffer.compare(this.#lastKey, key) < 0, 'keys must be in order');
     const bytes = ELEMENT_BYTES + key.length + value.length;
     const isFull = this.#leafBytes + bytes > this.#limitBytes;
     if (isFull && this.#leaf.length > 0) this.#flushLeaf();
@@ -130,13 +133,13 @@ class TreeWriter {
       return;
     }
     const key = leaf.key(0);
-    assert(this.#lastKey === null || Buffer.compare(this.#lastKey, key) < 0, 'keys come in order');
+    assert(this.#lastKey === null || Buffer.compare(this.#lastKey, key) < 0, 'keys must be in order');
     if (this.#leaf.length > 0) this.#flushLeaf();
     this.#addChild(0, key, this.#output.copy(page, leaf.count));
     this.#lastKey = leaf.key(leaf.count - 1);
   }
 
-  /** The page of the root. */
+  /** Flushes all levels and returns the root page ID. */
   close(): number {
     if (this.#levels.length === 0) return this.#output.leaf(this.#leaf, this.#elementFlags);
     if (this.#leaf.length > 0) this.#flushLeaf();
@@ -153,15 +156,15 @@ class TreeWriter {
 
   #flushLeaf(): void {
     const [first] = this.#leaf;
-    assert(first !== undefined, 'a leaf has elements');
+    assert(first !== undefined, 'a leaf must not be empty');
     const page = this.#output.leaf(this.#leaf, this.#elementFlags);
     [this.#leaf, this.#leafBytes] = [[], PAGE_HEADER_BYTES];
     this.#addChild(0, first.key, page);
   }
 
   /**
-   * One element stays back when a page is full, so that the last page of a level has two at least: bbolt cannot merge
-   * the only child of a branch page.
+   * When a page fills up, one element is carried over so that the last page of each level has at least two children.
+   * bbolt cannot rebalance a page that has no sibling.
    */
   #addChild(number: number, key: Uint8Array, page: number): void {
     const level = this.#level(number);
@@ -174,7 +177,7 @@ class TreeWriter {
         level.elements.reduce((sum, { key: held }) => sum + ELEMENT_BYTES + held.length, 0);
       this.#add(number + 1, full);
     }
-    // The key may be a view of a page, which would keep a large block in memory.
+    // Copy the key, because a view into a page would keep the entire block in memory.
     level.elements.push({ key: Buffer.from(key), value: page });
     level.bytes += bytes;
   }
@@ -182,7 +185,7 @@ class TreeWriter {
   /** Writes a branch page, and adds it to the level above. */
   #add(number: number, children: readonly Element[]): void {
     const [first] = children;
-    assert(first !== undefined && children.length > 1, 'a branch page has two children');
+    assert(first !== undefined && children.length > 1, 'a branch page needs at least two children');
     this.#addChild(number, first.key, this.#output.branch(children));
   }
 
@@ -195,18 +198,18 @@ class TreeWriter {
   }
 }
 
-/** Writes pages in order of their numbers. */
+/** Writes pages in page ID order. */
 class PageOutput {
   readonly pageSizeBytes: number;
   readonly #file: WritableFile;
   #nextPage = FIRST_TREE_PAGE;
   #writtenBytes: number;
-  /** Pieces to be written. */
+  /** The filled buffers that are waiting to be written. */
   #full: { readonly piece: Buffer; readonly bytes: number }[] = [];
   #fullBytes = 0;
-  /** Written pieces, to be used again. */
+  /** The buffers that have been written and can be reused. */
   readonly #free: Buffer[] = [];
-  /** All zeros from `#pieceBytes` on. */
+  /** The current buffer. All bytes from offset `#pieceBytes` onward are zero. */
   #piece: Buffer;
   #pieceBytes = 0;
 
@@ -219,13 +222,13 @@ class PageOutput {
 
   leaf(elements: readonly Element[], elementFlags: number): number {
     const bytes = elements.reduce((sum, { key, value }) => {
-      assert(typeof value !== 'number', 'a leaf holds values');
+      assert(typeof value !== 'number', 'a leaf element must hold a value');
       return sum + ELEMENT_BYTES + key.length + value.length;
     }, PAGE_HEADER_BYTES);
     const { id, page } = this.#allocate(bytes, PAGE_FLAG.leaf, elements.length);
     let end = PAGE_HEADER_BYTES + elements.length * ELEMENT_BYTES;
     for (const [index, { key, value }] of elements.entries()) {
-      assert(typeof value !== 'number', 'a leaf holds values');
+      assert(typeof value !== 'number', 'a leaf element must hold a value');
       const element = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
       page.writeUInt32LE(elementFlags, element);
       page.writeUInt32LE(end - element, element + 4);
@@ -250,7 +253,7 @@ class PageOutput {
     const { id, page } = this.#allocate(bytes, PAGE_FLAG.branch, children.length);
     let end = PAGE_HEADER_BYTES + children.length * ELEMENT_BYTES;
     for (const [index, { key, value }] of children.entries()) {
-      assert(typeof value === 'number', 'a branch holds pages');
+      assert(typeof value === 'number', 'a branch element must hold a page ID');
       const element = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
       page.writeUInt32LE(end - element, element);
       page.writeUInt32LE(key.length, element + 4);
@@ -303,7 +306,7 @@ class PageOutput {
     return { id, page };
   }
 
-  /** Begins the next piece, with space for a page of `bytes`. */
+  /** Queues the current buffer and starts a new buffer with room for at least `bytes`. */
   #closePiece(bytes: number): void {
     if (this.#pieceBytes > 0) {
       this.#full.push({ piece: this.#piece, bytes: this.#pieceBytes });

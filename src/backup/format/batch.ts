@@ -2,21 +2,21 @@ import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
 import type { RevisionEvents } from './events.ts';
 
-/** Consecutive revisions, as they came from a member. */
+/** Consecutive revisions received from a member. */
 export interface Batch {
-  /** When the first was received, by the archiver's wall clock. A restore to a time needs it. */
+  /** The wall-clock time at which the archiver received the first revision. Used for point-in-time restores. */
   readonly atMs: number;
-  /** Leases that these events are the first to use. */
+  /** The leases that appear for the first time in this batch. */
   readonly leases: readonly LeaseGrant[];
   readonly revisions: readonly ArchivedRevision[];
 }
 export interface ArchivedRevision extends RevisionEvents {
-  /** When it was received. Default: together with the first; never before. */
+  /** When the revision was received. Defaults to the batch's `atMs` and is never earlier than that time. */
   readonly atMs?: number;
 }
 export interface LeaseGrant {
   readonly id: bigint;
-  /** `null` if the lease had expired before its TTL was read: then its keys are deleted soon. */
+  /** `null` if the lease expired before its TTL was fetched. In that case, etcd is about to delete its keys. */
   readonly ttlSeconds: bigint | null;
 }
 
@@ -25,7 +25,7 @@ const EXPIRED = -1n;
 /*
  * time f64 · leases u32 · (id u64 · ttl i64)* · first revision u64 · revisions u32
  *     · (events u32 · (length u32 · event)*)*
- * and, unless all were received at that time: for each revision how many milliseconds later it was received, u32
+ * If the arrival times differ, one u32 per revision follows, holding its offset from `time` in milliseconds.
  */
 const HEAD_BYTES = 12;
 const LEASE_BYTES = 16;
@@ -47,7 +47,7 @@ export function encodeBatch(batch: Batch): Buffer {
   for (const [index, { revision, events }] of batch.revisions.entries()) {
     assert(
       revision === first + BigInt(index),
-      `revision ${revision} does not follow in a batch from ${first}`,
+      `revision ${revision} is out of sequence in the batch that starts at ${first}`,
     );
     offset = bytes.writeUInt32LE(events.length, offset);
     for (const event of events) {
@@ -59,7 +59,7 @@ export function encodeBatch(batch: Batch): Buffer {
   if (hasTimes(batch)) {
     for (const revision of batch.revisions) offset = bytes.writeUInt32LE(laterMs(batch, revision), offset);
   }
-  assert(offset === bytes.byteLength, 'a batch is as long as it was thought to be');
+  assert(offset === bytes.byteLength, 'the encoded batch must match its computed size');
   return bytes;
 }
 
@@ -77,21 +77,21 @@ const laterMs = (batch: Batch, revision: ArchivedRevision): number =>
 const hasTimes = (batch: Batch): boolean =>
   batch.revisions.some((revision) => laterMs(batch, revision) !== 0);
 
-/** Bytes that a revision takes in a batch. */
+/** Returns the encoded size of one revision's events. */
 export function eventsSizeBytes(events: readonly Uint8Array[]): number {
   return events.reduce((sum, event) => sum + 4 + event.byteLength, 4);
 }
 
-/** The events are views of `bytes`. @throws {@link ArchiveError} `corrupt` if the bytes are no batch */
+/** The returned events are views into `bytes`. @throws {@link ArchiveError} `corrupt` if the batch is invalid */
 export function decodeBatch(name: string, bytes: Buffer): Batch {
   let offset = 0;
   const take = (count: number): number => {
-    if (count > bytes.byteLength - offset) throw noBatch(name, `it ends within byte ${offset}`);
+    if (count > bytes.byteLength - offset) throw invalidBatch(name, `truncated field at byte ${offset}`);
     offset += count;
     return offset - count;
   };
   const atMs = bytes.readDoubleLE(take(8));
-  if (!Number.isFinite(atMs)) throw noBatch(name, 'its time is none');
+  if (!Number.isFinite(atMs)) throw invalidBatch(name, 'invalid timestamp');
   const leases: LeaseGrant[] = [];
   for (let left = bytes.readUInt32LE(take(4)); left > 0; left -= 1) {
     const id = bytes.readBigUInt64LE(take(8));
@@ -107,15 +107,15 @@ export function decodeBatch(name: string, bytes: Buffer): Batch {
       const start = take(length);
       events.push(bytes.subarray(start, start + length));
     }
-    if (events.length === 0) throw noBatch(name, `revision ${revision} has no event`);
+    if (events.length === 0) throw invalidBatch(name, `revision ${revision} has no event`);
     revisions.push({ revision, events });
   }
   if (offset === bytes.byteLength) return { atMs, leases, revisions };
   const timed = revisions.map((each) => ({ ...each, atMs: atMs + bytes.readUInt32LE(take(LATER_BYTES)) }));
-  if (offset !== bytes.byteLength) throw noBatch(name, `${bytes.byteLength - offset} bytes follow it`);
+  if (offset !== bytes.byteLength) throw invalidBatch(name, `${bytes.byteLength - offset} trailing bytes`);
   return { atMs, leases, revisions: timed };
 }
 
-function noBatch(name: string, what: string): ArchiveError {
-  return new ArchiveError('corrupt', `${name} holds a batch of revisions that is none: ${what}`);
+function invalidBatch(name: string, what: string): ArchiveError {
+  return new ArchiveError('corrupt', `${name} contains an invalid batch: ${what}`);
 }

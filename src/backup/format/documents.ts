@@ -6,7 +6,7 @@ import { ArchiveError } from '../errors.ts';
 import { keyIdIn } from '../store/sealing.ts';
 import { type ArchiveStore, ArchiveStoreError, readWhole } from '../store/store-port.ts';
 
-/** The JSON documents of an archive. Each names its format and version; newer versions are rejected. */
+/** Every JSON document in an archive declares its format and version. Newer versions are rejected. */
 const FORMAT_VERSION = 1;
 
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hex');
@@ -14,11 +14,11 @@ const wallMs = z.number();
 const ordinal = z.number().int().min(1);
 const version = z.literal(FORMAT_VERSION);
 
-/** `archive.json`: whose archive this is. Written once. */
+/** `archive.json` identifies the archive and its owner. The file is written only once. */
 export const archiveDocumentSchema = z.strictObject({
   format: z.literal('etcd-mesos archive'),
   version,
-  /** A UUID, which the cluster record has too: so no other archive can take this one's place. */
+  /** A UUID that is also stored in the cluster record, so that the scheduler detects a swapped archive. */
   archiveId: z.string().min(1).max(100),
   /** The name of the cluster. */
   owner: z.string().min(1).max(300),
@@ -26,26 +26,26 @@ export const archiveDocumentSchema = z.strictObject({
 });
 export type ArchiveDocument = z.infer<typeof archiveDocumentSchema>;
 
-/** Where a log continues: a segment, the hash of its last valid frame, and the last revision in it. */
+/** A log position consists of a segment number, the hash of its last valid frame, and its last revision. */
 const logPositionSchema = z.strictObject({
-  /** 0 before the first segment; then the hash is that of the epoch's document. */
+  /** 0 means the start of the log, in which case `hash` is the hash of `epoch.json`. */
   sequence: z.number().int().min(0),
   hash: sha256,
   lastRevision: uint64Text,
 });
 
-/** The epoch that a cluster was restored from; `null` for a new cluster, or if no archive has its past. */
+/** The epoch that the cluster was restored from, or `null` if the cluster is new or has no archived history. */
 const parentSchema = z
   .strictObject({
     epoch: ordinal,
-    /** The last revision that both have. */
+    /** The last revision that the parent and child epochs share. */
     forkRevision: uint64Text,
-    /** The end of the parent's log at the restore. Later appends do not count. */
+    /** The end of the parent's log at the time of the restore. Entries appended later are ignored. */
     logEnd: logPositionSchema.nullable(),
   })
   .nullable();
 
-/** `epoch.json`: one life of a cluster, up to the next restore or bootstrap. Written once, before all else of it. */
+/** `epoch.json` describes one incarnation of the cluster. The file is written once, before the epoch's data. */
 export const epochDocumentSchema = z.strictObject({
   format: z.literal('etcd-mesos epoch'),
   version,
@@ -58,8 +58,8 @@ export const epochDocumentSchema = z.strictObject({
 export type EpochDocument = z.infer<typeof epochDocumentSchema>;
 
 /**
- * The content of `archive.json` and `epoch.json` that full backups and segments do not have anyway. They repeat it, so
- * that both documents can be reconstructed byte by byte.
+ * Fields from `archive.json` and `epoch.json` that are duplicated in every full backup and segment. They allow both
+ * files to be reconstructed byte for byte.
  */
 const lineageSchema = z.strictObject({
   owner: archiveDocumentSchema.shape.owner,
@@ -70,9 +70,9 @@ const lineageSchema = z.strictObject({
 export type Lineage = z.infer<typeof lineageSchema>;
 
 /**
- * Revisions that the log lacks. `begin`: they are older than the log, and in a full backup. `compacted`: etcd had
- * compacted them before they were read. `lost`: the watch has left them out, or a proof shows that it did. `damaged`:
- * the log had them, and its bytes were altered.
+ * A range of revisions missing from the log. `begin` means that the revisions predate the log and are covered by a full
+ * backup. `compacted` means that etcd compacted the revisions before they were read. `lost` means that the watch
+ * skipped events, which a hash mismatch can also reveal. `damaged` means that the logged data was corrupted.
  */
 const gapSchema = z.strictObject({
   reason: z.enum(['begin', 'compacted', 'lost', 'damaged']),
@@ -89,24 +89,24 @@ export const segmentHeaderSchema = z.strictObject({
   epoch: ordinal,
   clusterId: etcdId,
   sequence: ordinal,
-  /** Of the leader that writes it; at least that of the segment before. */
+  /** The generation of the scheduler that wrote the segment. Generations never decrease along the log. */
   generation: z.number().int().min(0),
-  /** A UUID of the leader's run. Each generation has only one. */
+  /** A UUID that identifies the run of the active scheduler. There is only one writer per generation. */
   writer: z.string().min(1).max(100),
-  /** Where the log continues. Later frames of the segment before do not count. */
+  /** The log position that this segment continues from. Later frames in the previous segment are ignored. */
   previous: logPositionSchema,
-  /** The one after `previous`, or after the gap. */
+  /** The revision that follows `previous`, or that follows the gap if `gap` is set. */
   firstRevision: uint64Text,
   gap: gapSchema.nullable(),
-  /** The log has all revisions after this one. A restore needs a full backup of this revision or a later one. */
+  /** The log has no gaps after this revision. A restore needs a full backup at or after this revision. */
   base: uint64Text,
-  /** `null` in a spool, and if an earlier release wrote it. */
+  /** `null` in spool files and in segments written by older releases. */
   lineage: lineageSchema.nullable().default(null),
   createdAtMs: wallMs,
 });
 export type SegmentHeader = z.infer<typeof segmentHeaderSchema>;
 
-/** The last frame of a segment. A growing segment lacks it while it is written, and after a crash. */
+/** The last frame of a segment. The frame is absent if the segment is still open or its writer crashed. */
 export const segmentEndSchema = z.strictObject({
   lastRevision: uint64Text,
   revisions: z.number().int().min(0),
@@ -115,12 +115,12 @@ export const segmentEndSchema = z.strictObject({
 });
 export type SegmentEnd = z.infer<typeof segmentEndSchema>;
 
-/** A member's HashKV, which a restore has to reproduce. */
+/** A member's HashKV result, which the restored data must match. */
 export const proofSchema = z.strictObject({
   revision: uint64Text,
   /** A CRC-32C. */
   hash: z.number().int().min(0),
-  /** Hashes are comparable only if this is the same. */
+  /** Two hashes are comparable only if their compact revisions are equal. */
   compactRevision: uint64Text,
   etcdVersion: z.string(),
   memberId: etcdId,
@@ -128,7 +128,7 @@ export const proofSchema = z.strictObject({
 });
 export type Proof = z.infer<typeof proofSchema>;
 
-/** `full.json`: describes a full backup. Written after the data. */
+/** `full.json` describes a full backup and is written after the backup's data. */
 export const fullDocumentSchema = z.strictObject({
   format: z.literal('etcd-mesos full'),
   version,
@@ -138,50 +138,49 @@ export const fullDocumentSchema = z.strictObject({
   generation: z.number().int().min(0),
   memberId: etcdId,
   etcdVersion: z.string(),
-  /** Of the data, which ends with etcd's own SHA-256 of everything before. */
+  /** The snapshot size, including the SHA-256 that etcd appends. */
   sizeBytes: z.number().int().min(32),
-  /** Of all data. */
+  /** The hash of the entire snapshot. */
   sha256,
-  /** The newest revision in the data; `null` if its layout is unknown. */
+  /** The snapshot's latest revision, or `null` if the backend schema is unknown. */
   revision: uint64Text.nullable(),
-  /** The member's revision before the backup began: the data has it, or a later one. */
+  /** The member's revision just before the backup started. This is a lower bound for the snapshot's revision. */
   revisionAtLeast: uint64Text,
-  /** Changes with users and roles, which no log has; `null` if the layout of the data is unknown. */
+  /** etcd's counter of user and role changes, which the log does not record. `null` if the schema is unknown. */
   authRevision: uint64Text.nullable().default(null),
   startedAtMs: wallMs,
   finishedAtMs: wallMs,
-  /** Why it was taken, for people. */
+  /** A human-readable reason for the backup. */
   reason: z.string().max(300),
-  /** The older full backup that this one was made from, with the log. Member and version are that one's. */
+  /** The source backup, if this backup was synthesized. `memberId` and `etcdVersion` then describe the source. */
   madeFrom: z.string().max(100).nullable().default(null),
-  /** `null` if an earlier release wrote it. */
+  /** `null` in backups written by older releases. */
   lineage: lineageSchema.nullable().default(null),
 });
 export type FullDocument = z.infer<typeof fullDocumentSchema>;
 
-/** Size limit for documents. */
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 
-/** Encodes an object of the archive. Its last member is the SHA-256 of everything before that hash. */
+/** Encodes a document as JSON. The last property holds the SHA-256 of all preceding bytes. */
 export function encodeDocument(document: object): Buffer {
   const open = JSON.stringify({ ...document, [HASH_MEMBER]: '' }, null, 2);
   const head = open.slice(0, open.length - HASH_END.length + 1);
   return Buffer.from(`${head}${sha256Of(Buffer.from(head))}${HASH_END}`);
 }
 
-/** Encodes a document within a frame, which has a hash of its own. */
+/** Encodes a document as a frame payload. No hash is added because the frame has its own hash. */
 export function encodeRecord(record: object): Buffer {
   return Buffer.from(`${JSON.stringify(record, null, 2)}\n`);
 }
 
 const HASH_MEMBER = 'sha256OfAllBefore';
 const HASH_HEX_CHARACTERS = 64;
-/** What follows the hash. */
+/** The bytes that follow the hash at the end of a document. */
 const HASH_END = '"\n}\n';
 
 const sha256Of = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** The bytes of a document; `null` if it does not exist. Rejects with an {@link ArchiveError} `encrypted`. */
+/** Returns `null` if the document does not exist. Rejects with an {@link ArchiveError} if it is encrypted. */
 export async function readDocument(
   store: ArchiveStore,
   key: string,
@@ -197,29 +196,29 @@ export async function readDocument(
   const keyId = keyIdIn(bytes);
   if (keyId === null) return bytes;
   throw new ArchiveError('encrypted', `${key} in ${store.place} is encrypted with key ${keyId}`, {
-    hint: 'Name the file of that key: --key-file; for a scheduler --archive-key-file.',
+    hint: 'Specify the key file with --key-file, or with --archive-key-file for the scheduler.',
   });
 }
 
 /**
  * Decodes the result of {@link encodeDocument}.
- * @param name of the object, for people
- * @throws {@link ArchiveError} `unsupported` for a newer version, `corrupt` if bytes were altered or do not fit the schema
+ * @param name the object name to use in error messages
+ * @throws {@link ArchiveError} `unsupported` for a newer version, or `corrupt` for a hash or schema mismatch
  */
 export function decodeDocument<T>(schema: z.ZodType<T>, name: string, bytes: Uint8Array): T {
   const json = jsonOfKnown(name, bytes);
   const hashAt = bytes.byteLength - HASH_END.length - HASH_HEX_CHARACTERS;
   const hash = sha256Of(bytes.subarray(0, Math.max(0, hashAt)));
   if (!Buffer.from(bytes.subarray(Math.max(0, hashAt))).equals(Buffer.from(`${hash}${HASH_END}`))) {
-    throw new ArchiveError('corrupt', `${name} is not what was written: it does not end with its hash`, {
-      hint: 'Put it back from a copy of the archive.',
+    throw new ArchiveError('corrupt', `${name} is damaged: its trailing hash does not match`, {
+      hint: 'Restore the file from a copy of the archive.',
     });
   }
   const { [HASH_MEMBER]: _, ...document } = z.looseObject({}).catch({}).parse(json);
   return parsed(schema, name, document);
 }
 
-/** Decodes the result of {@link encodeRecord}, whose hash was checked before. As {@link decodeDocument}. */
+/** Like {@link decodeDocument}, but for {@link encodeRecord} output. The caller must have verified the frame. */
 export function decodeRecord<T>(schema: z.ZodType<T>, name: string, bytes: Uint8Array): T {
   return parsed(schema, name, jsonOfKnown(name, bytes));
 }
@@ -230,8 +229,8 @@ function jsonOfKnown(name: string, bytes: Uint8Array): unknown {
   if (head.success && head.data.version > FORMAT_VERSION) {
     throw new ArchiveError(
       'unsupported',
-      `${name} is of version ${head.data.version} of “${head.data.format}”, known are those up to ${FORMAT_VERSION}`,
-      { hint: 'Use the release of etcd-mesos that wrote it, or a newer one.' },
+      `${name} uses “${head.data.format}” version ${head.data.version}, but the latest supported is ${FORMAT_VERSION}`,
+      { hint: 'Use the etcd-mesos release that wrote the archive, or a newer release.' },
     );
   }
   return json;
@@ -242,8 +241,5 @@ function parsed<T>(schema: z.ZodType<T>, name: string, json: unknown): T {
   if (result.success) return result.data;
   const [issue] = result.error.issues;
   const where = issue === undefined || issue.path.length === 0 ? '' : `${issue.path.join('.')}: `;
-  throw new ArchiveError(
-    'corrupt',
-    `${name} is not what it should be: ${where}${issue?.message ?? 'no JSON'}`,
-  );
+  throw new ArchiveError('corrupt', `${name} is invalid: ${where}${issue?.message ?? 'not JSON'}`);
 }

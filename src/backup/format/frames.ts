@@ -4,14 +4,14 @@ import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
 
 /**
- * The frames of a log segment. Each has the SHA-256 of itself and everything before it in the segment. So every byte is
- * checked before it is interpreted, a truncated segment is valid up to its last complete frame, and the hash of a frame
- * identifies everything up to there.
+ * A log segment is a sequence of frames that form a SHA-256 hash chain. Every byte is verified before it is parsed. A
+ * truncated segment remains valid up to its last complete frame. A frame's hash identifies the segment's entire content
+ * up to that frame.
  *
  *     magic     16 bytes
- *     frame*    length of the payload u32 · kind u8 · encoding u8 · 0 u16 · hash 32 bytes · payload
+ *     frame*    payload length u32 · kind u8 · encoding u8 · 0 u16 · hash 32 bytes · payload
  *
- * Numbers are little-endian. The hash is that of the hash before it, the first 8 bytes and the payload as stored.
+ * Integers are little-endian. Each hash covers the previous hash, the frame's first 8 bytes and the stored payload.
  */
 const SEGMENT_MAGIC = Buffer.from('etcd-mesos log 1', 'latin1');
 
@@ -20,9 +20,9 @@ type FrameKind = keyof typeof FRAME_KINDS;
 
 export interface Frame {
   readonly kind: FrameKind;
-  /** Uncompressed. */
+  /** The decompressed payload. */
   readonly payload: Buffer;
-  /** Of this frame and everything before it, hex. */
+  /** The hex-encoded chained hash of this frame and all preceding frames. */
   readonly hash: string;
   /** The offset in the segment after this frame. */
   readonly endBytes: number;
@@ -33,19 +33,19 @@ const ZSTD = 1;
 const LEAD_BYTES = 8;
 const HASH_BYTES = 32;
 const HEAD_BYTES = LEAD_BYTES + HASH_BYTES;
-/** A revision is never split, and an expired lease may delete a million keys in one. */
+/** The limit is high because a revision cannot be split, and one lease expiry can delete a million keys. */
 const PAYLOAD_BYTES_MAX = 1024 * 1024 * 1024;
-/** Shorter payloads are not compressed. */
+/** Payloads below this size are not compressed. */
 const COMPRESSED_FROM_BYTES = 256;
 
-/** The hash "before" a segment's first frame. */
+/** The seed of each segment's hash chain. */
 const FIRST_HASH = createHash('sha256').update(SEGMENT_MAGIC).digest();
 
-/** Encodes the frames of one segment, in their order. */
+/** Encodes the frames of one segment in order. */
 export interface FrameEncoder {
-  /** The bytes of the first frame begin with the segment's magic. */
+  /** The first call prepends the segment's magic bytes. */
   encode(kind: FrameKind, payload: Uint8Array): Buffer;
-  /** Of the last frame, hex. */
+  /** The hex-encoded hash of the last frame. */
   readonly hash: string;
 }
 
@@ -54,7 +54,7 @@ export function createFrameEncoder(options: { readonly compress: boolean }): Fra
   let isFirst = true;
   return {
     encode: (kind, payload) => {
-      assert(payload.byteLength <= PAYLOAD_BYTES_MAX, `a frame of ${payload.byteLength} bytes`);
+      assert(payload.byteLength <= PAYLOAD_BYTES_MAX, `frame too large: ${payload.byteLength} bytes`);
       const { encoding, bytes } = options.compress
         ? compressed(payload)
         : { encoding: PLAIN, bytes: payload };
@@ -74,9 +74,9 @@ export function createFrameEncoder(options: { readonly compress: boolean }): Fra
 }
 
 /**
- * Decodes the frames of one segment. The result takes the next bytes, in parts of any size, and yields the frames that
- * are complete with them. It must not be called again after an error.
- * @throws {@link ArchiveError} `corrupt`, or `unsupported` for a kind or encoding that a newer release may know
+ * Creates a streaming decoder for one segment. The decoder accepts chunks of any size and yields each frame once it is
+ * complete. Do not reuse the decoder after an error.
+ * @throws {@link ArchiveError} `corrupt`, or `unsupported` for an unknown frame kind or encoding
  */
 export function createFrameDecoder(name: string): (bytes: Uint8Array) => Generator<Frame, void, undefined> {
   let waiting: Buffer[] = [];
@@ -84,7 +84,7 @@ export function createFrameDecoder(name: string): (bytes: Uint8Array) => Generat
   let endBytes = 0;
   let hash: Buffer = FIRST_HASH;
 
-  /** The next bytes, without consuming them; `null` if there are fewer. */
+  /** Returns the next `count` bytes without consuming them, or `null` if too few bytes are buffered. */
   const peek = (count: number): Buffer | null => {
     if (waitingBytes < count) return null;
     const [first] = waiting;
@@ -94,7 +94,7 @@ export function createFrameDecoder(name: string): (bytes: Uint8Array) => Generat
   };
   const drop = (count: number): void => {
     const [first = Buffer.alloc(0), ...others] = waiting;
-    assert(first.byteLength >= count, 'only what was looked at is dropped');
+    assert(first.byteLength >= count, 'only peeked bytes may be dropped');
     waiting = [first.subarray(count), ...others];
     waitingBytes -= count;
     endBytes += count;
@@ -103,19 +103,19 @@ export function createFrameDecoder(name: string): (bytes: Uint8Array) => Generat
     if (endBytes === 0) {
       const magic = peek(SEGMENT_MAGIC.byteLength);
       if (magic === null) return null;
-      if (!magic.equals(SEGMENT_MAGIC)) throw corrupt(name, 0, 'it does not begin as a segment does');
+      if (!magic.equals(SEGMENT_MAGIC)) throw corrupt(name, 0, 'invalid magic bytes');
       drop(SEGMENT_MAGIC.byteLength);
     }
     const head = peek(HEAD_BYTES);
     if (head === null) return null;
     const lengthBytes = head.readUInt32LE(0);
-    if (lengthBytes > PAYLOAD_BYTES_MAX) throw corrupt(name, endBytes, `a frame of ${lengthBytes} bytes`);
+    if (lengthBytes > PAYLOAD_BYTES_MAX) throw corrupt(name, endBytes, `invalid frame size ${lengthBytes}`);
     const whole = peek(HEAD_BYTES + lengthBytes);
     if (whole === null) return null;
     const payload = whole.subarray(HEAD_BYTES);
     const expected = nextHash(hash, whole.subarray(0, LEAD_BYTES), payload);
     if (!expected.equals(whole.subarray(LEAD_BYTES, HEAD_BYTES))) {
-      throw corrupt(name, endBytes, 'a frame’s hash is not that of its bytes');
+      throw corrupt(name, endBytes, 'frame hash mismatch');
     }
     const frame = {
       kind: kindOf(name, whole.readUInt8(4)),
@@ -150,7 +150,7 @@ function compressed(payload: Uint8Array): { encoding: number; bytes: Uint8Array 
 function plain(name: string, encoding: number, payload: Buffer): Buffer {
   if (encoding === PLAIN) return payload;
   if (encoding !== ZSTD) {
-    throw new ArchiveError('unsupported', `${name} has a frame in the encoding ${encoding}`, { hint: NEWER });
+    throw new ArchiveError('unsupported', `${name} uses unknown frame encoding ${encoding}`, { hint: NEWER });
   }
   try {
     return zstdDecompressSync(payload, { maxOutputLength: PAYLOAD_BYTES_MAX });
@@ -161,10 +161,10 @@ function plain(name: string, encoding: number, payload: Buffer): Buffer {
 
 function kindOf(name: string, code: number): FrameKind {
   for (const [kind, known] of Object.entries(FRAME_KINDS)) if (known === code) return kind as FrameKind;
-  throw new ArchiveError('unsupported', `${name} has a frame of the kind ${code}`, { hint: NEWER });
+  throw new ArchiveError('unsupported', `${name} has a frame of unknown kind ${code}`, { hint: NEWER });
 }
 
-const NEWER = 'Use the release of etcd-mesos that wrote it, or a newer one.';
+const NEWER = 'Use the etcd-mesos release that wrote the archive, or a newer release.';
 
 function corrupt(name: string, atBytes: number, what: string): ArchiveError {
   return new ArchiveError('corrupt', `${name} is damaged at byte ${atBytes}: ${what}`);

@@ -1,13 +1,13 @@
 /**
- * Names of an archive's objects:
+ * The layout of an archive:
  *
- *     archive.json                                whose archive it is; written once
- *     epochs/<epoch>/epoch.json                   one life of the cluster, and the epoch before; written once
- *     epochs/<epoch>/log/<thousand>/<sequence>    the segments of the log, numbered without a gap
- *     epochs/<epoch>/fulls/<full>/data            etcd's backend file with its hash at the end, as a member sent it
- *     epochs/<epoch>/fulls/<full>/full.json       describes the data; without it there is no full backup
+ *     archive.json                                the archive's ID and owner (written once)
+ *     epochs/<epoch>/epoch.json                   the epoch's cluster ID and parent epoch (written once)
+ *     epochs/<epoch>/log/<thousand>/<sequence>    the log segments, numbered consecutively
+ *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, exactly as the member sent it
+ *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *
- * Numbers are padded, so that names sort as numbers.
+ * Numbers are zero-padded so that keys sort in numeric order.
  */
 export const ARCHIVE_KEY = 'archive.json';
 export const EPOCHS_PREFIX = 'epochs/';
@@ -15,7 +15,7 @@ export const EPOCHS_PREFIX = 'epochs/';
 const EPOCH_DIGITS = 8;
 const SEQUENCE_DIGITS = 12;
 const FULL_TIME_DIGITS = 15;
-/** Segments of one folder, since a directory with a million names is slow. */
+/** The number of segments per directory. A single directory with a million entries would be slow. */
 const FOLDER_SEGMENTS = 1000;
 
 export const epochPrefix = (epoch: number): string => `${EPOCHS_PREFIX}${padded(epoch, EPOCH_DIGITS)}/`;
@@ -30,34 +30,34 @@ export function segmentKey(epoch: number, sequence: number): string {
   return `${logPrefix(epoch)}${folder}/${padded(sequence, SEQUENCE_DIGITS)}`;
 }
 
-/** The number of a segment; `null` if the key is not of one. */
+/** Returns the segment's sequence number, or `null` if `key` is not a segment key. */
 export function sequenceOf(key: string): number | null {
   const match = /\/log\/\d+\/(\d{12})$/.exec(key);
   return match?.[1] === undefined ? null : Number(match[1]);
 }
 
-/** The number of the epoch that an object belongs to; `null` if it belongs to none. */
+/** Returns the epoch number in an object key, or `null` if the object is not part of an epoch. */
 export function epochWithin(key: string): number | null {
   const match = /^epochs\/(\d{8})\//.exec(key);
   return match?.[1] === undefined ? null : Number(match[1]);
 }
 
-/** The name of a full backup: when it began, and the generation that took it. */
+/** Builds a full backup's name from its start time and the scheduler's generation. */
 export function fullName(atMs: number, generation: number): string {
   return `${padded(Math.floor(atMs), FULL_TIME_DIGITS)}-${padded(generation, 8)}`;
 }
 
-/** The name of the full backup whose `full.json` this is; `null` for other keys. */
+/** Extracts the backup name from a `full.json` key. Returns `null` for other keys. */
 export function fullOf(key: string): string | null {
   return /\/fulls\/(\d{15}-\d{8})\/full\.json$/.exec(key)?.[1] ?? null;
 }
 
-/** The name of the full backup whose data this is; `null` for other keys. */
+/** Extracts the backup name from a `data` key. Returns `null` for other keys. */
 export function fullDataOf(key: string): string | null {
   return /\/fulls\/(\d{15}-\d{8})\/data$/.exec(key)?.[1] ?? null;
 }
 
-/** When a full backup began, wall clock. */
+/** Extracts the wall-clock start time from a full backup's name. */
 export function startOfFull(name: string): number {
   return Number(name.slice(0, FULL_TIME_DIGITS));
 }

@@ -13,17 +13,17 @@ import {
 } from './documents.ts';
 import { createFrameDecoder, createFrameEncoder, type Frame } from './frames.ts';
 
-/** Encodes one segment: a header, batches and proofs, an end. */
+/** Encodes one segment, which consists of a header frame, batch and proof frames, and an end frame. */
 export interface SegmentEncoder {
   readonly header: SegmentHeader;
-  /** The header. Must be called first. */
+  /** Encodes the header. Must be called first. */
   begin(): Buffer;
-  /** The revisions must continue those before. */
+  /** The batch must start at `lastRevision + 1`. */
   batch(batch: Batch): Buffer;
   proof(proof: Proof): Buffer;
   /** Must be the last call. */
   end(closedAtMs: number): Buffer;
-  /** Of everything up to now. */
+  /** The chained hash of all frames encoded so far. */
   readonly hash: string;
   readonly lastRevision: bigint;
   readonly sizeBytes: number;
@@ -66,7 +66,7 @@ export function createSegmentEncoder(header: SegmentHeader): SegmentEncoder {
   };
 }
 
-/** One frame of a segment. `hash`, `lastRevision` and `sizeBytes` are those of the segment up to here. */
+/** A decoded frame. `hash`, `lastRevision` and `sizeBytes` describe the segment up to and including this frame. */
 export type SegmentItem = (
   | { readonly kind: 'header'; readonly header: SegmentHeader }
   | { readonly kind: 'batch'; readonly batch: Batch }
@@ -79,9 +79,9 @@ export type SegmentItem = (
 };
 
 /**
- * Decodes a segment, and checks every byte. An incomplete frame at the end is ignored: the next segment says where this
- * one has to end.
- * @param name of the object, for people
+ * Decodes and verifies a segment. An incomplete final frame is ignored, because the next segment's header determines
+ * where this segment must end.
+ * @param name the object name to use in error messages
  * @throws {@link ArchiveError} `corrupt` or `unsupported`
  */
 export async function* readSegment(
@@ -95,14 +95,14 @@ export async function* readSegment(
   }
 }
 
-/** Decodes frames, and checks their order and that of the revisions. */
+/** Decodes frames and checks that both the frames and the revisions are in order. */
 function createItemReader(name: string): (frame: Frame) => SegmentItem {
   let state: 'start' | 'open' | 'ended' = 'start';
   let lastRevision = 0n;
   return (frame) => {
     const at = () => ({ hash: frame.hash, lastRevision, sizeBytes: frame.endBytes });
     if ((frame.kind === 'header') !== (state === 'start') || state === 'ended') {
-      throw new ArchiveError('corrupt', `${name} has a frame “${frame.kind}” where none can be`);
+      throw new ArchiveError('corrupt', `${name} has an unexpected “${frame.kind}” frame`);
     }
     state = frame.kind === 'end' ? 'ended' : 'open';
     switch (frame.kind) {

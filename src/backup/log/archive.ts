@@ -15,34 +15,34 @@ import { ARCHIVE_KEY, EPOCHS_PREFIX, epochKey, epochPrefix, epochWithin } from '
 import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
 import { identityFromContents } from './identity-from-contents.ts';
 
-/** An archive whose identity was checked. */
+/** An open archive whose ID and owner have been verified. */
 export interface Archive {
   readonly store: ArchiveStore;
   readonly id: string;
   readonly owner: string;
   readonly createdAtMs: number;
-  /** Why its document was reconstructed from other objects; `null`: it was read. */
+  /** The reason why `archive.json` had to be reconstructed from other objects, or `null` if the file is intact. */
   readonly damage: string | null;
 }
 
-/** One life of a cluster, from a bootstrap or restore to the next, with its full backups and its log. */
+/** The period from one cluster bootstrap or restore to the next. Each epoch has its own full backups and log. */
 export interface Epoch {
   readonly document: EpochDocument;
-  /** Of the document's bytes; the hashes of the log begin with it. */
+  /** The hash of `epoch.json`, which seeds the log's hash chain. */
   readonly hash: string;
-  /** As {@link Archive.damage}. */
+  /** The reason why `epoch.json` had to be reconstructed from other objects, or `null` if the file is intact. */
   readonly damage: string | null;
 }
 
-/** What full backups and segments repeat of both documents. */
+/** Returns the fields of `archive.json` and `epoch.json` that are duplicated in full backups and segments. */
 export function lineageOf({ owner, createdAtMs }: Archive, { document }: Epoch): Lineage {
   const { parent, createdAtMs: epochCreatedAtMs } = document;
   return { owner, archiveCreatedAtMs: createdAtMs, parent, epochCreatedAtMs };
 }
 
 /**
- * Creates an archive in an empty store. Safe to repeat with the same id. Rejects with an {@link ArchiveError}
- * `other-archive` or `other-owner` if the store has another one.
+ * Creates an archive in an empty store. The call is idempotent for a given ID. Rejects with an {@link ArchiveError}
+ * (`other-archive` or `other-owner`) if the store already contains a different archive.
  */
 export async function createArchive(
   store: ArchiveStore,
@@ -74,10 +74,10 @@ async function putOnce(
 }
 
 /**
- * Opens the archive of a store. If `archive.json` is lost or damaged, it is reconstructed from other objects. Rejects
- * with an {@link ArchiveError}: `missing` if the store has no archive, `other-archive` or `other-owner` if it has another
- * than expected, `encrypted` if the store must be wrapped in a `sealedStore`.
- * @param expected `null` for what is unknown, as to a person who lists an archive
+ * Opens the archive in a store. If `archive.json` is lost or damaged, it is reconstructed from other objects. Rejects
+ * with an {@link ArchiveError}: `missing` if there is no archive, `other-archive` or `other-owner` if the archive does
+ * not match `expected`, or `encrypted` if the store must be wrapped in a `sealedStore`.
+ * @param expected the expected ID and owner. Fields that are `null` are not checked.
  */
 export async function openArchive(
   store: ArchiveStore,
@@ -89,8 +89,8 @@ export async function openArchive(
     throw new ArchiveError('missing', `${store.place} holds no archive`, {
       hint:
         expected.archiveId === null
-          ? 'Name the place that the scheduler writes to.'
-          : `Archive ${expected.archiveId} was there: find out what became of it before anything new is written.`,
+          ? 'Specify the location that the scheduler archives to.'
+          : `Archive ${expected.archiveId} is missing. Find out why before writing anything to this location.`,
     });
   }
   const { archiveId, owner, createdAtMs } = identity;
@@ -98,7 +98,7 @@ export async function openArchive(
     throw new ArchiveError(
       'other-owner',
       `${store.place} holds the archive of ${owner}, not of ${expected.owner}`,
-      { hint: 'Give every cluster an archive of its own.' },
+      { hint: 'Use a separate archive for each cluster.' },
     );
   }
   if (expected.archiveId !== null && archiveId !== expected.archiveId) {
@@ -106,7 +106,7 @@ export async function openArchive(
       'other-archive',
       `${store.place} holds archive ${archiveId}, not ${expected.archiveId}`,
       {
-        hint: 'The place was emptied and used again, or it is another one: name the place with the known archive.',
+        hint: 'The location is wrong, or it was emptied and reused. Specify the location of the expected archive.',
       },
     );
   }
@@ -135,7 +135,7 @@ type ReadOrDamage<T> =
   | { readonly document: T; readonly bytes: Buffer; readonly damage: null; readonly error: null }
   | { readonly document: null; readonly damage: string; readonly error: ArchiveError | null };
 
-/** Reads and checks a document. If that fails `damage` says why; `error` is `null` if the document does not exist. */
+/** Reads and validates a document. On failure, sets `damage`, and also sets `error` if the document exists. */
 async function readOrDamage<T>(
   store: ArchiveStore,
   key: string,
@@ -145,7 +145,7 @@ async function readOrDamage<T>(
 ): Promise<ReadOrDamage<T>> {
   try {
     const bytes = await readDocument(store, key, signal);
-    if (bytes === null) return { document: null, damage: `${key} is not there`, error: null };
+    if (bytes === null) return { document: null, damage: `${key} is missing`, error: null };
     const document = decodeDocument(schema, key, bytes);
     assertValid(document);
     return { document, bytes, damage: null, error: null };
@@ -158,8 +158,8 @@ async function readOrDamage<T>(
 export type EpochBirth = Pick<EpochDocument, 'epoch' | 'clusterId' | 'parent'> & { readonly atMs: number };
 
 /**
- * Creates an epoch, or opens it if it exists. Rejects with an {@link ArchiveError} `other-owner` if it is of another
- * cluster: two clusters never write one log.
+ * Creates an epoch, or opens it if it exists. Rejects with {@link ArchiveError} (`other-owner`) if the epoch belongs
+ * to another cluster, so that two clusters never write to the same log.
  */
 export async function beginEpoch(archive: Archive, birth: EpochBirth, signal: AbortSignal): Promise<Epoch> {
   const { store, id: archiveId, owner, createdAtMs } = archive;
@@ -167,18 +167,18 @@ export async function beginEpoch(archive: Archive, birth: EpochBirth, signal: Ab
   if (archive.damage !== null) {
     await putOnce(store, ARCHIVE_KEY, archiveDocument({ archiveId, owner, createdAtMs }), signal);
   }
-  // If the document was lost, only the same bytes have the hash that its log begins with.
+  // A lost `epoch.json` must be rewritten byte for byte, because its hash seeds the log's hash chain.
   const before = await loadEpoch(archive, epoch, signal);
   const identity = { archiveId, epoch, clusterId, parent, createdAtMs: atMs };
   await putOnce(store, epochKey(epoch), before?.document ?? epochDocument(identity), signal);
   const found = await loadEpoch(archive, epoch, signal);
   if (found === null)
-    throw new ArchiveError('missing', `${epochKey(epoch)} disappeared while it was written`);
+    throw new ArchiveError('missing', `${epochKey(epoch)} disappeared after it was written`);
   if (found.document.clusterId !== clusterId) {
     throw new ArchiveError(
       'other-owner',
-      `epoch ${epoch} in ${archive.store.place} is of cluster ${found.document.clusterId}, not of ${clusterId}`,
-      { hint: 'A cluster that is not a restore of that one needs an archive of its own.' },
+      `epoch ${epoch} in ${archive.store.place} belongs to cluster ${found.document.clusterId}, not ${clusterId}`,
+      { hint: 'Use a separate archive for a cluster that was not restored from this archive.' },
     );
   }
   return found;
@@ -186,12 +186,12 @@ export async function beginEpoch(archive: Archive, birth: EpochBirth, signal: Ab
 
 type EpochIdentity = Pick<EpochDocument, 'archiveId' | 'epoch' | 'clusterId' | 'parent' | 'createdAtMs'>;
 
-/** The schema sorts the members, so that the bytes are always the same. */
+/** Parsing with the schema fixes the property order, which makes the encoding deterministic. */
 function epochDocument(identity: EpochIdentity): EpochDocument {
   return epochDocumentSchema.parse({ format: 'etcd-mesos epoch', version: 1, ...identity });
 }
 
-/** `null` if there is no such epoch. A lost or damaged document is reconstructed from the epoch's other objects. */
+/** Returns `null` if the epoch does not exist. Reconstructs a lost or damaged `epoch.json` from other objects. */
 export async function loadEpoch(archive: Archive, epoch: number, signal: AbortSignal): Promise<Epoch | null> {
   const key = epochKey(epoch);
   const read = await readOrDamage(archive.store, key, epochDocumentSchema, signal, (document) =>
@@ -213,13 +213,13 @@ function assertPlace(key: string, archive: Archive, epoch: number, document: Epo
   if (document.archiveId === archive.id && document.epoch === epoch) return;
   throw new ArchiveError(
     'corrupt',
-    `${key} is of archive ${document.archiveId}, epoch ${document.epoch}: it was put in the wrong place`,
+    `${key} is in the wrong place: it belongs to archive ${document.archiveId}, epoch ${document.epoch}`,
   );
 }
 
 const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** All epochs, oldest first. Rejects with an {@link ArchiveError} if the document of one is damaged. */
+/** Lists all epochs, oldest first. Rejects with an {@link ArchiveError} if any `epoch.json` is unrecoverable. */
 export async function listEpochs(archive: Archive, signal: AbortSignal): Promise<readonly Epoch[]> {
   const { sound, damaged } = await lookAtEpochs(archive, signal);
   const [first] = damaged;
@@ -230,7 +230,7 @@ export async function listEpochs(archive: Archive, signal: AbortSignal): Promise
 /** The epochs of an archive, oldest first. */
 export interface Epochs {
   readonly sound: readonly Epoch[];
-  /** Epochs with a damaged document. The others can be used. */
+  /** The epochs whose `epoch.json` is damaged. The remaining epochs are still usable. */
   readonly damaged: readonly { readonly number: number; readonly error: ArchiveError }[];
 }
 
@@ -254,7 +254,7 @@ async function* epochNumbers(
   store: ArchiveStore,
   signal: AbortSignal,
 ): AsyncGenerator<number, void, undefined> {
-  // An epoch may have a million segments, so its objects are skipped instead of listed.
+  // Seek past each epoch instead of listing its objects, because an epoch can have a million segments.
   for (let after = EPOCHS_PREFIX; ; ) {
     const number = await nextEpoch(store, after, signal);
     if (number === null) return;
@@ -271,7 +271,7 @@ async function nextEpoch(store: ArchiveStore, after: string, signal: AbortSignal
   return null;
 }
 
-/** Reads a document that must exist. Rejects with an {@link ArchiveError} `missing` if it does not. */
+/** Reads a required document. Rejects with an {@link ArchiveError} if the document is missing. */
 export async function loadDocument<T>(
   archive: Archive,
   key: string,
@@ -279,6 +279,6 @@ export async function loadDocument<T>(
   signal: AbortSignal,
 ): Promise<T> {
   const bytes = await readDocument(archive.store, key, signal);
-  if (bytes === null) throw new ArchiveError('missing', `${key} is not in ${archive.store.place} any more`);
+  if (bytes === null) throw new ArchiveError('missing', `${key} no longer exists in ${archive.store.place}`);
   return decodeDocument(schema, key, bytes);
 }

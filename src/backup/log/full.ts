@@ -12,18 +12,17 @@ import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix } from '../format/o
 import type { ArchiveStore } from '../store/store-port.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
 
-/** A full backup in the archive. */
 export interface Full {
   readonly name: string;
   readonly document: FullDocument;
 }
 
-/** The revision of a full backup: a log with all later revisions can be added to it. */
+/** Returns the backup's revision, or a lower bound if the exact revision is unknown. */
 export function revisionOf({ document }: Full): bigint {
   return BigInt(document.revision ?? document.revisionAtLeast);
 }
 
-/** Sorts full backups of one history by revision, then by time. */
+/** Orders full backups from the same history by revision and then by start time. */
 export function byRevision(left: Full, right: Full): number {
   const difference = revisionOf(left) - revisionOf(right);
   if (difference !== 0n) return difference < 0n ? -1 : 1;
@@ -34,22 +33,22 @@ export interface FullOptions {
   readonly archive: Archive;
   readonly epoch: Epoch;
   readonly generation: number;
-  /** Of the member whose data is backed up. */
+  /** The client for the member to back up. */
   readonly client: StreamClient;
   readonly clock: Clock;
-  /** For people. */
+  /** A human-readable reason for the backup. */
   readonly reason: string;
   readonly onProgress?: ((sizeBytes: number) => void) | undefined;
 }
 
-/** Messages of a snapshot that share a timer: one timer each would cost more than the message. */
+/** The snapshot is read in chunks of this size with one timeout each, because a timer per message is too slow. */
 const CHUNK_BYTES = 1024 * 1024;
-/** Time that a member has to send so much. */
+/** The timeout for receiving one chunk. */
 const CHUNK_MS_MAX = 60_000;
 
 /**
- * Takes a full backup of a member. Rejects with an {@link ArchiveError}: `other-owner` if the member is of another
- * cluster, and as {@link putFull}.
+ * Takes a full backup of a member. Rejects with {@link ArchiveError} (`other-owner`) if the member belongs to another
+ * cluster. See {@link putFull} for other errors.
  */
 export async function takeFull(options: FullOptions, signal: AbortSignal): Promise<Full> {
   const { archive, epoch, generation, client, clock, reason } = options;
@@ -68,9 +67,9 @@ export async function takeFull(options: FullOptions, signal: AbortSignal): Promi
 }
 
 /**
- * Stores a full backup: first the data as it arrives, with a check of etcd's hash, then `full.json`. Data without it,
- * as a failure may leave, is no full backup. Rejects with an {@link ArchiveError} `corrupt` if the hash is wrong, or if
- * the data lacks revisions that the member had.
+ * Streams a snapshot to the store, verifies etcd's hash, and then writes `full.json`. A failure can leave data without
+ * a `full.json`, which readers ignore. Rejects with {@link ArchiveError} (`corrupt`) if the hash is wrong or the
+ * snapshot is older than the revision that the member reported.
  */
 export async function putFull(
   options: Omit<FullOptions, 'client' | 'reason'>,
@@ -104,7 +103,7 @@ export async function putFull(
   if (revisions.revision !== null && BigInt(revisions.revision) < BigInt(revisionAtLeast)) {
     throw new ArchiveError(
       'corrupt',
-      `${key} has revision ${revisions.revision}, and ${revisionAtLeast} was told before it was taken`,
+      `${key} has revision ${revisions.revision}, but the member had already reported revision ${revisionAtLeast}`,
     );
   }
   const document: FullDocument = {
@@ -126,14 +125,14 @@ export async function putFull(
   return { name, document };
 }
 
-/** Removes a full backup; `full.json` first, so that no incomplete one is ever listed. Safe to repeat. */
+/** Deletes a full backup (idempotent). `full.json` is deleted first so that a partial backup is never listed. */
 export async function dropFull(archive: Archive, full: Full, signal: AbortSignal): Promise<void> {
   const { epoch } = full.document;
   await archive.store.remove(fullKey(epoch, full.name), signal);
   await archive.store.remove(fullDataKey(epoch, full.name), signal);
 }
 
-/** The revision is read from the data, since the member's revision was only a lower limit. */
+/** Reads the exact revision from the snapshot, because the revision that the member reported is only a lower bound. */
 async function revisionsIn(database: ReadableFile): Promise<Pick<FullDocument, 'revision' | 'authRevision'>> {
   try {
     const { revision, authRevision } = await openBackend(database);
@@ -147,7 +146,7 @@ async function revisionsIn(database: ReadableFile): Promise<Pick<FullDocument, '
 /** The full backups of an epoch, oldest first. */
 export interface Fulls {
   readonly sound: readonly Full[];
-  /** Those with a damaged `full.json`. */
+  /** The backups whose `full.json` is damaged. */
   readonly damaged: readonly DamagedFull[];
 }
 export interface DamagedFull {
@@ -168,7 +167,7 @@ export async function lookAtFulls(archive: Archive, epoch: Epoch, signal: AbortS
       sound.push({ name, document });
     } catch (error) {
       if (isDamage(error)) damaged.push({ name, error });
-      // It was removed after its name was listed.
+      // Ignore a backup that was deleted after it was listed.
       else if (!(error instanceof ArchiveError && error.code === 'missing')) throw error;
     }
   }
@@ -176,8 +175,8 @@ export async function lookAtFulls(archive: Archive, epoch: Epoch, signal: AbortS
 }
 
 /**
- * The full backups of an epoch, oldest first. Rejects with an {@link ArchiveError} if one is damaged, since retention
- * must know all of them.
+ * Lists an epoch's full backups, oldest first. Rejects with an {@link ArchiveError} if any backup is damaged, because
+ * retention decisions require the complete list.
  */
 export async function listFulls(
   archive: Archive,
@@ -189,7 +188,9 @@ export async function listFulls(
   if (first === undefined) return sound;
   throw new ArchiveError('corrupt', first.error.message, {
     cause: first.error,
-    hint: `Put it back from a copy of the archive, or give that full up: remove ${fullKey(epoch.document.epoch, first.name)} and the data beside it.`,
+    hint:
+      `Restore ${fullKey(epoch.document.epoch, first.name)} from a copy of the archive, ` +
+      'or delete its directory to discard the backup.',
   });
 }
 
@@ -206,17 +207,17 @@ function assertPlace(
   if (isOurs && isHere) return;
   throw new ArchiveError(
     'corrupt',
-    `${key} is full ${fullName(startedAtMs, generation)} of epoch ${document.epoch} of cluster ${clusterId} in ` +
-      `archive ${archiveId}: it was put in the wrong place`,
+    `${key} is in the wrong place: it describes full backup ${fullName(startedAtMs, generation)} ` +
+      `(epoch ${document.epoch}, cluster ${clusterId}, archive ${archiveId})`,
   );
 }
 
-/** Reads all data and checks the hashes. Rejects with an {@link ArchiveError}: `corrupt`, or `missing`. */
+/** Reads the entire backup and verifies its hashes. Rejects with {@link ArchiveError} (`corrupt` or `missing`). */
 export async function verifyFull(archive: Archive, full: Full, signal: AbortSignal): Promise<void> {
   for await (const _ of readFull(archive, full, signal));
 }
 
-/** The data of a full backup, with the checks of {@link verifyFull}. Do not use any of it before the end is reached. */
+/** Streams a full backup. The hashes are verified at the end, so do not trust the data until the stream finishes. */
 export async function* readFull(
   archive: Archive,
   full: Full,
@@ -225,20 +226,20 @@ export async function* readFull(
   const { epoch, sizeBytes, sha256 } = full.document;
   const key = fullDataKey(epoch, full.name);
   const stored = await archive.store.head(key, signal);
-  if (stored === null) throw new ArchiveError('missing', `${key} is not in ${archive.store.place} any more`);
+  if (stored === null) throw new ArchiveError('missing', `${key} no longer exists in ${archive.store.place}`);
   const hashes = createHashCheck(key);
   for await (const part of archive.store.read(key, { signal })) {
     hashes.update(part);
     yield part;
   }
   if (hashes.sizeBytes !== sizeBytes) {
-    throw new ArchiveError('corrupt', `${key} has ${hashes.sizeBytes} bytes, ${sizeBytes} were stored`);
+    throw new ArchiveError('corrupt', `${key} has ${hashes.sizeBytes} bytes, expected ${sizeBytes}`);
   }
   hashes.assertSealed();
   if (hashes.sha256() !== sha256) throw new ArchiveError('corrupt', `${key} has changed since it was stored`);
 }
 
-/** The first `sizeBytes` of an object as a file that can be read at any offset. */
+/** Exposes the first `sizeBytes` of an object as a random-access file. */
 function objectFile(store: ArchiveStore, key: string, sizeBytes: number, signal: AbortSignal): ReadableFile {
   return {
     sizeBytes,
@@ -255,7 +256,7 @@ function objectFile(store: ArchiveStore, key: string, sizeBytes: number, signal:
   };
 }
 
-/** Yields the messages without copying them, since that would cost more than all else here. */
+/** Streams a member's snapshot. The messages are not copied, because copying would dominate the run time. */
 async function* snapshotOf(
   client: StreamClient,
   clock: Clock,
@@ -285,18 +286,18 @@ async function* snapshotOf(
   }
 }
 
-/** Hashes a stream that ends with the SHA-256 of everything before, as etcd's snapshots do. */
+/** Verifies a stream that ends with the SHA-256 of its preceding bytes, such as an etcd snapshot. */
 interface HashCheck {
   update(part: Uint8Array): void;
   readonly sizeBytes: number;
-  /** Checks the hash at the end. */
+  /** Throws if the trailing hash does not match. */
   assertSealed(): void;
-  /** Of everything, hex. */
+  /** Returns the hex-encoded hash of the entire stream. */
   sha256(): string;
 }
 
 function createHashCheck(name: string): HashCheck {
-  /** Of everything before `tail`. */
+  /** The running hash of all bytes before `tail`. */
   const body = createHash('sha256');
   let tail: Uint8Array = new Uint8Array();
   let sizeBytes = 0;
@@ -319,7 +320,7 @@ function createHashCheck(name: string): HashCheck {
     assertSealed: () => {
       const found = body.copy().digest();
       if (tail.byteLength === HASH_BYTES && found.equals(tail)) return;
-      throw new ArchiveError('corrupt', `${name}: ${sizeBytes} bytes do not end with their hash`);
+      throw new ArchiveError('corrupt', `${name} (${sizeBytes} bytes) has an invalid trailing hash`);
     },
     sha256: () => body.copy().update(tail).digest('hex'),
   };
@@ -328,5 +329,5 @@ function createHashCheck(name: string): HashCheck {
 function assertCluster(epoch: Epoch, clusterId: string, memberId: string): void {
   const wanted = epoch.document.clusterId;
   if (clusterId === wanted) return;
-  throw new ArchiveError('other-owner', `member ${memberId} is of cluster ${clusterId}, not of ${wanted}`);
+  throw new ArchiveError('other-owner', `member ${memberId} belongs to cluster ${clusterId}, not ${wanted}`);
 }

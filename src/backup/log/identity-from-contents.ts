@@ -11,19 +11,19 @@ import { fullOf, fullsPrefix, logPrefix, sequenceOf } from '../format/object-key
 import { readSegment } from '../format/segment.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
 
-/** What the documents of an archive and of one of its epochs contain. */
+/** The data needed to reconstruct `archive.json` and `epoch.json`. */
 export interface Identity {
   readonly archiveId: string;
   readonly clusterId: string;
   readonly lineage: Lineage;
 }
 
-/** Full backups, and segments, that are read until one is readable. */
+/** The maximum number of objects of each kind (full backups and segments) to try. */
 const READ_MAX = 16;
 
 /**
- * Every full backup and every segment repeats the identity of its epoch and archive. This finds it, for the case that
- * `epoch.json` or `archive.json` is lost; `null` if no object has it.
+ * Recovers the contents of a lost `epoch.json` or `archive.json` from the copy that is stored in every full backup and
+ * segment. Returns `null` if no readable copy is found.
  */
 export async function identityFromContents(
   store: ArchiveStore,
@@ -65,7 +65,7 @@ async function readHeader(store: ArchiveStore, key: string, signal: AbortSignal)
   return null;
 }
 
-/** `null` for an object that is damaged, or was removed a moment ago. */
+/** Returns `null` if the object is damaged or has just been deleted. */
 async function unlessDamaged(read: () => Promise<Source | null>): Promise<Source | null> {
   try {
     return await read();

@@ -5,28 +5,26 @@ import type { Archive, Epoch } from './archive.ts';
 import { findBounds } from './log-search.ts';
 import { type LogPosition, segmentItems, sizeOf, startOfLog } from './log-segments.ts';
 
-/** Where a log ends. */
 export interface LogEnd {
-  /** May be in the segment before the newest, as long as the newest has nothing but its header. */
+  /** If the newest segment contains only a header, this position may be in the previous segment. */
   readonly position: LogPosition;
-  /** Of the newest segment; `null` if there is none. */
+  /** The header of the newest segment, or `null` if the log has no segments. */
   readonly header: SegmentHeader | null;
-  /** The number of the next segment. */
   readonly nextSequence: number;
   readonly tornTail: TornTail | null;
 }
-/** Bytes at the end of a segment that are no complete frame, as a crash leaves them. */
+/** An incomplete or invalid frame at the end of a segment, typically left by a crash. */
 export interface TornTail {
   readonly key: string;
   readonly bytes: number;
-  /** `null` if the frame is only incomplete. */
+  /** A description of the corruption, or `null` if the frame is merely truncated. */
   readonly damage: string | null;
 }
 
-/** Segments with an unreadable header that may be at the end of a log. */
+/** How many segments to search backwards from the end of the log for a readable header. */
 export const SEGMENTS_LOOKED_BACK = 16;
 
-/** Finds the end of an epoch's log with some forty requests, however long it is, and reads its last segment. */
+/** Finds the end of an epoch's log and reads the last segment. Takes about 40 requests even for a very long log. */
 export async function findLogEnd(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<LogEnd> {
   const bounds = await findBounds(archive, epoch, signal);
   const nextSequence = (bounds?.last ?? 0) + 1;
@@ -51,13 +49,13 @@ interface SegmentEnd {
   readonly position: LogPosition;
   readonly header: SegmentHeader;
   readonly tornTail: TornTail | null;
-  /** It has no revision, no proof and no gap. */
+  /** Whether the segment contains no revisions, proofs or gap. */
   readonly isEmpty: boolean;
 }
 
 /**
- * A writer that takes a growing log over reads its end, then begins the next segment, which stops the writer before.
- * What that one has appended in between counts, unless the new segment was written to. `null` if it is nothing.
+ * Returns the end of the previous segment if that segment grew during a takeover, or `null` otherwise. The old writer
+ * can append revisions just before it is fenced. Those revisions stay valid while the new segment is empty.
  */
 async function grownBefore(
   archive: Archive,

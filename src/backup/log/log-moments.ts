@@ -1,4 +1,4 @@
-/** A revision and the time when it was archived, by the clock of the scheduler that archived it. */
+/** A revision and the time at which it was archived, according to the archiving scheduler's clock. */
 export interface Moment {
   readonly revision: bigint;
   readonly atMs: number;
@@ -6,37 +6,37 @@ export interface Moment {
 
 /** The revision that a log had reached at a given time. */
 export interface RevisionByTime {
-  /** The last revision that may have been archived by then; `null` if none was. */
+  /** The latest revision that could have been archived by the given time, or `null` if there is no such revision. */
   readonly revision: bigint | null;
-  /** All that are possible because a clock jumped, oldest first. Empty if `revision` is certain. */
+  /** The possible revisions, oldest first, if a clock jump makes the time ambiguous. Otherwise empty. */
   readonly candidates: readonly Moment[];
 }
 
-/** A difference between the clocks of two schedulers that is normal. */
+/** The tolerated clock skew between two schedulers. */
 export const SKEW_MS = 1_000;
-/** The same for the clock of the machine that restores. */
+/** The tolerated clock skew between a scheduler and the machine that runs the restore. */
 const READER_SKEW_MS = 60_000;
 const CANDIDATES_MAX = 8;
 
 /**
- * Finds the last revision that was archived by a given time. If times go back while revisions go up, a clock was wrong,
- * either before that place or after it:
+ * Finds the last revision archived at or before a given time. If the timestamps in the log jump backwards, the clock
+ * was wrong either before or after the jump. There are two cases:
  *
- * - If a clock jumped and later jumped back, the times also jump forward by the same amount, before that place or after
- *   it. Then the revisions in between were archived at some time between their neighbours.
- * - Otherwise nobody can say which side was wrong. A time that occurs on both sides may mean either.
+ * - If the log also has a forward jump of the same size, the clock was wrong between the two jumps. The affected
+ *   revisions could have been archived at any time between the surrounding trusted timestamps.
+ * - Otherwise, either side could be wrong, so a time that occurs on both sides of the jump is ambiguous.
  *
- * @param moments sorted by revision; some may be missing
- * @param nowMs wall clock. Revisions with a later time were archived by a clock that was ahead.
+ * @param moments timestamps sorted by revision. Not every revision has to be included.
+ * @param nowMs the current wall-clock time. Timestamps in the future are not trusted.
  */
 export function revisionByTime(moments: readonly Moment[], atMs: number, nowMs: number): RevisionByTime {
-  const trusted = trustedPlaces(moments, nowMs);
-  const times = trusted.map((place) => timeAt(moments, place));
-  // If the later clock was right, a revision was archived no later than all after it. If the earlier clock was right, it
-  // was archived no earlier than all before it.
+  const trusted = trustedIndexes(moments, nowMs);
+  const times = trusted.map((index) => timeAt(moments, index));
+  // Compute bounds for each revision's true time. `earliest` trusts the timestamps after a backward jump, and `latest`
+  // trusts the timestamps before the jump.
   const earliest = running(times.toReversed(), Math.min).toReversed();
   const highest = running(times.toReversed(), Math.max).toReversed();
-  // If the times never reach the old value again, the clock may still be behind.
+  // If the timestamps never regain their value from before the jump, the clock may still be behind.
   const latest = running(times, Math.max).map((ms, at) =>
     ms > (highest[at] ?? ms) + SKEW_MS ? Number.POSITIVE_INFINITY : ms,
   );
@@ -50,20 +50,20 @@ export function revisionByTime(moments: readonly Moment[], atMs: number, nowMs: 
   const revision = moments[last]?.revision ?? null;
   if (first === last) return { revision, candidates: [] };
   const candidates = moments.filter(
-    ({ atMs: ms }, place) =>
-      place === first ||
-      place === last ||
-      (place > first && place < last && ms <= atMs && timeAt(moments, place + 1) > atMs),
+    ({ atMs: ms }, index) =>
+      index === first ||
+      index === last ||
+      (index > first && index < last && ms <= atMs && timeAt(moments, index + 1) > atMs),
   );
   return { revision, candidates: candidates.slice(-CANDIDATES_MAX) };
 }
 
-/** Whether a revision was archived by a clock that was ahead. */
+/** Whether the timestamp is in the future, which means that the archiver's clock was ahead. */
 export const isFromFuture = ({ atMs }: Moment, nowMs: number): boolean => atMs > nowMs + READER_SKEW_MS;
 
-const timeAt = (moments: readonly Moment[], place: number): number => moments[place]?.atMs ?? Number.NaN;
+const timeAt = (moments: readonly Moment[], index: number): number => moments[index]?.atMs ?? Number.NaN;
 
-/** The minimum, or maximum, up to each place. */
+/** Returns the running minimum or maximum of `values`. */
 function running(values: readonly number[], pick: (left: number, right: number) => number): number[] {
   let [picked = 0] = values;
   return values.map((value) => {
@@ -72,21 +72,21 @@ function running(values: readonly number[], pick: (left: number, right: number) 
   });
 }
 
-/** The places of all moments without those that are known to be from a wrong clock. */
-function trustedPlaces(moments: readonly Moment[], nowMs: number): readonly number[] {
-  const trusted = moments.flatMap((moment, place) => (isFromFuture(moment, nowMs) ? [] : [place]));
+/** Returns the indexes of the entries whose timestamps are not known to be wrong. */
+function trustedIndexes(moments: readonly Moment[], nowMs: number): readonly number[] {
+  const trusted = moments.flatMap((moment, index) => (isFromFuture(moment, nowMs) ? [] : [index]));
   const timeOf = (at: number): number => timeAt(moments, trusted[at] ?? -1);
-  /** How far the time jumps forward after a place; 0 if revisions are missing there. */
+  /** The time difference between entry `at` and the next entry, or 0 if revisions are missing between them. */
   const jumpAfter = (at: number): number => {
-    const [place = -1, next = -1] = trusted.slice(at, at + 2);
-    const skipped = (moments[next]?.revision ?? 0n) - (moments[place]?.revision ?? 0n) - BigInt(next - place);
+    const [index = -1, next = -1] = trusted.slice(at, at + 2);
+    const skipped = (moments[next]?.revision ?? 0n) - (moments[index]?.revision ?? 0n) - BigInt(next - index);
     return skipped === 0n ? timeOf(at + 1) - timeOf(at) : 0;
   };
-  /** The nearest places before and after `at` where the time jumps forward by as much as it goes back after `at`. */
+  /** Finds the nearest forward jump on each side of `at` that is as large as the backward jump at `at`. */
   const jumpsAround = (at: number, high: number, low: number): readonly [number, number] => {
-    const isAsFar = (place: number): boolean => jumpAfter(place) >= high - low - SKEW_MS;
-    const before = trusted.findLastIndex((_, place) => place < at && timeOf(place) <= low && isAsFar(place));
-    const after = trusted.findIndex((_, place) => place > at && timeOf(place + 1) >= high && isAsFar(place));
+    const isAsFar = (index: number): boolean => jumpAfter(index) >= high - low - SKEW_MS;
+    const before = trusted.findLastIndex((_, index) => index < at && timeOf(index) <= low && isAsFar(index));
+    const after = trusted.findIndex((_, index) => index > at && timeOf(index + 1) >= high && isAsFar(index));
     return [before === -1 ? at : before, after === -1 ? at : after];
   };
   for (let at = 0; at + 1 < trusted.length; ) {

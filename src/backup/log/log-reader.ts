@@ -15,27 +15,26 @@ import {
   startOfLog,
 } from './log-segments.ts';
 
-/** The content of a log, in its order. */
 export type LogItem =
   | { readonly kind: 'segment'; readonly header: SegmentHeader }
   | { readonly kind: 'batch'; readonly batch: Batch; readonly position: LogPosition }
   | { readonly kind: 'proof'; readonly proof: Proof; readonly position: LogPosition }
   | { readonly kind: 'end'; readonly end: SegmentEnd; readonly position: LogPosition }
-  /** Only as the last item. */
+  /** A torn tail can only be the last item. */
   | { readonly kind: 'torn-tail'; readonly tornTail: TornTail };
 
 export interface ReadLogOptions {
-  /** A revision: the first batch is the one with it, or an earlier one. Default: the log's first. */
+  /** Reading starts at or before the batch that contains this revision. Defaults to the start of the log. */
   readonly from?: bigint | undefined;
-  /** Where to stop. Default: the present end of the log. */
+  /** The position to stop at. Defaults to the current end of the log. */
   readonly end?: LogPosition | undefined;
   readonly signal: AbortSignal;
 }
 
 /**
- * Reads an epoch's log from the segment with `from`, or from its first. A segment counts up to the position at which the
- * next one continues; whatever a writer that was fenced has appended after that is skipped. Throws an
- * {@link ArchiveError}: `corrupt` if the segments do not follow each other, `missing` if one has disappeared.
+ * Reads an epoch's log, starting at the segment that contains `from`. Each segment is read only up to the position
+ * recorded in the next segment's header, which skips late appends by a fenced writer. Throws an {@link ArchiveError}:
+ * `corrupt` if the segment chain is broken, or `missing` if a segment has disappeared.
  */
 export async function* readLog(
   archive: Archive,
@@ -76,8 +75,8 @@ export async function* readLog(
 }
 
 /**
- * The segments that the log consists of, each opened when the one before it is returned. A segment is left out if the
- * next one continues at an earlier segment, or if it is the last and empty.
+ * Yields the log's segments, opening one segment ahead. An empty final segment is skipped. A segment is also skipped if
+ * the next segment's header leaves it out of the hash chain.
  */
 async function* validSegments(
   archive: Archive,
@@ -88,7 +87,7 @@ async function* validSegments(
 ): AsyncGenerator<OpenSegment, void, undefined> {
   const open = async (sequence: number): Promise<OpenSegment | null> => {
     const segment = await openSegment(archive, epoch, sequence, signal);
-    // It was there a moment ago, so the log does not end here: old segments are being removed.
+    // This segment existed a moment ago, so it must have been pruned. Do not mistake that for the end of the log.
     if (segment === null && sequence <= last) {
       throw segmentGone(archive, segmentKey(epoch.document.epoch, sequence));
     }
@@ -115,15 +114,15 @@ async function* validSegments(
 }
 
 /**
- * As long as the newest segment is empty, the one before it counts up to its end: its writer may have appended to it
- * before it saw the new one.
+ * Drops the newest segment if it is empty, so that the previous segment is read to its end. The old writer may have
+ * appended more revisions before it noticed the new segment.
  */
 async function unlessEmpty(
   segment: OpenSegment,
   onDropped: (segment: OpenSegment) => void,
 ): Promise<OpenSegment | null> {
   const { header, items } = segment;
-  // A gap counts, even if nothing follows it yet.
+  // A segment that records a gap is not considered empty.
   if (header === null || header.previous.sequence === 0 || header.gap !== null) return segment;
   let first: IteratorResult<SegmentItem, void>;
   try {
@@ -159,9 +158,9 @@ async function* startingWith(
 }
 
 /**
- * Reads one segment up to the frame with `endHash`, where the next one continues, and returns the position there.
- * @param before where the log ended before this segment; `null` if that is unknown
- * @param endHash `null`: the segment is read to its end
+ * Reads a segment up to the frame with `endHash` and returns the position reached.
+ * @param before the log position before this segment, or `null` if unknown
+ * @param endHash the hash that the next segment links to, or `null` to read the entire segment
  */
 async function* readOpen(
   segment: OpenSegment,
@@ -179,7 +178,7 @@ async function* readOpen(
   if (before !== null && (previous.hash !== before.hash || previous.sequence !== before.sequence)) {
     throw new ArchiveError(
       'corrupt',
-      `${key} continues at segment ${previous.sequence}, ${previous.hash}, which the log does not have there`,
+      `${key} links to segment ${previous.sequence} with hash ${previous.hash}, which does not match the log`,
     );
   }
   yield { kind: 'segment', header };
@@ -197,19 +196,19 @@ async function* readOpen(
     segment.damage = error.message;
   } finally {
     await items.return();
-    // `items` closes nothing if it was never started.
+    // Close the segment explicitly, because `return()` runs no cleanup on a generator that never started.
     await segment.close();
   }
   if (endHash !== null && position.hash !== endHash) {
     throw new ArchiveError(
       'corrupt',
-      `${key} ends after ${segment.readBytes} bytes, before the place where the log continues`,
+      `${key} ends after ${segment.readBytes} bytes, before the frame that the rest of the log links to`,
     );
   }
   return position;
 }
 
-/** A segment may have grown between opening it and opening the next one, so it is read a second time at its end. */
+/** Re-reads the segment on reaching its end, because frames may have been appended since it was opened. */
 async function* withGrowth({
   items,
   readBytes,

@@ -8,17 +8,17 @@ import { findBounds, type LogBounds, segmentOf } from './log-search.ts';
 import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
 import { type LogPart, momentsAround } from './log-times.ts';
 
-/** Revisions of a log without a gap. */
+/** A contiguous range of revisions in the log. */
 export interface LogRun {
-  /** It has all revisions after this one … */
+  /** The start of the range (exclusive). */
   readonly after: bigint;
-  /** … up to this one. */
+  /** The end of the range (inclusive). */
   readonly last: bigint;
 }
 
 /**
- * The runs of a log up to `end`, oldest first. For each gap a few headers are read, however long the log is. A segment
- * with an unreadable header ends a run.
+ * Lists the log's contiguous revision ranges up to `end`, oldest first. Only a few headers are read per gap, even in a
+ * long log. A segment with an unreadable header also splits a range.
  */
 export async function listRuns(
   archive: Archive,
@@ -31,7 +31,7 @@ export async function listRuns(
   const bounds = { first: found.first, last: end.sequence };
   const runs: LogRun[] = [];
   let [sequence, last] = [end.sequence, end.lastRevision];
-  /** An old gap may be recorded after newer ones. Runs that are recorded before it end at it. */
+  /** Gaps can be recorded out of order, so each range is capped at the start of any gap that was recorded later. */
   let ceiling = end.lastRevision;
   while (sequence >= bounds.first) {
     const newest = await headerOf(archive, epoch, sequence, signal);
@@ -42,12 +42,12 @@ export async function listRuns(
     }
     const first = await firstOfRun(archive, epoch, bounds, newest, signal);
     const { base, firstRevision, gap, previous } = first;
-    // After older segments were removed, or became unreadable, the log begins later than its header says.
+    // If older segments were pruned or are unreadable, the range starts later than the header's `base`.
     const after = gap === null ? higher(BigInt(base), BigInt(firstRevision) - 1n) : BigInt(base);
     if (last > after) runs.unshift({ after, last });
     sequence = previous.sequence;
     if (sequence < bounds.first) break;
-    // The log may have revisions of the gap: those are incomplete.
+    // Exclude logged revisions that fall inside the gap, because they are incomplete.
     if (gap !== null) ceiling = lower(ceiling, BigInt(gap.from) - 1n);
     const before =
       gap === null ? await lastRevisionOf(archive, epoch, sequence, signal) : BigInt(previous.lastRevision);
@@ -56,7 +56,7 @@ export async function listRuns(
   return runs;
 }
 
-/** The log has all revisions after this one up to its end. @param header of the last segment */
+/** Returns the revision after which the log has no gaps. @param header the last segment's header */
 export async function baseOfLog(
   archive: Archive,
   epoch: Epoch,
@@ -65,13 +65,13 @@ export async function baseOfLog(
   signal: AbortSignal,
 ): Promise<bigint> {
   const runs = await listRuns(archive, epoch, end, signal);
-  // Only the header knows a gap at the very end. Only the runs know that older segments were removed.
+  // The header accounts for a gap at the very end of the log, and `runs` accounts for pruned segments.
   return higher(BigInt(header.base), runs.at(-1)?.after ?? 0n);
 }
 
 /**
- * The last revision up to `limit` that was archived by `atMs`; `null` if none was. If the clocks of schedulers differ,
- * the result is as exact as their clocks.
+ * Returns the last revision up to `limit` that was archived at or before `atMs`, or `null` if there is none. The result
+ * is only as accurate as the schedulers' clocks.
  */
 export async function revisionAt(
   archive: Archive,
@@ -80,11 +80,11 @@ export async function revisionAt(
     readonly atMs: number;
     readonly end: LogPosition;
     readonly limit: bigint;
-    /** The logs of the epochs before, oldest first. */
+    /** The logs of the ancestor epochs, oldest first. */
     readonly before?: readonly LogPart[];
-    /** Wall clock. Revisions with a later time were archived by a clock that was ahead. */
+    /** The current wall-clock time. Timestamps in the future are not trusted. */
     readonly nowMs?: number;
-    /** Called if several revisions are possible because a clock jumped; oldest first. */
+    /** Called with the candidate revisions, oldest first, if a clock jump makes the time ambiguous. */
     readonly onDoubt?: (candidates: readonly Moment[]) => void;
     readonly signal: AbortSignal;
   },
@@ -99,7 +99,7 @@ export async function revisionAt(
   return revision;
 }
 
-/** When a revision was archived; `null` if the log does not have it. */
+/** Returns the time at which a revision was archived, or `null` if the revision is not in the log. */
 export async function timeOf(
   archive: Archive,
   epoch: Epoch,
@@ -114,7 +114,7 @@ export async function timeOf(
   return null;
 }
 
-/** The first segment after a gap, or the oldest one from which the log is readable up to `newest`. */
+/** Returns the header of the first segment in the gap-free, readable range that ends at `newest`. */
 async function firstOfRun(
   archive: Archive,
   epoch: Epoch,
@@ -126,7 +126,7 @@ async function firstOfRun(
   const within = { ...bounds, last: newest.sequence };
   const begins = await segmentOf(archive, epoch, within, BigInt(base) + 1n, signal);
   let header = await headerOf(archive, epoch, begins, signal);
-  // The search may have hit a segment that does not count. Then the segments are followed one by one.
+  // If the binary search hit a segment that is not part of the chain, walk back from `newest` instead.
   if (header?.base !== base) header = newest;
   while (header.gap === null && header.previous.sequence >= bounds.first) {
     const before = await headerOf(archive, epoch, header.previous.sequence, signal);

@@ -7,7 +7,7 @@ export interface LogBounds {
   readonly last: number;
 }
 
-/** The numbers of the first and the last segment, with none missing in between; `null` if there is no segment. */
+/** Returns the first and last of the consecutive segment numbers, or `null` if the log has no segments. */
 export async function findBounds(
   archive: Archive,
   epoch: Epoch,
@@ -31,7 +31,7 @@ async function firstSequence(archive: Archive, epoch: Epoch, signal: AbortSignal
   return null;
 }
 
-/** The last segment that begins at or before the revision; the first if none does. */
+/** Finds the last segment that starts at or before `revision`. Falls back to the first segment. */
 export async function segmentOf(
   archive: Archive,
   epoch: Epoch,
@@ -41,12 +41,12 @@ export async function segmentOf(
 ): Promise<number> {
   return await lastSegment(bounds, async (sequence) => {
     const header = await headerOf(archive, epoch, sequence, signal);
-    // Unreadable segments count as early, so that reading never begins too late.
+    // If the header is unreadable, continue the search in the later segments.
     return header === null || BigInt(header.firstRevision) <= revision;
   });
 }
 
-/** A binary search for the last segment for which `isEarly` holds; the first if it holds for none. */
+/** Binary-searches for the last segment that satisfies `isEarly`. Falls back to the first segment. */
 export async function lastSegment(
   bounds: LogBounds,
   isEarly: (sequence: number) => Promise<boolean>,

@@ -6,21 +6,21 @@ import { readSegment, type SegmentItem } from '../format/segment.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import type { Archive, Epoch } from './archive.ts';
 
-/** A place in a log: the end of a frame. Its hash covers everything before. */
+/** A position in the log, at the end of a frame. The hash covers the entire log up to this position. */
 export interface LogPosition {
-  /** The number of the segment; 0 before the first. */
+  /** The segment number, or 0 at the start of the log. */
   readonly sequence: number;
   readonly hash: string;
   readonly lastRevision: bigint;
 }
 
-/** Who writes the segments of a log. */
+/** Identifies the writer of log segments. */
 export interface SegmentAuthor {
   readonly archive: Archive;
   readonly epoch: Epoch;
-  /** Of the leader. */
+  /** The generation of the active scheduler. */
   readonly generation: number;
-  /** A UUID of the leader's run. */
+  /** A UUID that identifies this run of the active scheduler. */
   readonly writer: string;
   readonly clock: Clock;
 }
@@ -29,11 +29,11 @@ export function newSegmentHeader(
   { archive, epoch, generation, writer, clock }: SegmentAuthor,
   segment: {
     readonly sequence: number;
-    /** The end of the log, where the segment continues. */
+    /** The current end of the log, which the new segment links to. */
     readonly previous: LogPosition;
-    /** Between `previous` and the segment. */
+    /** The revisions that are missing between `previous` and the new segment. */
     readonly gap: Gap | null;
-    /** The log has every revision after this one. */
+    /** The revision after which the log has no gaps. */
     readonly base: bigint;
     readonly lineage: Lineage | null;
   },
@@ -61,12 +61,12 @@ export function newSegmentHeader(
   };
 }
 
-/** The end of the gap, or `revision` if the gap is of revisions before that, which the log has only in part. */
+/** Returns the later of `revision` and the gap's end. A gap can also cover older, incompletely logged revisions. */
 export function laterOf(revision: bigint, gap: Gap | null): bigint {
   return gap !== null && BigInt(gap.to) > revision ? BigInt(gap.to) : revision;
 }
 
-/** Reads a segment, and checks that it is of this archive, epoch and number. */
+/** Reads a segment and checks that its header has the expected archive, epoch and sequence number. */
 export async function* segmentItems(
   archive: Archive,
   epoch: Epoch,
@@ -85,10 +85,10 @@ export async function* segmentItems(
   }
 }
 
-/** For a segment that has existed. */
+/** Creates the error for a segment that has disappeared. */
 export function segmentGone(archive: Archive, key: string): ArchiveError {
-  return new ArchiveError('missing', `${key} is not in ${archive.store.place} any more`, {
-    hint: 'Old segments may have been removed meanwhile: try again.',
+  return new ArchiveError('missing', `${key} no longer exists in ${archive.store.place}`, {
+    hint: 'Old segments may have been pruned in the meantime. Try again.',
   });
 }
 
@@ -104,8 +104,8 @@ function assertPlace(
   if (isOurs && header.epoch === epoch.document.epoch && header.sequence === sequence) return;
   throw new ArchiveError(
     'corrupt',
-    `${key} is segment ${header.sequence} of epoch ${header.epoch} of cluster ${clusterId} in archive ` +
-      `${archiveId}: it was put in the wrong place`,
+    `${key} is in the wrong place: it contains segment ${header.sequence} ` +
+      `(epoch ${header.epoch}, cluster ${clusterId}, archive ${archiveId})`,
   );
 }
 
@@ -116,7 +116,7 @@ export const startOfLog = (epoch: Epoch): LogPosition => ({
   lastRevision: BigInt(epoch.document.parent?.forkRevision ?? '0'),
 });
 
-/** `null` if the object does not exist, 0 if it is too damaged to have a size. */
+/** Returns `null` if the object does not exist, or 0 if damage makes its size impossible to determine. */
 export async function sizeOf(archive: Archive, key: string, signal: AbortSignal): Promise<number | null> {
   try {
     return (await archive.store.head(key, signal))?.sizeBytes ?? null;
@@ -126,19 +126,19 @@ export async function sizeOf(archive: Archive, key: string, signal: AbortSignal)
   }
 }
 
-/** A segment of which only the header was read. */
+/** An open segment whose header has been read. */
 export interface OpenSegment {
   readonly key: string;
   readonly sequence: number;
   readonly previousSequence: number;
-  /** `null` if it is unreadable; `damage` says why. */
+  /** `null` if the header is unreadable, in which case `damage` gives the reason. */
   readonly header: SegmentHeader | null;
   readonly hash: string;
-  /** What was read and is valid. */
+  /** The number of valid bytes read so far. */
   readBytes: number;
-  /** Why nothing after that can be read; `null` if there is no reason. */
+  /** The reason why the segment is unreadable beyond `readBytes`, or `null` if no damage was found. */
   damage: string | null;
-  /** What follows the header. */
+  /** The frames that follow the header. */
   readonly items: AsyncGenerator<SegmentItem, void, undefined>;
   /** Reads the segment again from its beginning. */
   again(): AsyncGenerator<SegmentItem, void, undefined>;
@@ -152,7 +152,7 @@ const UNREADABLE = {
   readBytes: 0,
 } as const;
 
-/** Opens a segment and reads its header. `null` if it does not exist. */
+/** Opens a segment and reads its header. Returns `null` if the segment does not exist. */
 export async function openSegment(
   archive: Archive,
   epoch: Epoch,

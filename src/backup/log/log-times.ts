@@ -6,21 +6,21 @@ import { readLog } from './log-reader.ts';
 import { findBounds, type LogBounds, lastSegment, segmentOf } from './log-search.ts';
 import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
 
-/** The revisions of a log up to `limit`, with its end. */
+/** The part of an epoch's log up to revision `limit` and position `end`. */
 export interface LogPart {
   readonly epoch: Epoch;
   readonly end: LogPosition;
   readonly limit: bigint;
 }
 
-/** The distance between two samples is at most this part of their distance from the place that was found. */
+/** Samples get sparser with distance. At distance d from the central segment, they are d / SPREAD apart. */
 const SPREAD = 8;
-/** Segments that are read completely. If the time passes `atMs` in more places, the newest count. */
+/** The maximum number of matching segments to read in full. If more segments match, the newest are used. */
 const PLACES_MAX = 4;
 
 /**
- * Reads when revisions were archived: all of the segment in which the time passes `atMs`, and the first of some others.
- * There may be several such segments, because clocks jump. Takes some hundred requests, however long the log is.
+ * Collects all revision timestamps from the segments that span `atMs`, plus the first timestamp from sampled segments.
+ * Clock jumps can make several segments span `atMs`. Takes a few hundred requests even for a very long log.
  */
 export async function momentsAround(
   archive: Archive,
@@ -33,23 +33,23 @@ export async function momentsAround(
   const last = limit < end.lastRevision ? await segmentOf(archive, epoch, all, limit, signal) : all.last;
   const bounds = { first: all.first, last };
   const seen = new Map<number, Promise<Moment | null>>();
-  const look = async (sequence: number): Promise<Moment | null> => {
+  const firstMomentOf = async (sequence: number): Promise<Moment | null> => {
     const moment = seen.get(sequence) ?? firstMomentFrom(archive, epoch, { first: sequence, last }, signal);
     seen.set(sequence, moment);
     return await moment;
   };
-  // A segment of a clock that was ahead may be from any time, so the search continues after it.
+  // A timestamp in the future cannot be trusted, so continue the search in the later segments.
   const isEarly = async (sequence: number): Promise<boolean> => {
-    const moment = await look(sequence);
+    const moment = await firstMomentOf(sequence);
     return moment !== null && (moment.atMs <= atMs || isFromFuture(moment, nowMs));
   };
   const samples = samplesAround(await lastSegment(bounds, isEarly), bounds);
-  await Promise.all(samples.map(look));
-  const jumps = await findJumps(samples, async (sequence) => (await look(sequence))?.atMs ?? null);
-  const looked = inOrder([...samples, ...jumps.flatMap((jump) => [jump, jump + 1])]);
+  await Promise.all(samples.map(firstMomentOf));
+  const jumps = await findJumps(samples, async (sequence) => (await firstMomentOf(sequence))?.atMs ?? null);
+  const probed = inOrder([...samples, ...jumps.flatMap((jump) => [jump, jump + 1])]);
   const places: number[] = [];
-  for (const [index, first] of looked.entries()) {
-    const next = looked[index + 1] ?? last + 1;
+  for (const [index, first] of probed.entries()) {
+    const next = probed[index + 1] ?? last + 1;
     if (!(await isEarly(first)) || (next <= last && (await isEarly(next)))) continue;
     places.push(await lastSegment({ first, last: next - 1 }, isEarly));
   }
@@ -69,8 +69,8 @@ export async function momentsAround(
 }
 
 /**
- * Finds the segments in which a clock may have jumped and jumped back: those where the time goes back, and the nearest
- * ones before and after in which it jumps forward by as much.
+ * Finds the segments in which the clock may have jumped. The result includes each backward jump and, on either side,
+ * the nearest forward jump that is at least as large.
  */
 async function findJumps(
   samples: readonly number[],
@@ -105,7 +105,7 @@ async function findJumps(
   return found;
 }
 
-/** The segments next to `centre`, others at growing distances, the first and the last; sorted. */
+/** Returns a sorted sample of segment numbers that is densest near `centre` and includes both bounds. */
 function samplesAround(centre: number, { first, last }: LogBounds): readonly number[] {
   const samples = [first, centre, last];
   for (let distance = 1; distance <= last - first; ) {
@@ -118,7 +118,7 @@ function samplesAround(centre: number, { first, last }: LogBounds): readonly num
 const inOrder = (sequences: readonly number[]): readonly number[] =>
   [...new Set(sequences)].toSorted((left, right) => left - right);
 
-/** The revisions of a segment and of the first batch after it. */
+/** Yields the revision timestamps of a segment and of the first batch that follows the segment. */
 async function* momentsIn(
   archive: Archive,
   epoch: Epoch,
@@ -137,7 +137,7 @@ async function* momentsIn(
   }
 }
 
-/** The first revision in these segments. Unreadable ones are skipped. */
+/** Returns the first revision in the given segments, with its timestamp. Unreadable segments are skipped. */
 async function firstMomentFrom(
   archive: Archive,
   epoch: Epoch,

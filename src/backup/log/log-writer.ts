@@ -20,21 +20,20 @@ import {
 } from './log-segments.ts';
 
 export interface LogWriterOptions extends SegmentAuthor {
-  /** A growing segment of this size is closed, and the next one begins. */
+  /** The size at which an appendable segment is rotated. */
   readonly segmentBytesMax: number;
-  /** A growing segment of this age is closed, and the next one begins. */
+  /** The age at which an appendable segment is rotated. */
   readonly segmentAgeMsMax: number;
 }
 
-/** What a log consists of. */
 export type LogEntry =
   | { readonly kind: 'batch'; readonly batch: Batch }
   | { readonly kind: 'gap'; readonly gap: Gap }
   | { readonly kind: 'proof'; readonly proof: Proof };
 
-/** Attempts to begin the next segment before another writer does. */
+/** The maximum number of attempts to claim the next segment when racing with other writers. */
 const CLAIMS_MAX = 20;
-/** Bytes that a segment with a single write has beside the events. */
+/** The space reserved for headers and framing when checking whether a write fits in a segment. */
 const HEADER_ROOM_BYTES = 4096;
 
 interface GrowingSegment {
@@ -47,11 +46,11 @@ type Encode = (encoder: SegmentEncoder) => Buffer;
 const NOTHING: Encode = () => Buffer.alloc(0);
 
 /**
- * Writes an epoch's log. If the store has objects that grow, the newest segment is appended to; otherwise every write
- * makes a new segment. One call at a time.
+ * Writes an epoch's log. If the store supports appending, entries are appended to the newest segment. Otherwise, each
+ * write creates a new segment. Calls must not overlap.
  *
- * Two writers never write one log: the store gives the name of the next segment to only one of them, and a writer that
- * appends counts nothing as durable before it has seen that nobody has begun the next segment.
+ * Two rules exclude concurrent writers. First, the store allows only one writer to create a given segment. Second, an
+ * append is considered durable only after checking that no other writer has created the next segment.
  */
 export class LogWriter {
   readonly #options: LogWriterOptions;
@@ -63,9 +62,9 @@ export class LogWriter {
   #writtenBytes = 0;
 
   /**
-   * Takes a log over: begins its next segment, which fences the writer before. Rejects with an {@link ArchiveError}
-   * `fenced` if a later generation has written the log.
-   * @param signal cancels this and all later calls
+   * Takes over the log by creating its next segment, which fences the previous writer. Rejects with a `fenced`
+   * {@link ArchiveError} if a newer scheduler has written to the log.
+   * @param signal cancels this call and all later calls on the writer
    */
   static async open(options: LogWriterOptions, signal: AbortSignal): Promise<LogWriter> {
     const log = new LogWriter(options, signal);
@@ -84,7 +83,7 @@ export class LogWriter {
     return this.#position;
   }
 
-  /** The log has every revision after this one up to its end. */
+  /** The revision after which the log has no gaps. */
   get base(): bigint {
     return this.#base;
   }
@@ -94,9 +93,9 @@ export class LogWriter {
   }
 
   /**
-   * The batch is durable when this resolves. After an `ArchiveStoreError` the call may be repeated, also with more
-   * revisions; some may be durable already. An {@link ArchiveError} is final: `fenced`, or one of {@link openArchive} if
-   * the archive has disappeared.
+   * Resolves once the batch is durable. After an `ArchiveStoreError`, the caller may retry with the same or a longer
+   * batch, and revisions that were already written are skipped. An {@link ArchiveError} is fatal and means that the
+   * writer was fenced or the archive has disappeared.
    */
   async write(batch: Batch): Promise<void> {
     for (let rest = this.#missingOf(batch); rest !== null; rest = this.#missingOf(batch)) {
@@ -105,24 +104,24 @@ export class LogWriter {
     }
   }
 
-  /** As {@link write}. */
+  /** See {@link write} for durability and error handling. */
   async writeEntry(entry: LogEntry): Promise<void> {
     if (entry.kind === 'batch') await this.write(entry.batch);
     else if (entry.kind === 'gap') await this.writeGap(entry.gap);
     else await this.writeProof(entry.proof);
   }
 
-  /** As {@link write}. */
+  /** See {@link write} for durability and error handling. */
   async writeProof(proof: Proof): Promise<void> {
     await this.#write((encoder) => encoder.proof(proof), HEADER_ROOM_BYTES);
   }
 
-  /** Continues after revisions that the log lacks, or that it has only in part. As {@link write}. */
+  /** Records a range of missing or incomplete revisions. See {@link write} for error handling. */
   async writeGap(gap: Gap): Promise<void> {
     await this.#beginSegment(gap, NOTHING);
   }
 
-  /** Ends the newest segment. Nothing may be written after it. */
+  /** Finalizes the open segment. The writer must not be used afterwards. */
   async close(): Promise<void> {
     if (this.#segment !== null) await this.#endSegment(this.#segment);
   }
@@ -142,18 +141,18 @@ export class LogWriter {
         await this.#releaseSegment();
         throw error;
       }
-      // If the log still ends with our segment, the writer before has appended nothing since we read the end, and it
-      // sees our segment before it counts anything more as durable.
+      // If the log still ends with our segment, the previous writer has appended nothing in the meantime. That writer
+      // is now fenced, because it checks for our segment after every append.
       if (end.position.hash === claimed?.hash) return;
       await this.#releaseSegment();
     }
     throw new ArchiveStoreError(
       'unavailable',
-      `${this.#keyOf(this.#nextSequence)}: other schedulers take the log over again and again`,
+      `${this.#keyOf(this.#nextSequence)}: other schedulers keep taking over the log`,
     );
   }
 
-  /** What the log does not have yet; `null` if it has all. */
+  /** Returns the part of the batch that is not yet in the log, or `null` if the entire batch is logged. */
   #missingOf(batch: Batch): Batch | null {
     const revisions = batch.revisions.filter(({ revision }) => revision > this.#position.lastRevision);
     const [first] = revisions;
@@ -177,12 +176,12 @@ export class LogWriter {
   async #beginSegment(gap: Gap | null, encode: Encode): Promise<void> {
     const { archive } = this.#options;
     await this.#releaseSegment();
-    // If the directory was emptied, or another archive was mounted there, it would accept the segment too.
+    // Re-check the archive's ID, because the directory may have been emptied or replaced by a different mount.
     await openArchive(archive.store, { archiveId: archive.id, owner: archive.owner }, this.#signal);
     if ((await this.#createSegment(gap, encode)) === null) await this.#adoptSegment(this.#nextSequence);
   }
 
-  /** Stores a complete segment, or the beginning of one that grows. Resolves with `null` if its name is taken. */
+  /** Writes a complete segment, or starts an appendable segment. Returns `null` if the segment already exists. */
   async #createSegment(gap: Gap | null, encode: Encode): Promise<SegmentEncoder | null> {
     const { archive, epoch, clock } = this.#options;
     const { store } = archive;
@@ -225,7 +224,7 @@ export class LogWriter {
       const follower = await this.#options.archive.store.head(this.#keyOf(next), this.#signal);
       if (follower !== null) for await (const _ of this.#readOwn(next)) break;
     } catch (error) {
-      // Nobody knows how much was written. The next segment continues at the position that is certain.
+      // The append may have been partial. The next segment will link to the last confirmed position.
       await this.#releaseSegment();
       throw error;
     }
@@ -243,7 +242,7 @@ export class LogWriter {
     await segment?.object.close().catch(() => undefined);
   }
 
-  /** Continues after a segment that an earlier call has stored, though the answer was lost. */
+  /** Advances past a segment that an earlier call wrote successfully even though the store's response was lost. */
   async #adoptSegment(sequence: number): Promise<void> {
     for await (const item of this.#readOwn(sequence)) {
       if (item.kind === 'header') this.#base = BigInt(item.header.base);
@@ -252,7 +251,7 @@ export class LogWriter {
     this.#nextSequence = sequence + 1;
   }
 
-  /** Reads a segment of this writer. Throws an {@link ArchiveError} `fenced` if it is another's. */
+  /** Reads one of this writer's segments. Throws {@link ArchiveError} (`fenced`) if another writer created it. */
   async *#readOwn(sequence: number): AsyncGenerator<SegmentItem, void, undefined> {
     const { archive, generation, writer } = this.#options;
     const key = this.#keyOf(sequence);
@@ -276,6 +275,6 @@ function assertNotFenced(key: string, header: SegmentHeader, generation: number,
 function fenced(key: string, header: SegmentHeader, generation: number): ArchiveError {
   return new ArchiveError(
     'fenced',
-    `${key} was written by generation ${header.generation}, ours is ${generation}: another scheduler archives now`,
+    `another scheduler has taken over: ${key} was written by generation ${header.generation} (ours is ${generation})`,
   );
 }

@@ -8,36 +8,36 @@ import type { LogPosition } from '../log/log-segments.ts';
 import { RestoreError } from './restore-error.ts';
 
 /**
- * An epoch with the epochs that it descends from, each up to the revision at which the next one forked from it. What an
- * old scheduler still appended to a log after the fork belongs to no history.
+ * An epoch and its ancestors. Each ancestor is included up to the revision at which its child forked. Entries that an
+ * old scheduler appended to an ancestor's log after the fork are ignored.
  */
 export interface Ancestry {
   readonly epoch: Epoch;
-  /** Oldest first; the last is the epoch itself. */
+  /** The ancestors, oldest first, followed by the epoch itself. */
   readonly branches: readonly Branch[];
-  /** The revisions that all logs together have without a gap, oldest first. */
+  /** The contiguous revision ranges across the logs of all branches, oldest first. */
   readonly runs: readonly LogRun[];
-  /** By revision; of the same revision the newest last. */
+  /** The full backups, sorted by revision and then by start time. */
   readonly fulls: readonly Full[];
-  /** Full backups with an unreadable description, so that their revision is unknown. */
+  /** The full backups whose revision is unknown because their `full.json` is unreadable. */
   readonly damaged: readonly DamagedFull[];
-  /** The newest revision in a log or a full backup; 0 without any. */
+  /** The latest revision in any log or full backup, or 0 if nothing is archived. */
   readonly head: bigint;
 }
 export interface Branch<E extends Pick<Epoch, 'document'> = Epoch> {
   readonly epoch: E;
   /** The last revision before the fork. */
   readonly limit: bigint;
-  /** The end of its log at the fork; `null` if it had no log. */
+  /** The end of the epoch's log at the time of the fork, or `null` if the epoch had no log. */
   readonly end: LogPosition | null;
 }
 
 const NO_LIMIT = 2n ** 63n - 1n;
 
 /**
- * Finds an epoch and its ancestors by a few reads, however long the logs are.
- * @param number of the epoch; `null`: the newest. Rejects with a {@link RestoreError}: `bad-target` if it does not
- * exist, `unreachable` if its document is damaged.
+ * Loads an epoch and its ancestors without reading their entire logs. Rejects with a {@link RestoreError}: `bad-target`
+ * if the epoch does not exist, or `unreachable` if its `epoch.json` is damaged.
+ * @param number the epoch number, or `null` for the latest epoch
  */
 export async function findAncestry(
   archive: Archive,
@@ -65,7 +65,7 @@ export async function findAncestry(
   return { epoch, branches, runs, fulls, damaged, head: logHead > fullHead ? logHead : fullHead };
 }
 
-/** The logs of all branches as one, from the segment that holds `from` on, without what was appended after a fork. */
+/** Reads the branches' logs in order from the segment that contains `from`. Each log is cut off at its fork. */
 export async function* readLogs(
   archive: Archive,
   { branches }: Ancestry,
@@ -88,9 +88,9 @@ export async function* readLogs(
 }
 
 /**
- * The newest revision that a log or a full backup had at a time; `null` without any.
- * @param options.nowMs wall clock. `onDoubt`: called if a clock jumped and several revisions may be meant, with those
- * to choose from, oldest first.
+ * Returns the latest revision that was archived at or before `atMs`, or `null` if there is none.
+ * @param options.nowMs the current wall-clock time
+ * @param options.onDoubt called with the candidate revisions, oldest first, if a clock jump makes the time ambiguous
  */
 export async function revisionAtTime(
   archive: Archive,
@@ -103,10 +103,10 @@ export async function revisionAtTime(
   },
 ): Promise<bigint | null> {
   const begin = ancestry.runs[0]?.after ?? 0n;
-  // Nobody knows how far the cluster was between a full backup without a log and the beginning of the log.
+  // If a full backup predates the log, the cluster's revision between the backup and the log's start is unknown.
   const isKnown = (full: Full): boolean =>
     full.document.finishedAtMs === atMs || (full.document.finishedAtMs < atMs && revisionOf(full) >= begin);
-  // The log knows times better than a full backup, which may have been taken while a clock was wrong.
+  // Prefer the log's timestamps, because a full backup may have been taken while the clock was wrong.
   const newest =
     ancestry.fulls
       .filter(isKnown)
@@ -121,7 +121,7 @@ export async function revisionAtTime(
   return logged === null || (newest !== null && newest > logged) ? newest : logged;
 }
 
-/** When a revision was logged, or else when a full backup of it was finished; `null` if neither has it. */
+/** Returns a revision's timestamp from the log or else from a full backup, or `null` if neither has the revision. */
 export async function timeOfRevision(
   archive: Archive,
   ancestry: Ancestry,
@@ -138,12 +138,12 @@ export async function timeOfRevision(
   return full?.document.finishedAtMs ?? null;
 }
 
-/** Whether the change that made a revision is in a log that has no gap there. */
+/** Whether the revision lies within a contiguous range of the log. */
 export function isLogged({ runs }: Pick<Ancestry, 'runs'>, revision: bigint): boolean {
   return runs.some(({ after, last }) => after < revision && revision <= last);
 }
 
-/** An epoch with a damaged document may be the newest, so an older one is used only if its number is given. */
+/** If the newest epoch is damaged, the caller must select an older epoch explicitly. There is no fallback. */
 function chooseEpoch(archive: Archive, { sound, damaged }: Epochs, number: number | null): Epoch {
   const epoch = number === null ? sound.at(-1) : sound.find(({ document }) => document.epoch === number);
   const numbers = sound.map(({ document }) => document.epoch).join(', ');
@@ -155,26 +155,23 @@ function chooseEpoch(archive: Archive, { sound, damaged }: Epochs, number: numbe
       cause: unreadable.error,
       hint:
         numbers === ''
-          ? 'No other epoch is there.'
-          : `Name another epoch with --epoch; there are: ${numbers}.`,
+          ? 'The archive has no other epoch.'
+          : `Select another epoch with --epoch. Available epochs: ${numbers}.`,
     });
   }
   if (epoch !== undefined) return epoch;
   const { place } = archive.store;
   if (number === null) {
     throw new RestoreError('unreachable', `${place} holds no epoch: nothing was archived yet`, {
-      hint: 'If something was, its epoch.json was lost: `etcd-mesos backup verify` says which is missing.',
+      hint: 'If you expected backups here, an epoch.json file may be missing. Run `etcd-mesos backup verify` to check.',
     });
   }
   throw new RestoreError('bad-target', `${place} has no epoch ${number}`, {
-    hint: numbers === '' ? 'Nothing was archived yet.' : `It has: ${numbers}.`,
+    hint: numbers === '' ? 'Nothing was archived yet.' : `Available epochs: ${numbers}.`,
   });
 }
 
-/**
- * An epoch and its ancestors, oldest first.
- * @param end of the log of the epoch itself.
- */
+/** Returns an epoch and its ancestors, oldest first. @param end the end of `epoch`'s own log */
 export function branchesOf<E extends Pick<Epoch, 'document'>>(
   epoch: E,
   epochs: readonly E[],
@@ -196,7 +193,7 @@ export function branchesOf<E extends Pick<Epoch, 'document'>>(
   return branches;
 }
 
-/** Adds the runs of a branch. One that begins where the last one ended makes that one longer. */
+/** Appends a branch's revision ranges to `runs`, merging adjacent ranges. */
 function addRuns(runs: LogRun[], { limit }: Branch, added: readonly LogRun[]): void {
   for (const run of added) {
     const last = run.last < limit ? run.last : limit;

@@ -8,13 +8,13 @@ import type { RestoreOptions } from './restore-options.ts';
 import type { RestorePlan, SkippedFull } from './restore-plan.ts';
 import type { ProofCollection } from './restore-proofs.ts';
 
-/** What a restore notes while it reads the log. */
+/** The segment count and HashKV results that a restore collects while reading the log. */
 export interface LogNotes {
   segments: number;
   readonly proofs: ProofCollection;
 }
 
-/** Copies a full backup to a file of ours, so that the bytes that are checked are the bytes that are used. */
+/** Copies a full backup to a private file, so that the data cannot change between verification and use. */
 export async function copyFull(
   { archive, onProgress, signal }: RestoreOptions,
   full: Full,
@@ -31,8 +31,8 @@ export async function copyFull(
 }
 
 /**
- * Reads the changes after a revision from the log, up to the last revision of the plan. Throws a {@link RestoreError}
- * `unreachable` if the log cannot be read so far.
+ * Yields the logged changes after `revision`, up to the plan's target revision. Throws an `unreachable`
+ * {@link RestoreError} if the log cannot be read that far.
  */
 export async function* changesAfter(
   { archive, plan, signal }: RestoreOptions,
@@ -48,7 +48,7 @@ export async function* changesAfter(
       if (item.kind !== 'batch' || item.position.lastRevision <= revision) continue;
       yield item.batch;
       last = item.batch.revisions.at(-1)?.revision ?? last;
-      // The rest of the log may be unreadable.
+      // Stop at the target so that damage later in the log cannot fail the restore.
       if (last >= plan.revision) return;
     }
   } catch (error) {
@@ -58,7 +58,7 @@ export async function* changesAfter(
       `the log cannot be read beyond revision ${last}: ${error.message}`,
       {
         cause: error,
-        hint: `Restore to revision ${last} or an earlier one, or to one of a later full backup.`,
+        hint: `Restore to revision ${last} or earlier, or to the revision of a later full backup.`,
       },
     );
   }
@@ -67,6 +67,6 @@ export async function* changesAfter(
 export function noUsableFull({ revision }: RestorePlan, skipped: readonly SkippedFull[]): RestoreError {
   const why = skipped.map((each) => `${each.full}: ${each.why}`).join('; ');
   return new RestoreError('unreachable', `no full backup for revision ${revision} can be used: ${why}`, {
-    hint: 'Restore to an earlier revision, or to another --epoch; `etcd-mesos backup verify` says what can be.',
+    hint: 'Restore to an earlier revision or another --epoch. `etcd-mesos backup verify` shows what can be restored.',
   });
 }

@@ -4,20 +4,18 @@ import type { Processes } from '../../base/ports.ts';
 import { EtcdBinaryError } from '../../protocol/etcd-versions.ts';
 import { noRoom } from './restore-error.ts';
 
-/** The program of etcd that makes a data directory from a snapshot. */
+/** The etcd tool that creates a data directory from a snapshot. */
 export interface RestoreProgram {
-  /** Absolute, links followed. */
+  /** The absolute path, with symlinks resolved. */
   readonly path: string;
   readonly kind: 'etcdutl' | 'etcdctl';
   readonly version: string;
   readonly minor: number;
 }
 
-/**
- * A data directory to make, and the member that will run on it, as the options of `etcdutl snapshot restore` have them.
- */
+/** The `etcdutl snapshot restore` options that describe the new data directory and its member. */
 export interface NewDataDirectory {
-  /** Absolute. */
+  /** An absolute path. */
   readonly directory: string;
   readonly name: string;
   readonly initialCluster: string;
@@ -25,28 +23,28 @@ export interface NewDataDirectory {
   readonly peerUrls: string;
 }
 
-/** An etcdctl of 3.4 speaks the API of etcd 2 without it. */
+/** Forces etcdctl 3.4 to use the v3 API. */
 export const RESTORE_ENVIRONMENT = { ETCDCTL_API: '3' } as const;
 const REASON_CHARACTERS_MAX = 1000;
 
 /**
- * Makes a data directory from a snapshot with etcd's own program, which checks the hash of the snapshot. Rejects with
- * an `EtcdBinaryError` `not-run`, or a `RestoreError` `no-room`.
+ * Creates a data directory from a snapshot using etcdutl or etcdctl, which also verifies the snapshot's hash. Rejects
+ * with `RestoreError` (`no-room`) if the disk is full, or `EtcdBinaryError` (`not-run`) on other failures.
  */
 export async function makeDataDirectory(
   program: RestoreProgram,
   snapshot: string,
-  made: NewDataDirectory,
+  target: NewDataDirectory,
   { processes, signal }: { readonly processes: Processes; readonly signal: AbortSignal },
 ): Promise<void> {
-  const parent = path.dirname(made.directory);
+  const parent = path.dirname(target.directory);
   signal.throwIfAborted();
-  // If it fails, its last line has the reason.
+  // If the tool fails, its last line on stderr gives the reason.
   let lastLine = '';
   const fail = (reason: string, cause?: unknown): EtcdBinaryError =>
     new EtcdBinaryError('not-run', `${program.path} snapshot restore failed: ${reason}`, {
       cause,
-      hint: 'What it says names the option or the file that it does not take.',
+      hint: 'Check the option or file that the error message mentions.',
     });
   const running = await processes
     .start({
@@ -55,11 +53,11 @@ export async function makeDataDirectory(
         'snapshot',
         'restore',
         snapshot,
-        `--data-dir=${made.directory}`,
-        `--name=${made.name}`,
-        `--initial-cluster=${made.initialCluster}`,
-        `--initial-cluster-token=${made.token}`,
-        `--initial-advertise-peer-urls=${made.peerUrls}`,
+        `--data-dir=${target.directory}`,
+        `--name=${target.name}`,
+        `--initial-cluster=${target.initialCluster}`,
+        `--initial-cluster-token=${target.token}`,
+        `--initial-advertise-peer-urls=${target.peerUrls}`,
       ],
       cwd: parent,
       env: RESTORE_ENVIRONMENT,
@@ -73,12 +71,12 @@ export async function makeDataDirectory(
   const kill = (): void => running.signal('SIGKILL');
   signal.addEventListener('abort', kill, { once: true });
   if (signal.aborted) kill();
-  // The program may write until it has ended, so its end is awaited even after an abort.
+  // Wait for the process to exit even after an abort, because it may still be writing files.
   const { code, signal: killedBy } = await running.exit;
   signal.removeEventListener('abort', kill);
   if (code === 0) return;
   signal.throwIfAborted();
   if (/no space left on device|disk quota exceeded/i.test(lastLine))
     throw noRoom(parent, undefined, lastLine);
-  throw fail(lastLine || `it ended with ${killedBy ?? `code ${code}`}`);
+  throw fail(lastLine || `the process exited with ${killedBy ?? `code ${code}`}`);
 }

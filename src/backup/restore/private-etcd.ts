@@ -10,11 +10,11 @@ import { EtcdBinaryError, readEtcdVersion } from '../../protocol/etcd-versions.t
 import { makeDataDirectory, type RestoreProgram } from './data-directory.ts';
 import type { WorkDirectory, WorkFile } from './work-directory.ts';
 
-/** The machine on which a restore runs programs of etcd. */
+/** The machine on which a restore runs the etcd binaries. */
 export interface EtcdHost {
   readonly clock: Clock;
   readonly processes: Processes;
-  /** Reserves two free ports of 127.0.0.1. */
+  /** Reserves two free ports on 127.0.0.1. */
   readonly claimPorts: () => Promise<{
     readonly peer: number;
     readonly client: number;
@@ -27,7 +27,7 @@ export interface EtcdPrograms {
   readonly restore: RestoreProgram;
 }
 
-/** An etcd of a single member on loopback, which nobody else knows. */
+/** A temporary single-member etcd that listens only on loopback. */
 export interface PrivateEtcd {
   readonly url: string;
   readonly client: EtcdClient;
@@ -36,17 +36,17 @@ export interface PrivateEtcd {
 const START_MS_MAX = 60_000;
 const POLL_MS = 50;
 const STATUS_MS_MAX = 2_000;
-/** From SIGTERM to SIGKILL. */
+/** The grace period between SIGTERM and SIGKILL. */
 const STOP_MS_MAX = 10_000;
 const LINES_KEPT = 5;
-/** It only holds what was restored, however large that is. */
+/** The quota is effectively unlimited so that a backup of any size fits. */
 const QUOTA_BYTES = 2 ** 43;
 const MEMBER = { name: 'private', peerUrl: 'http://127.0.0.1:2380' } as const;
 const TOKEN = 'private';
 
 /**
- * Calls `use` with an etcd that holds what a snapshot has. The snapshot is removed as soon as etcd has its own copy,
- * and everything else afterwards. Rejects with an `EtcdBinaryError` `not-run` if etcd does not serve within a minute.
+ * Starts a temporary etcd from a snapshot and passes it to `use`. The snapshot is deleted once the data directory
+ * exists, and the directory is deleted at the end. Rejects with `not-run` if etcd is not ready within a minute.
  */
 export async function withPrivateEtcd<T>(
   { etcd, restore }: EtcdPrograms,
@@ -63,10 +63,10 @@ export async function withPrivateEtcd<T>(
   return await work.withDirectory(async (parent) => {
     const directory = path.join(parent, 'data');
     const initialCluster = `${MEMBER.name}=${MEMBER.peerUrl}`;
-    const made = { directory, name: MEMBER.name, initialCluster, token: TOKEN, peerUrls: MEMBER.peerUrl };
+    const target = { directory, name: MEMBER.name, initialCluster, token: TOKEN, peerUrls: MEMBER.peerUrl };
     try {
       await snapshot.close();
-      await makeDataDirectory(restore, snapshot.path, made, { processes: host.processes, signal });
+      await makeDataDirectory(restore, snapshot.path, target, { processes: host.processes, signal });
     } finally {
       await snapshot.remove();
     }
@@ -107,12 +107,12 @@ async function withRunningEtcd<T>(
   const client = createEtcdClient({ url }, clock);
   try {
     try {
-      await untilItServes(client, running, clock, signal);
+      await waitUntilReady(client, running, clock, signal);
     } catch (cause) {
       signal.throwIfAborted();
       throw new EtcdBinaryError(
         'not-run',
-        `${program.path} does not serve what was restored: ${describeError(cause)}\n${lastLines.join('\n')}`,
+        `${program.path} failed to start on the restored data: ${describeError(cause)}\n${lastLines.join('\n')}`,
         { cause },
       );
     }
@@ -130,7 +130,7 @@ function argumentsFor(
   clientUrl: string,
 ): readonly string[] {
   const version = readEtcdVersion(versionText);
-  assert(version !== null, `${versionText} is a version of etcd`);
+  assert(version !== null, `${versionText} must be a valid etcd version`);
   return etcdArguments({
     version,
     name: MEMBER.name,
@@ -153,15 +153,15 @@ function argumentsFor(
   });
 }
 
-async function untilItServes(
+async function waitUntilReady(
   client: EtcdClient,
   running: RunningProcess,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  let hasEnded = false;
+  let hasExited = false;
   void running.exit.then(() => {
-    hasEnded = true;
+    hasExited = true;
   });
   const endMs = clock.monotonicMs() + START_MS_MAX;
   for (;;) {
@@ -174,8 +174,8 @@ async function untilItServes(
     } catch (error) {
       if (clock.monotonicMs() > endMs) throw error;
     }
-    if (hasEnded) throw new Error('it has ended');
-    if (clock.monotonicMs() > endMs) throw new Error(`it has no leader after ${START_MS_MAX / 1000} s`);
+    if (hasExited) throw new Error('etcd exited');
+    if (clock.monotonicMs() > endMs) throw new Error(`etcd has no leader after ${START_MS_MAX / 1000} s`);
     await clock.sleep(POLL_MS, signal);
   }
 }

@@ -23,7 +23,7 @@ import {
 import { reportOf } from './restore-report.ts';
 import type { WorkFile } from './work-directory.ts';
 
-/** A revision is replayed as one transaction, however large it was. */
+/** Lifts etcd's request limits, because each revision must be replayed as a single transaction. */
 const LARGE_TRANSACTIONS = [
   '--max-txn-ops=4294967295',
   '--max-request-bytes=2147483647',
@@ -36,9 +36,9 @@ export interface ReplayOptions extends RestoreOptions {
 }
 
 /**
- * Makes a snapshot by starting an etcd on a full backup and making every later change in it again, one transaction for
- * each revision: slow, but possible whatever the layout of the backend is. The hashes that members reported are
- * compared with those of that etcd. Not possible while users are switched on, because etcd then takes no writes.
+ * Builds a snapshot by starting etcd from a full backup and replaying each later revision as a transaction. This method
+ * is slow but works with any backend schema. The result is checked against the hashes that the members reported. Replay
+ * is impossible if authentication is enabled, because etcd rejects the writes.
  */
 export async function restoreByReplay(options: ReplayOptions): Promise<RestoredSnapshot> {
   const { plan, programs } = options;
@@ -61,7 +61,7 @@ export async function restoreByReplay(options: ReplayOptions): Promise<RestoredS
   throw noUsableFull(plan, skipped);
 }
 
-/** Makes the snapshot on which the etcd starts, and reads the times to live of the leases in the full backup. */
+/** Creates the snapshot that the temporary etcd starts from, and reads the lease TTLs from the full backup. */
 async function makeBase(
   options: RestoreOptions,
   full: Full,
@@ -72,14 +72,14 @@ async function makeBase(
     await copyFull(options, full, source);
     const database = await openBolt(databaseIn(source));
     const times = await leaseTimes(database);
-    const base = await written(work, async (file) => await writeReplayBase(file, database));
+    const base = await writeNewFile(work, async (file) => await writeReplayBase(file, database));
     return { base, times };
   } finally {
     await source.remove();
   }
 }
 
-/** Makes the changes after the full backup in an etcd that has it, and takes a snapshot of the result. */
+/** Replays the log into an etcd that was started from the full backup, and takes a snapshot of the result. */
 async function replayInto(
   etcd: PrivateEtcd,
   options: ReplayOptions,
@@ -88,9 +88,9 @@ async function replayInto(
 ): Promise<RestoredSnapshot> {
   const { archive, plan, acceptsMismatch, signal } = options;
   const fullRevision = BigInt((await etcd.client.status(signal)).revision);
-  // If the layout of the backend is unknown, only etcd can tell the revision.
+  // If the backend schema is unknown, the backup's exact revision is not known until etcd has loaded it.
   if (fullRevision > plan.revision) {
-    throw new ArchiveError('missing', `full ${full.name} has revision ${fullRevision} already`);
+    throw new ArchiveError('missing', `full backup ${full.name} is already at revision ${fullRevision}`);
   }
   const notes: LogNotes = { segments: 0, proofs: createProofCollection() };
   const client = createReplayClient({ url: etcd.url }, options.host.clock);
@@ -107,8 +107,8 @@ async function replayInto(
   if (first !== undefined && acceptsMismatch !== true) {
     throw new RestoreError(
       'disproved',
-      `what was replayed is not what the cluster had: ${disagreementText(first)}`,
-      { hint: 'To take it as it is, say --accept-mismatch.' },
+      `the replayed data does not match the original cluster: ${disagreementText(first)}`,
+      { hint: 'To use the result anyway, pass --accept-mismatch.' },
     );
   }
   const file = await takeSnapshot(etcd, options, times);
@@ -140,7 +140,7 @@ async function compareHashes(
       throw error;
     });
     if (own?.compactRevision !== proof.compactRevision) {
-      const why = `it was told when the store was compacted at ${proof.compactRevision}, and the backup was later`;
+      const why = `the hash has compact revision ${proof.compactRevision}, which does not match the backup`;
       notComparable.push({ revision: proof.revision, why });
     } else if (own.hash === proof.hash) {
       agreeing += 1;
@@ -150,7 +150,7 @@ async function compareHashes(
   return { agreeing, newestAgreeing, disagreeing, notComparable, leftOut: 0 };
 }
 
-/** Takes a snapshot from the etcd, and sets the times to live of its leases to their own values again. */
+/** Takes a snapshot of the temporary etcd and resets the lease TTLs in the snapshot to their original values. */
 async function takeSnapshot(
   { url }: PrivateEtcd,
   { work, host, signal }: ReplayOptions,
@@ -166,15 +166,15 @@ async function takeSnapshot(
     }
     const database = await openBolt(await checkedDatabase(taken));
     const ttlOf = (id: bigint): bigint => times.get(id) ?? UNKNOWN_LEASE_TTL_SECONDS;
-    return await written(work, async (file) => await copyWithLeases(file, database, ttlOf));
+    return await writeNewFile(work, async (file) => await copyWithLeases(file, database, ttlOf));
   } finally {
     client.close();
     await taken.remove();
   }
 }
 
-/** A new file, which is removed if `write` fails. */
-async function written(
+/** Creates a file and fills it by calling `write`. Deletes the file if `write` fails. */
+async function writeNewFile(
   work: RestoreOptions['work'],
   write: (file: WorkFile) => Promise<void>,
 ): Promise<WorkFile> {

@@ -9,15 +9,15 @@ import type { BoltDatabase } from '../bolt/reader.ts';
 import { BoltWriter } from '../bolt/writer.ts';
 import { readEvent } from '../format/events.ts';
 
-/** A lease that expired during a replay would delete its keys, which would shift all later revisions. */
+/** Leases must not expire during a replay, because deleting their keys would shift all later revision numbers. */
 const REPLAY_TTL_SECONDS = 1_000_000_000n;
 
-/** Times to live of leases, in seconds by id. */
+/** Maps lease IDs to TTLs in seconds. */
 export type LeaseTimes = Map<bigint, bigint>;
 
 /**
- * Copies a database, whatever its schema is, with other times to live for its leases, and seals it as a snapshot.
- * @param ttlOf the new time to live of a lease, in seconds.
+ * Copies a database of any schema into a snapshot, replacing the lease TTLs.
+ * @param ttlOf returns a lease's new TTL in seconds
  */
 export async function copyWithLeases(
   to: ReadableFile & WritableFile,
@@ -49,7 +49,7 @@ export async function copyWithLeases(
   await sealSnapshot(to);
 }
 
-/** Reads the leases of a database, whatever its schema is. */
+/** Reads the lease TTLs from a database of any schema. */
 export async function leaseTimes(database: BoltDatabase): Promise<LeaseTimes> {
   const times: LeaseTimes = new Map();
   const bucket = await database.root.bucket(BUCKETS.lease);
@@ -61,7 +61,7 @@ export async function leaseTimes(database: BoltDatabase): Promise<LeaseTimes> {
   return times;
 }
 
-/** Makes the snapshot that a replay starts from: a copy of the full backup whose leases do not expire meanwhile. */
+/** Writes the starting snapshot for a replay, which is a copy of the full backup with very long lease TTLs. */
 export async function writeReplayBase(
   to: ReadableFile & WritableFile,
   database: BoltDatabase,
@@ -70,10 +70,10 @@ export async function writeReplayBase(
 }
 
 /**
- * Makes the changes after a full backup again in an etcd that was restored from it, one transaction for each revision.
- * The etcd has to accept transactions of any size, and nobody else may write to it. Throws a {@link BackendError} `gap`
- * if a revision gets another number than it had.
- * @param options.times of the leases in the full backup. Those of the leases that the changes use are added.
+ * Replays the log into an etcd that was restored from a full backup, using one transaction per revision. That etcd must
+ * accept transactions of any size and must have no other writers. Throws {@link BackendError} (`gap`) if a transaction
+ * does not get its original revision number.
+ * @param options.times the lease TTLs from the full backup. This function adds the TTLs of replayed leases.
  */
 export async function replay(
   client: ReplayClient,

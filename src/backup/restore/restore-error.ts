@@ -1,27 +1,26 @@
 import { CodedError, describeError } from '../../base/errors.ts';
 
-/** Why a restore failed. */
 export class RestoreError extends CodedError<
   /** The revision, time or epoch to restore is invalid. */
   | 'bad-target'
-  /** The archive does not have it: it is before all backups, in a gap, or after the end. */
+  /** The target is before the oldest backup, inside a gap, or past the end of the archive. */
   | 'unreachable'
-  /** The result has another hash than a member had reported, so it is not what the cluster had. */
+  /** The hash of the restored data does not match the hash that a member reported. */
   | 'disproved'
   /** The disk is full, or too small. */
   | 'no-room'
-  /** The result cannot be written where it should be. */
+  /** The result cannot be written to the output path. */
   | 'bad-output'
-  /** A signal ended it. */
+  /** The restore was interrupted by a signal. */
   | 'interrupted'
 > {}
 
-/** The error of a restore whose disk is full. */
+/** Creates the error for a restore that ran out of disk space. */
 export function noRoom(directory: string, cause: unknown, reason = describeError(cause)): RestoreError {
-  return new RestoreError('no-room', `the disk of ${directory} is full: ${reason}`, {
+  return new RestoreError('no-room', `the disk that holds ${directory} is full: ${reason}`, {
     cause,
     hint:
-      'It takes about twice the size of the full backup; a data directory as much again, and 64 MB for etcd’s log. ' +
-      'Nothing is left behind.',
+      'A restore needs about twice the size of the full backup. Creating a data directory needs as much again, ' +
+      'plus 64 MB for etcd’s WAL. No files were left behind.',
   });
 }

@@ -7,11 +7,11 @@ export interface RestoreOptions {
   readonly archive: Archive;
   readonly plan: RestorePlan;
   readonly work: WorkDirectory;
-  /** How much higher than its last revision the restored store goes on, compacted up to there. Default: 0. */
+  /** If set, the restored revision is bumped by this amount and marked as compacted. */
   readonly raiseBy?: bigint | undefined;
-  /** Accepts a result that a hash of a member disproves. Default: that is an error. */
+  /** Whether to accept restored data that does not match a member's hash. By default, a mismatch is an error. */
   readonly acceptsMismatch?: boolean | undefined;
-  /** How many hashes of members are compared with the result at most. Default: all. */
+  /** The maximum number of recorded hashes to check the result against. By default, all are checked. */
   readonly proofsMax?: number | undefined;
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
   readonly signal: AbortSignal;
@@ -20,7 +20,7 @@ export interface RestoreOptions {
 export interface RestoreProgress {
   readonly step: 'reading the full backup' | 'writing the result' | 'comparing hashes';
   readonly done: number;
-  /** The expected end of `done`; `null` if it is unknown. */
+  /** The expected final value of `done`, or `null` if unknown. */
   readonly total: number | null;
   readonly unit: 'bytes' | 'hashes';
 }

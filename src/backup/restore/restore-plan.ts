@@ -8,39 +8,40 @@ import type { RestoreProgram } from './data-directory.ts';
 import { RestoreError } from './restore-error.ts';
 import { type RestoreTarget, timeText } from './restore-target.ts';
 
-/** What a restore will read, found by a few reads. Whether all of it can be read shows only the restore itself. */
+/** The inputs for a restore. Planning reads very little, so the restore can still run into unreadable data. */
 export interface RestorePlan {
   readonly ancestry: Ancestry;
-  /** The last revision of the result. */
+  /** The revision to restore to. */
   readonly revision: bigint;
-  /** When it was archived; `null` if that is not known. */
+  /** When the revision was archived, or `null` if unknown. */
   readonly atMs: number | null;
-  /** Full backups from which the log goes on to the revision without a gap, newest first; at least one. */
+  /** The full backups from which the target revision can be reached, newest first. Never empty. */
   readonly fulls: readonly Full[];
   readonly skipped: readonly SkippedFull[];
 }
 
-/** A full backup that is, or may be, newer than the one that is used, and cannot be. */
+/** An unusable full backup that may be newer than the backup chosen for the restore. */
 export interface SkippedFull {
   readonly full: string;
   readonly why: string;
 }
 
-/** Revisions of which each can be restored. */
+/** A range in which every revision can be restored. */
 export interface RestorableRange {
   readonly from: bigint;
   readonly to: bigint;
-  /** The times to which they can be restored; `null` if that is not known. */
+  /** The corresponding range of restorable times. Either bound is `null` if unknown. */
   readonly fromMs: number | null;
   readonly toMs: number | null;
-  /** The number of full backups in it. */
+  /** The number of full backups in the range. */
   readonly fulls: number;
 }
 
 /**
- * Finds out what a restore to `target` has to read. Rejects with a {@link RestoreError}: `bad-target` for an epoch that
- * does not exist or a time in the future, `unreachable` for what the archive cannot give, with what it can.
- * @param options.epoch by default the newest. `nowMs`: wall clock.
+ * Plans a restore to `target`. Rejects with a {@link RestoreError}: `bad-target` for an unknown epoch or a future time,
+ * or `unreachable` if the archive does not cover the target. An `unreachable` error lists the restorable ranges.
+ * @param options.epoch defaults to the latest epoch
+ * @param options.nowMs the current wall-clock time
  */
 export async function planRestore(
   archive: Archive,
@@ -53,8 +54,8 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const { epoch = null, nowMs, signal } = options;
   if (target.kind === 'time' && target.atMs > nowMs) {
-    throw new RestoreError('bad-target', `${timeText(target.atMs)} is still to come`, {
-      hint: `It is ${timeText(nowMs)} now. Give head for the newest that there is.`,
+    throw new RestoreError('bad-target', `${timeText(target.atMs)} is in the future`, {
+      hint: `The current time is ${timeText(nowMs)}. Specify head to restore the latest revision.`,
     });
   }
   const ancestry = await findAncestry(archive, epoch, signal);
@@ -70,8 +71,8 @@ export async function planRestore(
 }
 
 /**
- * Leaves only the full backups in a plan that a program can read: those of its own minor version and older ones. Throws
- * an {@link EtcdBinaryError} `refused` that names the version needed if there is none.
+ * Restricts a plan to the full backups that `program` can read, namely those from the same or an older minor version.
+ * If no backup remains, throws {@link EtcdBinaryError} (`refused`) that states the required version.
  */
 export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): RestorePlan {
   const minorOf = ({ document }: Full): number => readEtcdVersion(document.etcdVersion)?.minor ?? 0;
@@ -82,18 +83,18 @@ export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): Rest
     const versions = [...new Set(plan.fulls.map(({ document }) => document.etcdVersion))].join(' and ');
     throw new EtcdBinaryError(
       'refused',
-      `${program.path} is of ${program.version}, the backup of etcd ${versions}`,
-      { hint: `Name an etcdutl of 3.${Math.min(...plan.fulls.map(minorOf))} or newer with --etcdutl.` },
+      `${program.path} is version ${program.version}, but the backup is from etcd ${versions}`,
+      { hint: `Specify etcdutl 3.${Math.min(...plan.fulls.map(minorOf))} or newer with --etcdutl.` },
     );
   }
   const tooNew = plan.fulls.slice(0, plan.fulls.indexOf(newest)).map((full) => ({
     full: full.name,
-    why: `it is of etcd ${full.document.etcdVersion}, which ${program.kind} ${program.version} cannot read`,
+    why: `the backup is from etcd ${full.document.etcdVersion}, which ${program.kind} ${program.version} cannot read`,
   }));
   return { ...plan, fulls, skipped: [...tooNew, ...damagedAfter(newest, plan.ancestry)] };
 }
 
-/** All revisions that can be restored of an epoch and its ancestors, oldest first. */
+/** Lists the restorable revision ranges of an epoch and its ancestors, oldest first. */
 export async function restorableRanges(
   archive: Archive,
   ancestry: Ancestry,
@@ -137,7 +138,7 @@ async function revisionFor(
   return await revisionAtTime(archive, ancestry, target.atMs, { ...options, onDoubt });
 }
 
-/** Newest first. */
+/** Returns the full backups from which `revision` can be restored, newest first. */
 function fullsFor({ runs, fulls }: Ancestry, revision: bigint): readonly Full[] {
   const run = runs.find(({ after, last }) => after < revision && revision <= last);
   return fulls
@@ -149,19 +150,19 @@ function fullsFor({ runs, fulls }: Ancestry, revision: bigint): readonly Full[] 
 }
 
 /**
- * Users and roles have no revision: a full backup holds those of the moment when it was begun. So a restore to a time
- * never uses one that was begun later.
+ * Users and roles are not versioned, so a full backup contains them as of its start time. A point-in-time restore
+ * therefore never uses a backup that started after the target time.
  */
 function hasUsersOf(full: Full, target: RestoreTarget): boolean {
   return target.kind !== 'time' || usersReadAtMs(full) <= target.atMs;
 }
 
-/** A full backup that was made from another one has the users and roles of that one. */
+/** A synthesized full backup inherits the users and roles of its source backup. */
 function usersReadAtMs({ document }: Full): number {
   return document.madeFrom === null ? document.startedAtMs : startOfFull(document.madeFrom);
 }
 
-/** Full backups that may be newer, and whose description cannot be read. */
+/** Returns the full backups that have an unreadable `full.json` and may be newer than the given backup. */
 function damagedAfter({ name: newest }: Full, { damaged }: Ancestry): readonly SkippedFull[] {
   return damaged
     .filter(({ name }) => name > newest)
@@ -174,7 +175,7 @@ function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
     'bad-target',
     `${timeText(atMs)} is ambiguous: the clock of the scheduler that wrote the archive jumped around that time`,
     {
-      hint: `Give a revision instead of the time. It may have been one of these, or one in between: ${shown}.`,
+      hint: `Specify a revision instead of a time. The cluster was at or between these revisions: ${shown}.`,
     },
   );
 }
@@ -192,29 +193,32 @@ function unreachable(
   return new RestoreError('unreachable', `${asked} of epoch ${epoch} cannot be restored: ${why}`, {
     hint:
       possible === ''
-        ? 'Nothing of this epoch can be; `etcd-mesos backup list` shows the others.'
-        : `Revisions that can be: ${possible}. Give one of them, or a time in between.`,
+        ? 'This epoch has no restorable revisions. Run `etcd-mesos backup list` to see the other epochs.'
+        : `Restorable revisions: ${possible}. Specify a revision or time within these ranges.`,
   });
 }
 
 function whyUnreachable(ancestry: Ancestry, target: RestoreTarget, revision: bigint | null): string {
   const { fulls, damaged, head } = ancestry;
   if (fulls.length === 0) {
-    const whys = damaged.map(({ error }) => error.message).join('; ');
-    return whys === '' ? 'there is no full backup' : `no full backup can be used: ${whys}`;
+    const reasons = damaged.map(({ error }) => error.message).join('; ');
+    return reasons === '' ? 'there is no full backup' : `no full backup can be used: ${reasons}`;
   }
   if (revision === null) return 'nothing was archived by then';
   if (revision > head) return `the archive ends at revision ${head}`;
   if (target.kind === 'time' && fullsFor(ancestry, revision).length > 0) {
-    return `the cluster was at revision ${revision} then, but every full backup for it was begun later and may have other users and roles`;
+    return (
+      `the cluster was at revision ${revision} at that time, ` +
+      'but all suitable full backups started later and may have different users and roles'
+    );
   }
-  const at = target.kind === 'time' ? `, which was at revision ${revision}` : '';
+  const at = target.kind === 'time' ? ` (the time corresponds to revision ${revision})` : '';
   return isLogged(ancestry, revision)
-    ? `no full backup is there from which the log goes on to it without a gap${at}`
-    : `it is in a gap of the log, and in no full backup${at}`;
+    ? `no full backup is followed by a gap-free log up to that revision${at}`
+    : `the revision is in a log gap and matches no full backup${at}`;
 }
 
-/** `11 (2026-03-01T09:30:00.000Z) to 60 (…)` */
+/** Formats a range, for example `11 (2026-03-01T09:30:00.000Z) to 60 (…)`. */
 export function rangeText({ from, to, fromMs, toMs }: RestorableRange): string {
   const end = (revision: bigint, atMs: number | null): string =>
     atMs === null ? String(revision) : `${revision} (${timeText(atMs)})`;

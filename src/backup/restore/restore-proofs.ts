@@ -6,37 +6,36 @@ import type { Proof } from '../format/documents.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Ancestry, readLogs } from './ancestry.ts';
 
-/** The hashes that members reported while the log was written, compared with a restored backend. */
+/** The result of checking a restored backend against the HashKV results recorded in the log. */
 export interface ProofReport {
-  /** How many agree. */
+  /** The number of matching hashes. */
   readonly agreeing: number;
-  /** The newest revision at which one agrees: everything up to there is what the cluster had. `null` if none agrees. */
+  /** The latest revision with a matching hash, or `null` if none matches. Data up to this revision is verified. */
   readonly newestAgreeing: string | null;
   readonly disagreeing: readonly Disagreement[];
   readonly notComparable: readonly { readonly revision: string; readonly why: string }[];
-  /** How many were not compared because fewer were asked for. */
+  /** The number of hashes that were skipped because the caller limited the number of comparisons. */
   readonly leftOut: number;
 }
 export interface Disagreement {
   readonly proof: Proof;
-  /** The hash of the restored backend at that revision. */
+  /** The hash of the restored backend at `proof.revision`. */
   readonly hash: number;
-  /** Defects of the member's version of etcd by which a watch may lose or alter events. */
+  /** Known bugs in the member's etcd version that can cause a watch to lose or alter events. */
   readonly knownDefects: readonly string[];
 }
 
 /**
- * How many revisions before a full backup the log is read for older hashes. If nobody compacts, every hash there ever
- * was could be compared: the log would be read from its beginning for each full backup, and each hash takes a pass over
- * the backend. They would prove nothing more: a hash covers everything before it, and after each full backup there is
- * one.
+ * The search for hashes starts this many revisions before the full backup. Without this limit, restoring a cluster that
+ * never compacts would read the entire log and scan the backend once per hash. Older hashes are redundant, because each
+ * hash covers all earlier revisions and a hash is recorded after every full backup.
  */
 export const PROOF_LOOKBACK_REVISIONS = 10_000n;
 
-/** Hashes of members, each once, whatever parts of the log are read. */
+/** A set of recorded hashes. Duplicates from overlapping log reads are ignored. */
 export interface ProofCollection {
   add(proof: Proof): void;
-  /** Those at revisions from `from` to `to`, oldest first. */
+  /** Returns the hashes for revisions `from` through `to`, oldest first. */
   within(from: bigint, to: bigint): readonly Proof[];
 }
 
@@ -55,8 +54,8 @@ export function createProofCollection(): ProofCollection {
 }
 
 /**
- * Adds the hashes at revisions from `from` to `to`. A hash comes after the revisions that were written while a member
- * computed it, so the log is read until one of a later revision. It ends where the log is unreadable.
+ * Collects the recorded hashes for revisions `from` through `to`. A hash can appear in the log well after its own
+ * revision, so reading continues until a hash beyond `to` is found. Reading stops early if the log is unreadable.
  */
 export async function collectProofs(
   into: ProofCollection,
@@ -76,9 +75,8 @@ export async function collectProofs(
 }
 
 /**
- * Compares hashes of members with those of a backend.
- * @param options.countMax how many are compared at most; by default all. Each takes a pass over the backend, or two.
- * `onProgress`: how many of all were compared.
+ * Checks a backend against recorded hashes. Each comparison scans the backend once or twice.
+ * @param options.countMax the maximum number of hashes to compare. By default, all are compared.
  */
 export async function compareProofs(
   backend: EtcdBackend,
@@ -98,7 +96,9 @@ export async function compareProofs(
     .filter((proof) => !isComparable(proof))
     .map(({ revision, compactRevision }) => ({
       revision,
-      why: `it was told when the store was compacted at ${compactRevision}, and the backup was at ${backend.compactRevision}`,
+      why:
+        `the hash has compact revision ${compactRevision}, ` +
+        `but the backup was compacted at ${backend.compactRevision}`,
     }));
   const chosen = spreadOf(proofs.filter(isComparable), options.countMax ?? proofs.length);
   for (const [index, proof] of chosen.entries()) {
@@ -116,7 +116,7 @@ export async function compareProofs(
   return { agreeing, newestAgreeing, disagreeing, notComparable, leftOut };
 }
 
-/** Chooses evenly from the oldest to the newest, always with the newest, because a hash covers everything before it. */
+/** Picks evenly spaced hashes. The newest hash is always included because it covers all earlier revisions. */
 function spreadOf(proofs: readonly Proof[], countMax: number): readonly Proof[] {
   if (proofs.length <= countMax) return proofs;
   return Array.from(
@@ -125,7 +125,7 @@ function spreadOf(proofs: readonly Proof[], countMax: number): readonly Proof[] 
   ).filter((proof) => proof !== undefined);
 }
 
-/** A disagreement as a sentence for people. */
+/** Formats a hash mismatch as a human-readable message. */
 export function disagreementText({ proof, hash, knownDefects }: Disagreement): string {
   const known = knownDefects.length === 0 ? '' : ` (known defects: ${knownDefects.join('; ')})`;
   return (

@@ -3,9 +3,9 @@ import type { RestoreOptions } from './restore-options.ts';
 import type { SkippedFull } from './restore-plan.ts';
 import type { ProofReport } from './restore-proofs.ts';
 
-/** What was restored, as JSON. Revisions and ids are text. */
+/** A JSON-serializable summary of a restore. Revisions and IDs are strings. */
 export interface RestoreReport {
-  /** `splice`: changes were written into the file of the full backup; `replay`: an etcd has made them again. */
+  /** `splice` writes the changes directly into the database file. `replay` applies them through a temporary etcd. */
   readonly method: 'splice' | 'replay';
   readonly place: string;
   readonly archiveId: string;
@@ -17,18 +17,18 @@ export interface RestoreReport {
   readonly passedOver: readonly SkippedFull[];
   readonly proofs: ProofReport;
   readonly events: number;
-  /** The last one whose changes are in it. */
+  /** The last revision included in the restored data. */
   readonly revision: string;
-  /** When it was archived; `null` if that is not known. */
+  /** When the revision was archived, or `null` if unknown. */
   readonly atMs: number | null;
-  /** The revision that the restored etcd will report: `revision`, or what it was raised to. */
+  /** The revision that the restored etcd will report. Equals `revision` unless the revision was bumped. */
   readonly headRevision: string;
   readonly sizeBytes: number;
-  /** Leases whose time to live is not in the archive; hex. */
+  /** The hex IDs of the leases whose TTL is not recorded in the archive. */
   readonly unknownLeases: readonly string[];
 }
 
-/** What a method of restoring has made from a full backup and the log. */
+/** The raw result of a splice or replay, from which the report is built. */
 export interface Made extends Pick<RestoreReport, 'method' | 'segments' | 'proofs' | 'events' | 'sizeBytes'> {
   readonly fullRevision: bigint;
   readonly skipped: readonly SkippedFull[];
@@ -40,24 +40,24 @@ export interface Made extends Pick<RestoreReport, 'method' | 'segments' | 'proof
 export function reportOf(
   { archive, plan }: RestoreOptions,
   { name, document }: Full,
-  made: Made,
+  outcome: Made,
 ): RestoreReport {
   const { epoch, clusterId } = plan.ancestry.epoch.document;
   return {
-    method: made.method,
+    method: outcome.method,
     place: archive.store.place,
     archiveId: archive.id,
     epoch,
     clusterId,
-    full: { epoch: document.epoch, name, revision: String(made.fullRevision) },
-    segments: made.segments,
-    passedOver: made.skipped,
-    proofs: made.proofs,
-    events: made.events,
-    revision: String(made.revision),
+    full: { epoch: document.epoch, name, revision: String(outcome.fullRevision) },
+    segments: outcome.segments,
+    passedOver: outcome.skipped,
+    proofs: outcome.proofs,
+    events: outcome.events,
+    revision: String(outcome.revision),
     atMs: plan.atMs,
-    headRevision: String(made.headRevision),
-    sizeBytes: made.sizeBytes,
-    unknownLeases: made.unknownLeases.map((id) => BigInt.asUintN(64, id).toString(16)),
+    headRevision: String(outcome.headRevision),
+    sizeBytes: outcome.sizeBytes,
+    unknownLeases: outcome.unknownLeases.map((id) => BigInt.asUintN(64, id).toString(16)),
   };
 }

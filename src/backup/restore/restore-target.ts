@@ -4,13 +4,14 @@ import { RestoreError } from './restore-error.ts';
 export type RestoreTarget =
   | { readonly kind: 'head' }
   | { readonly kind: 'revision'; readonly revision: bigint }
-  /** The last revision that was archived by then, by the archivers' clocks. */
+  /** Selects the last revision that was archived at or before `atMs`, according to the archiver's clock. */
   | { readonly kind: 'time'; readonly atMs: number };
 
-const TARGETS = 'head (or latest), a revision (a number), or a time with its zone, as 2026-03-01T09:30:00Z';
+const TARGETS =
+  'head (or latest), a revision number, or a time with a time zone, such as 2026-03-01T09:30:00Z';
 const REVISION_MAX = 2n ** 63n - 1n;
 
-/** Reads what a person typed. Throws a {@link RestoreError} `bad-target`. */
+/** Parses a user-supplied restore target. Throws {@link RestoreError} (`bad-target`) if the text is invalid. */
 export function parseTarget(text: string): RestoreTarget {
   if (/^(head|latest)$/i.test(text)) return { kind: 'head' };
   if (/^\d{1,19}$/.test(text) && BigInt(text) >= 1n && BigInt(text) <= REVISION_MAX) {
@@ -21,27 +22,24 @@ export function parseTarget(text: string): RestoreTarget {
   const [, date = '', clock = '', zone] = time ?? [];
   const isDay = date !== '' && dayOf(Date.parse(`${date}T00:00:00Z`)) === date;
   if (time !== null && zone === undefined) {
-    throw new RestoreError('bad-target', `${JSON.stringify(text)} does not say in which time zone it is`, {
-      hint: `Add Z for UTC, or an offset: ${date}T${clock}Z.`,
+    throw new RestoreError('bad-target', `${JSON.stringify(text)} has no time zone`, {
+      hint: `Add an offset, or Z for UTC: ${date}T${clock}Z.`,
     });
   }
   const atMs = isDay ? Date.parse(`${date}T${clock}${offsetOf(zone ?? '')}`) : Number.NaN;
   if (Number.isFinite(atMs)) return { kind: 'time', atMs };
-  throw new RestoreError('bad-target', `${JSON.stringify(text)} is nothing to restore to`, {
-    hint: `Give ${TARGETS}.`,
+  throw new RestoreError('bad-target', `${JSON.stringify(text)} is not a valid restore target`, {
+    hint: `Specify ${TARGETS}.`,
   });
 }
 
-/**
- * A time in the form that {@link parseTarget} reads, to the millisecond, because the next revision may follow that
- * soon.
- */
+/** Formats a time for {@link parseTarget}. Milliseconds are included because revisions can be 1 ms apart. */
 export const timeText = (ms: number): string => new Date(ms).toISOString();
 
-/** A zone in the form of ISO 8601. The command `date` prints +0000, and UTC. */
+/** Normalizes a time zone to ISO 8601. Also accepts `+0000` and `UTC`, which the `date` command prints. */
 function offsetOf(zone: string): string {
   return /^(z|utc)$/i.test(zone) ? 'Z' : zone.replace(/^([+-]\d\d):?/, '$1:');
 }
 
-/** Empty for a time that does not exist, as on February 30. */
+/** Returns the date part of a timestamp, or an empty string if the timestamp is invalid. */
 const dayOf = (ms: number): string => (Number.isFinite(ms) ? timeText(ms).slice(0, 10) : '');

@@ -9,14 +9,14 @@ import type { RestoreReport } from './restore-report.ts';
 import { restoreBySplice } from './splice-restore.ts';
 
 export interface SnapshotOptions extends RestoreOptions {
-  /** `auto`: by a splice, and by a replay if the layout of all backends is unknown. */
+  /** `auto` tries `splice` first and falls back to `replay` if the backend schema is unknown. */
   readonly method: 'auto' | 'splice' | 'replay';
   readonly host: EtcdHost;
   /** Called only if a replay is needed. */
   readonly findPrograms: () => Promise<EtcdPrograms>;
 }
 
-/** Makes a snapshot of what the archive has of a revision. */
+/** Builds an etcd snapshot of the planned revision from the archive. */
 export async function restoreSnapshot(options: SnapshotOptions): Promise<RestoredSnapshot> {
   const { method, plan, raiseBy } = options;
   if (method !== 'replay') {
@@ -28,25 +28,25 @@ export async function restoreSnapshot(options: SnapshotOptions): Promise<Restore
     }
   }
   if (raiseBy !== undefined) {
-    throw new RestoreError('bad-target', 'what is replayed cannot be raised', {
-      hint: 'Restore it without --raise-by, and let `etcdutl snapshot restore --bump-revision --mark-compacted` do it.',
+    throw new RestoreError('bad-target', 'the replay method cannot raise the revision', {
+      hint: 'Restore without --raise-by, then run `etcdutl snapshot restore --bump-revision --mark-compacted`.',
     });
   }
   const programs = await options.findPrograms();
   return await restoreByReplay({ ...options, programs, plan: onlyReadableBy(programs.restore, plan) });
 }
 
-/** Makes a member's data directory of what the archive has of a revision. */
+/** Restores the planned revision from the archive into a new etcd data directory. */
 export async function restoreDataDirectory(
   options: SnapshotOptions,
   program: RestoreProgram,
-  made: NewDataDirectory,
+  target: NewDataDirectory,
 ): Promise<RestoreReport> {
   const { host, signal } = options;
   const { file, report } = await restoreSnapshot(options);
   try {
     await file.close();
-    await makeDataDirectory(program, file.path, made, { processes: host.processes, signal });
+    await makeDataDirectory(program, file.path, target, { processes: host.processes, signal });
     return report;
   } finally {
     await file.remove();

@@ -23,13 +23,13 @@ import { reportOf } from './restore-report.ts';
 import type { WorkFile } from './work-directory.ts';
 
 /**
- * Makes a snapshot by writing the changes of the log into a full backup, and compares it with the hashes that members
- * reported. If a full backup is damaged, or its result disproved, the one before it is used. Not a byte of a full
- * backup is used before the hash of all of it was checked.
+ * Builds a snapshot by writing the logged changes into a copy of a full backup, and checks the result against the
+ * recorded hashes. Falls back to the previous full backup if a backup is damaged or a hash does not match. Each
+ * backup's checksum is verified before any of its data is used.
  *
- * Rejects with a {@link RestoreError}: `unreachable` if no full backup, or not all of the log, can be used; `disproved`
- * if the result is not what the cluster had. Rejects with a {@link BackendError} `schema-unknown` if only an etcd may
- * be able to read the full backups. Its files are removed then.
+ * Rejects with a {@link RestoreError}: `unreachable` if no full backup is usable or the log is unreadable, or
+ * `disproved` on a hash mismatch. Rejects with {@link BackendError} (`schema-unknown`) if the backend schema is
+ * unsupported. Temporary files are deleted on failure.
  */
 export async function restoreBySplice(options: RestoreOptions): Promise<RestoredSnapshot> {
   const { plan, acceptsMismatch = false } = options;
@@ -63,12 +63,12 @@ export async function restoreBySplice(options: RestoreOptions): Promise<Restored
   throw noUsableFull(plan, skipped);
 }
 
-/** Whether an error means that a full backup cannot be used, so that an older one may be. */
+/** Whether the error is specific to one full backup, so that an older backup is worth trying. */
 export function isUnusableFull(error: unknown): error is ArchiveError | BackendError | BoltError {
   return error instanceof ArchiveError || error instanceof BackendError || error instanceof BoltError;
 }
 
-/** Uses one full backup, whatever the comparison of hashes says. */
+/** Restores from one full backup. Hash mismatches are reported in the result rather than thrown. */
 async function restoreFrom(
   full: Full,
   options: RestoreOptions,
@@ -102,7 +102,7 @@ async function restoreFrom(
   }
 }
 
-/** Reports what is written. The result is about as large as the full backup, or larger by an unknown amount. */
+/** Wraps `file` to report write progress. The backup's size serves as the total until the file outgrows it. */
 function withProgress(
   file: WorkFile,
   { document }: Full,
@@ -140,7 +140,7 @@ async function compareHashes(
   const from = earliest > compactRevision ? earliest : compactRevision + 1n;
   await collectProofs(proofs, archive, ancestry, { from, to: full.revision, signal });
   await collectProofs(proofs, archive, ancestry, { from: revision, to: revision, signal });
-  // Members reported their hashes before the revision was raised, so its marks do not count.
+  // Ignore any revision bump, because the members computed their hashes without it.
   const result = { ...(await openBackend(databaseIn(file))), revision, compactRevision };
   return await compareProofs(result, proofs.within(compactRevision + 1n, revision), {
     countMax: proofsMax,
@@ -152,13 +152,13 @@ async function compareHashes(
 function disprovedError({ revision }: RestorePlan, full: Full, proofs: ProofReport): RestoreError {
   const [first] = proofs.disagreeing;
   const what = first === undefined ? '' : disagreementText(first);
-  const sound =
+  const advice =
     proofs.newestAgreeing === null
-      ? 'No earlier hash of this full agrees either.'
-      : `Up to revision ${proofs.newestAgreeing} it is proven: restore to that.`;
+      ? 'No earlier hash matches this full backup either.'
+      : `Restore to revision ${proofs.newestAgreeing}, the latest verified revision.`;
   return new RestoreError(
     'disproved',
-    `revision ${revision}, made of full ${full.name}, is not what the cluster had: ${what}`,
-    { hint: `${sound} To take it as it is, say --accept-mismatch.` },
+    `revision ${revision}, restored from full backup ${full.name}, does not match the original cluster: ${what}`,
+    { hint: `${advice} To use the result anyway, pass --accept-mismatch.` },
   );
 }

@@ -3,9 +3,9 @@ import type { Clock } from '../../base/ports.ts';
 import { type ArchiveStore, ArchiveStoreError, throwIfAborted } from './store-port.ts';
 
 /**
- * The same store with a time limit: `head`, `remove` and each step of `read` and `list` reject with `unavailable` after
- * `callMsMax`, even if the store ignores its signal, as a mount that hangs. `put` has no limit, since that depends on
- * the content.
+ * Wraps a store so that `head`, `remove` and each step of `read` and `list` reject with `unavailable` after
+ * `callMsMax`. The timeout applies even if the store ignores its abort signal, as a hung mount does. `put` has no
+ * timeout because its duration depends on the content.
  */
 export function boundedStore(store: ArchiveStore, clock: Clock, callMsMax: number): ArchiveStore {
   const limited = async <T>(signal: AbortSignal, work: (within: AbortSignal) => Promise<T>): Promise<T> => {
@@ -13,9 +13,9 @@ export function boundedStore(store: ArchiveStore, clock: Clock, callMsMax: numbe
     try {
       return await orAborted(deadline.signal, work(deadline.signal));
     } catch (error) {
-      // Also if the store itself has reported that its signal aborted.
+      // Report a timeout even if the underlying store rejected with an abort error.
       if (deadline.passed) {
-        throw new ArchiveStoreError('unavailable', `${store.place} has not answered within ${callMsMax} ms`);
+        throw new ArchiveStoreError('unavailable', `${store.place} did not respond within ${callMsMax} ms`);
       }
       throwIfAborted(signal);
       throw error;
@@ -40,7 +40,7 @@ export function boundedStore(store: ArchiveStore, clock: Clock, callMsMax: numbe
       }
     } finally {
       stop.abort();
-      // After a step that hangs, this would hang too.
+      // Skip `return()` while a step is still pending, because the call would hang too.
       if (isIdle) await steps.return?.();
     }
   };

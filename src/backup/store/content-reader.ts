@@ -1,6 +1,6 @@
 import { type ObjectContent, partsOf } from './store-port.ts';
 
-/** Reads a content in pieces of any size, independent of the parts of its stream. */
+/** Reads a stream in chunks of any requested size, regardless of the stream's own chunk boundaries. */
 export class ContentReader {
   readonly #parts: AsyncGenerator<Uint8Array, void, undefined>;
   #rest: Uint8Array = new Uint8Array();
@@ -9,7 +9,7 @@ export class ContentReader {
     this.#parts = partsOf(content);
   }
 
-  /** The next bytes: fewer than wanted only at the end. */
+  /** Reads the next `bytesMax` bytes. Returns fewer bytes only at the end of the stream. */
   async read(bytesMax: number): Promise<Uint8Array> {
     const parts: Uint8Array[] = [];
     for (let left = bytesMax; left > 0; ) {
@@ -21,7 +21,7 @@ export class ContentReader {
     return parts.length === 1 && parts[0] !== undefined ? parts[0] : Buffer.concat(parts);
   }
 
-  /** Copies the next bytes to the beginning of `target`, and returns their number: fewer than fit only at the end. */
+  /** Fills `target` and returns the number of bytes read. Short reads occur only at the end of the stream. */
   async readInto(target: Uint8Array): Promise<number> {
     let filled = 0;
     while (filled < target.byteLength) {
@@ -33,7 +33,7 @@ export class ContentReader {
     return filled;
   }
 
-  /** The rest in frames of one size. The last is shorter, and empty only if it is the first. */
+  /** Yields the remaining bytes in fixed-size frames, of which the last may be short. Always yields at least once. */
   async *frames(frameBytes: number) {
     let bytes = await this.read(frameBytes);
     for (let number = 0; ; number += 1) {
@@ -45,12 +45,12 @@ export class ContentReader {
     }
   }
 
-  /** Ends the content, also if there is more. Safe to repeat. */
+  /** Closes the stream and discards any unread data. Safe to call more than once. */
   async close(): Promise<void> {
     await this.#parts.return();
   }
 
-  /** At most so many bytes; `null` at the end. */
+  /** Returns up to `bytesMax` bytes, or `null` at the end of the stream. */
   async #next(bytesMax: number): Promise<Uint8Array | null> {
     while (this.#rest.byteLength === 0) {
       const { done, value } = await this.#parts.next();

@@ -16,13 +16,13 @@ import {
 } from './sealing.ts';
 import { type ArchiveStore, ArchiveStoreError, assertWithin, type ReadOptions } from './store-port.ts';
 
-/** What ranges were read from is kept, since the next range is probably near: 16 MiB at most. */
+/** Up to 16 MiB of decrypted frames are cached, because successive range reads tend to be close together. */
 const FRAMES_KEPT = 16;
 const OBJECTS_KEPT = 64;
 
 interface SealedObject {
   readonly seal: Seal;
-  /** Of the content. */
+  /** The plaintext size. */
   readonly sizeBytes: number;
 }
 
@@ -42,7 +42,7 @@ export class SealedReader {
     return range === undefined ? this.#readAll(name, signal) : this.#readRange(name, range, signal);
   }
 
-  /** `null` if there is none. */
+  /** Returns `null` if the object does not exist. */
   async open(name: string, signal: AbortSignal): Promise<SealedObject | null> {
     const stored = await this.#store.head(name, signal);
     if (stored === null) return null;
@@ -51,17 +51,17 @@ export class SealedReader {
     const seal = openSeal(this.#key, name, header, this.#describe(name));
     const sizeBytes =
       seal.shape === 'whole' ? plainSizeOf(sealedBytes) : await this.#grownSize(name, sealedBytes, signal);
-    if (sizeBytes === null) throw this.#corrupt(name, `no object has ${sealedBytes} bytes`);
+    if (sizeBytes === null) throw this.#corrupt(name, `${sealedBytes} bytes is not a valid encrypted size`);
     return { seal, sizeBytes };
   }
 
-  /** Must be called when the object changes. */
+  /** Evicts an object from the cache. Must be called whenever the object changes. */
   forget(name: string): void {
     this.#objects.delete(name);
     for (const frame of this.#frames.keys()) if (frame.startsWith(`${name}#`)) this.#frames.delete(frame);
   }
 
-  /** Computed from the marks of the last frame. If that was torn, the marks of all frames are read. */
+  /** Computes an appendable object's plaintext size from its last frame. Scans all frames if the last is torn. */
   async #grownSize(name: string, sealedBytes: number, signal: AbortSignal): Promise<number> {
     const markAt = async (offset: number): Promise<FrameMark | null> =>
       offset < SEAL_HEADER_BYTES || offset + MARK_BYTES > sealedBytes
@@ -106,7 +106,7 @@ export class SealedReader {
     signal: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
     const object = this.#objects.get(name) ?? (await this.open(name, signal));
-    if (object === null) throw new ArchiveStoreError('not-found', `${this.#describe(name)} is not there`);
+    if (object === null) throw new ArchiveStoreError('not-found', `${this.#describe(name)} does not exist`);
     assertWithin(name, range, object.sizeBytes);
     const end = range.offset + range.length;
     if (object.seal.shape === 'growing') {
@@ -124,7 +124,7 @@ export class SealedReader {
     }
   }
 
-  /** The content of one frame of an object that was stored whole. */
+  /** Returns the plaintext of one frame of a non-appendable object. */
   async #frame(name: string, object: SealedObject, number: number, signal: AbortSignal) {
     const kept = this.#frames.get(`${name}#${number}`);
     if (kept !== undefined) return kept;
@@ -158,11 +158,11 @@ export class SealedReader {
   }
 
   #altered(name: string, number: number): ArchiveError {
-    return this.#corrupt(name, `its frame ${number} is not what was stored there under this name`);
+    return this.#corrupt(name, `frame ${number} failed authentication (it was modified or moved)`);
   }
 }
 
-/** `plain` is `null` if the frame is not authentic. */
+/** `plain` is `null` if the frame failed authentication. */
 interface OpenedFrame {
   readonly number: number;
   readonly plain: Uint8Array | null;
@@ -174,7 +174,7 @@ async function* openWhole(seal: Seal, sealed: ContentReader): AsyncGenerator<Ope
   }
 }
 
-/** Ends before a frame that was torn, as by a crash. */
+/** Decrypts an appendable object. Stops before a torn final frame, which a crash can leave behind. */
 async function* openGrown(seal: Seal, sealed: ContentReader): AsyncGenerator<OpenedFrame> {
   for (let number = 0; ; number += 1) {
     const begin = await sealed.read(MARK_BYTES);
@@ -182,7 +182,7 @@ async function* openGrown(seal: Seal, sealed: ContentReader): AsyncGenerator<Ope
     const restBytes = (mark?.lengthBytes ?? 0) + SEAL_TAG_BYTES + MARK_BYTES;
     const rest = mark === null ? new Uint8Array() : await sealed.read(restBytes);
     const isTorn = begin.byteLength < MARK_BYTES || (mark !== null && rest.byteLength < restBytes);
-    // The first frame was stored together with the header. Without it nothing proves that this object grows.
+    // The first frame must be intact, because it is written together with the header and authenticates the header.
     if (isTorn && number > 0) return;
     const end = decodeMark(rest.subarray(restBytes - MARK_BYTES));
     const isMarked = mark?.number === number && end !== null && isSame(mark, end);

@@ -4,10 +4,10 @@ import { type ArchiveKey, createSeal, encodeMark, SEAL_FRAME_BYTES, type Seal } 
 import { type ArchiveStore, ArchiveStoreError, type ObjectContent } from './store-port.ts';
 
 /**
- * A store that encrypts objects and keeps them in another, which learns their names, sizes and times. All sizes here
- * are those of the content. Reading rejects with an `ArchiveError` unless the bytes were stored under this name with
- * this key: `corrupt` if they were altered, cut off or moved, `wrong-key` or `not-encrypted` for another key or none.
- * Only an object that grows may be shorter than what was appended: after a crash it ends before the torn frame.
+ * Wraps a store to encrypt its objects. Object names, sizes and timestamps remain visible to the underlying store. The
+ * wrapper reports plaintext sizes. Reads reject with an `ArchiveError`: `corrupt` if the object was modified, truncated
+ * or renamed, `wrong-key` if it uses another key, or `not-encrypted` if it is plaintext. Truncation is tolerated only
+ * for appendable objects, whose last frame can be torn by a crash.
  */
 export function sealedStore(store: ArchiveStore, key: ArchiveKey): ArchiveStore {
   const { growing } = store;
@@ -19,7 +19,7 @@ export function sealedStore(store: ArchiveStore, key: ArchiveKey): ArchiveStore 
       const sealed = sealWhole(createSeal(key, name, 'whole'), content, (bytes) => {
         sizeBytes += bytes;
       });
-      // Some stores can put bytes under a condition, and streams not.
+      // Do not turn a buffer into a stream, because some stores support conditional puts only for buffers.
       const isStream = !(content instanceof Uint8Array);
       const given = isStream ? sealed : await new ContentReader(sealed).read(Number.POSITIVE_INFINITY);
       await store.put(name, given, options).finally(() => reader.forget(name));
@@ -51,7 +51,7 @@ export function sealedStore(store: ArchiveStore, key: ArchiveKey): ArchiveStore 
   };
 }
 
-/** An object as it is stored: its header, then a frame for each MiB of its content. */
+/** Yields the header, followed by one encrypted frame per MiB of content. */
 async function* sealWhole(
   seal: Seal,
   content: ObjectContent,
@@ -69,7 +69,7 @@ async function* sealWhole(
   }
 }
 
-/** Encodes what is appended to an object that grows: a frame for each MiB, at least one. */
+/** Returns a function that encrypts appended data. Each call produces one frame per MiB, and at least one frame. */
 function createFrameEncoder(seal: Seal): (bytes: Uint8Array) => Buffer {
   let number = 0;
   return (bytes) => {

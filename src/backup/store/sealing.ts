@@ -10,16 +10,16 @@ import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
 
 /**
- * How the objects of an archive are encrypted ("sealed"): AES-256-GCM in frames. Numbers are little-endian.
+ * Archive objects are encrypted ("sealed") in frames with AES-256-GCM. Integers are little-endian.
  *
- *     header      magic 16 bytes · shape u8 · 0 7 bytes · key's id 8 bytes · salt 32 bytes
- *     whole:      (up to 1 MiB encrypted · tag 16 bytes)*           each but the last is of 1 MiB
- *     growing:    (mark · up to 1 MiB encrypted · tag 16 bytes · mark)*   a mark is the length u32 · the number u32
+ *     header      magic 16 bytes · shape u8 · 0 7 bytes · key ID 8 bytes · salt 32 bytes
+ *     whole:      (up to 1 MiB encrypted · tag 16 bytes)*                 only the last frame may be short
+ *     growing:    (mark · up to 1 MiB encrypted · tag 16 bytes · mark)*   mark = length u32 · frame number u32
  *
- * Every object has a key of its own, derived from the archive's key and the salt. The nonce is 8 bytes that are derived
- * with that key, and the frame's number; so none is used twice. The tag also covers the header, the object's name, and
- * whether the frame is the last of a whole object. So no frame can be altered, left out, moved, or read under another
- * name. The end of an object that grows is not marked: the hashes of the log show where it ends.
+ * Each object's key and 8-byte nonce prefix are derived from the archive key and the salt. The nonce is the prefix plus
+ * the frame number, so no nonce is reused. The tag also covers the header, the object name and a last-frame flag.
+ * Modified, dropped or reordered frames and renamed objects therefore fail authentication. Appendable ("growing")
+ * objects never set the last-frame flag and rely on the log's hash chain to detect truncation.
  */
 const MAGIC = Buffer.from('etcd-mesos seal1', 'latin1');
 const SHAPE_AT = 16;
@@ -37,14 +37,14 @@ const KEY_ID_BYTES = 8;
 const NONCE_PREFIX_BYTES = 8;
 const CIPHER = 'aes-256-gcm';
 
-/** The key of an archive. Printing it reveals nothing secret. */
+/** An archive's encryption key. Logging this object does not reveal the secret. */
 export interface ArchiveKey {
-  /** 16 hex digits that identify the key and reveal nothing of it. */
+  /** A 16-digit hex fingerprint of the key, which is safe to display. */
   readonly id: string;
   readonly secret: KeyObject;
 }
 
-/** @param text 64 hex digits, as `openssl rand -hex 32` prints them; for anything else the result is `null` */
+/** Parses a key of 64 hex digits, as printed by `openssl rand -hex 32`. Returns `null` for any other input. */
 export function archiveKeyOf(text: string): ArchiveKey | null {
   if (!/^[0-9a-f]{64}$/i.test(text)) return null;
   const secret = createSecretKey(Buffer.from(text, 'hex'));
@@ -56,13 +56,13 @@ export function archiveKeyOf(text: string): ArchiveKey | null {
 export interface Seal {
   readonly header: Buffer;
   readonly shape: SealShape;
-  /** The encrypted frame with its tag. Each number may be used once. */
+  /** Encrypts a frame and appends its tag. A frame number must never be reused. */
   seal(number: number, plain: Uint8Array, isLast: boolean): Buffer;
-  /** `null` if this is not the authentic frame of this number and object. */
+  /** Decrypts a frame. Returns `null` if authentication fails. */
   open(number: number, sealed: Uint8Array, isLast: boolean): Buffer | null;
 }
 
-/** For a new object, with a random salt. */
+/** Creates the cipher for a new object, using a random salt. */
 export function createSeal(key: ArchiveKey, name: string, shape: SealShape): Seal {
   const header = Buffer.alloc(SEAL_HEADER_BYTES);
   MAGIC.copy(header);
@@ -73,9 +73,9 @@ export function createSeal(key: ArchiveKey, name: string, shape: SealShape): Sea
 }
 
 /**
- * For an object that begins with this header.
- * @param where the object is, for people
- * @throws {@link ArchiveError} `not-encrypted`, `wrong-key`, `corrupt`, or `unsupported` if a newer release may know it
+ * Creates the cipher for an existing object from the object's header.
+ * @param where the object location to use in error messages
+ * @throws {@link ArchiveError} `not-encrypted`, `wrong-key`, `corrupt` or `unsupported`
  */
 export function openSeal(key: ArchiveKey, name: string, header: Uint8Array, where: string): Seal {
   const keyId = keyIdIn(header);
@@ -83,25 +83,25 @@ export function openSeal(key: ArchiveKey, name: string, header: Uint8Array, wher
     if (header.byteLength < SEAL_HEADER_BYTES && startsWithMagic(header)) {
       throw new ArchiveError('corrupt', `${where} ends after ${header.byteLength} bytes`);
     }
-    throw new ArchiveError('not-encrypted', `${where} is not encrypted, and key ${key.id} was given`, {
-      hint: 'Give no key, or name the archive that the key is of: an archive is encrypted from the start or never.',
+    throw new ArchiveError('not-encrypted', `${where} is not encrypted, but key ${key.id} was given`, {
+      hint: 'Omit the key, or specify the archive that the key belongs to. An existing archive cannot be encrypted.',
     });
   }
   if (keyId !== key.id) {
-    throw new ArchiveError('wrong-key', `${where} is encrypted with key ${keyId}, given was key ${key.id}`, {
-      hint: 'Name the file of the key that it was encrypted with.',
+    throw new ArchiveError('wrong-key', `${where} is encrypted with key ${keyId}, not with key ${key.id}`, {
+      hint: 'Specify the key file that the archive was encrypted with.',
     });
   }
   const bytes = Buffer.from(header);
   for (const shape of ['whole', 'growing'] as const) {
     if (bytes.readUInt8(SHAPE_AT) === SHAPES[shape]) return sealOf(key, name, bytes, shape);
   }
-  throw new ArchiveError('unsupported', `${where} is encrypted in a way that is not known`, {
-    hint: 'Use the release of etcd-mesos that wrote it, or a newer one.',
+  throw new ArchiveError('unsupported', `${where} uses an unknown encryption format`, {
+    hint: 'Use the etcd-mesos release that wrote the archive, or a newer release.',
   });
 }
 
-/** The id of the key that an object was encrypted with, from its first bytes; `null` if it is not encrypted. */
+/** Reads the key ID from an object's header. Returns `null` if the object is not encrypted. */
 export function keyIdIn(beginning: Uint8Array): string | null {
   if (beginning.byteLength < SEAL_HEADER_BYTES || !startsWithMagic(beginning)) return null;
   return Buffer.from(beginning).toString('hex', KEY_ID_AT, KEY_ID_AT + KEY_ID_BYTES);
@@ -110,15 +110,15 @@ export function keyIdIn(beginning: Uint8Array): string | null {
 const startsWithMagic = (bytes: Uint8Array): boolean => MAGIC.equals(bytes.subarray(0, MAGIC.byteLength));
 
 function sealOf(key: ArchiveKey, name: string, header: Buffer, shape: SealShape): Seal {
-  const made = derived(
+  const keyMaterial = derived(
     key.secret,
     header.subarray(SALT_AT),
     'etcd-mesos archive object',
     KEY_BYTES + NONCE_PREFIX_BYTES,
   );
-  const [secret, prefix] = [made.subarray(0, KEY_BYTES), made.subarray(KEY_BYTES)];
+  const [secret, prefix] = [keyMaterial.subarray(0, KEY_BYTES), keyMaterial.subarray(KEY_BYTES)];
   const nonceOf = (number: number): Buffer => {
-    assert(number <= 0xffff_ffff, 'an object has fewer frames than numbers');
+    assert(number <= 0xffff_ffff, 'the frame number must fit in 32 bits');
     const counter = Buffer.alloc(4);
     counter.writeUInt32LE(number);
     return Buffer.concat([prefix, counter]);
@@ -152,7 +152,7 @@ function derived(secret: KeyObject, salt: Uint8Array, purpose: string, bytes: nu
   return Buffer.from(hkdfSync('sha256', secret, salt, purpose, bytes));
 }
 
-/** The content's size of a whole object that has so many bytes; `null` if no object can have them. */
+/** Converts a non-appendable object's encrypted size to its plaintext size. Returns `null` for an invalid size. */
 export function plainSizeOf(sealedBytes: number): number | null {
   const framesBytes = sealedBytes - SEAL_HEADER_BYTES;
   const frames = Math.ceil(framesBytes / (SEAL_FRAME_BYTES + SEAL_TAG_BYTES));
@@ -161,19 +161,19 @@ export function plainSizeOf(sealedBytes: number): number | null {
   return isWhole ? plainBytes : null;
 }
 
-/** The offset of a frame in a whole object. */
+/** Returns the offset of a frame in a non-appendable object. */
 export function frameAt(number: number): number {
   return SEAL_HEADER_BYTES + number * (SEAL_FRAME_BYTES + SEAL_TAG_BYTES);
 }
 
-/** Written before and after each frame of an object that grows, so that its size is known without reading all of it. */
+/** A mark precedes and follows each appended frame, so that the object's size can be computed without a full scan. */
 export interface FrameMark {
-  /** Of the content. */
+  /** The plaintext length of the frame. */
   readonly lengthBytes: number;
   readonly number: number;
 }
 export const MARK_BYTES = 8;
-/** Bytes that a frame of an object that grows has beside its content. */
+/** The per-frame overhead in an appendable object. */
 export const GROWING_OVERHEAD_BYTES = SEAL_TAG_BYTES + 2 * MARK_BYTES;
 
 export function encodeMark({ lengthBytes, number }: FrameMark): Buffer {
@@ -183,7 +183,7 @@ export function encodeMark({ lengthBytes, number }: FrameMark): Buffer {
   return mark;
 }
 
-/** `null` if the bytes are no mark. */
+/** Returns `null` if the bytes are not a valid frame mark. */
 export function decodeMark(bytes: Uint8Array): FrameMark | null {
   if (bytes.byteLength !== MARK_BYTES) return null;
   const mark = Buffer.from(bytes.buffer, bytes.byteOffset, MARK_BYTES);

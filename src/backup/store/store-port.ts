@@ -2,29 +2,29 @@ import { assert } from '../../base/assert.ts';
 import { CodedError } from '../../base/errors.ts';
 
 /**
- * Stores the objects of an archive: bytes with a name, written once and never changed. It does not check their content:
- * readers do, by the hashes that every object contains.
+ * Stores an archive's named, write-once objects. The store does not validate content, because readers verify the hashes
+ * that are embedded in every object.
  *
- * Every method rejects with an {@link ArchiveStoreError}: `aborted` when its signal aborts. Calls may overlap.
+ * All methods may be called concurrently. They reject with an {@link ArchiveStoreError} (`aborted` if cancelled).
  */
 export interface ArchiveStore {
-  /** The directory or URL, for people; without credentials. */
+  /** The directory or URL to show in messages, without credentials. */
   readonly place: string;
   /**
-   * Stores an object, which is durable when this resolves and invisible until it is complete. After a rejection it may
-   * be there or not, as when an answer was lost; but never a part of it. Errors of `content` are passed on. With
-   * `ifAbsent` it rejects with `exists` if the name is taken; of two concurrent calls only one succeeds.
+   * Stores an object atomically and durably. After a rejection, the object may still have been stored (for example, if
+   * the response was lost), but never partially. Errors thrown by `content` are propagated. With `ifAbsent`, the call
+   * rejects with `exists` if the key exists, and only one of several concurrent calls succeeds.
    */
   put(key: string, content: ObjectContent, options: PutOptions): Promise<StoredObject>;
-  /** All bytes, or a range within the object. The first step rejects with `not-found` if there is no such object. */
+  /** Streams an object or a byte range. The first iteration rejects with `not-found` if the object does not exist. */
   read(key: string, options: ReadOptions): AsyncIterable<Uint8Array>;
   /** `null` if there is no such object. */
   head(key: string, signal: AbortSignal): Promise<StoredObject | null>;
   /** All objects whose key begins with `prefix` and is greater than `after`, sorted by the bytes of the key. */
   list(prefix: string, options: ListOptions): AsyncIterable<ListedObject>;
-  /** Safe to repeat. */
+  /** Safe to call more than once. */
   remove(key: string, signal: AbortSignal): Promise<void>;
-  /** Objects that can be appended to; `null` if the store has none, as S3. */
+  /** The API for appendable objects, or `null` if the store (such as S3) does not support appending. */
   readonly growing: GrowingObjects | null;
 }
 
@@ -49,65 +49,59 @@ export interface StoredObject extends ListedObject {
 }
 
 export interface GrowingObjects {
-  /** Creates an object with these bytes, durable when this resolves. Rejects with `exists` if the name is taken. */
+  /** Durably creates an object with the initial content `first`. Rejects with `exists` if the key is taken. */
   create(key: string, first: Uint8Array, signal: AbortSignal): Promise<GrowingObject>;
 }
 /**
- * An object that can be appended to. A reader sees at least all that is durable, perhaps more. After a crash the bytes
- * after that may be anything.
+ * An appendable object. Readers see all durable bytes and may also see bytes that are not yet durable. After a crash,
+ * the durable bytes may be followed by garbage.
  */
 export interface GrowingObject {
   /**
-   * Durable when it resolves. After a rejection nobody knows where the object ends, so every later call rejects too.
-   * One call at a time.
+   * Resolves once the bytes are durable. After a failure, the object's length is unknown, so all later calls also
+   * reject. Calls must not overlap.
    */
   append(bytes: Uint8Array): Promise<void>;
-  /** Safe to repeat. */
+  /** Safe to call more than once. */
   close(): Promise<void>;
 }
 
-/** Why a store did not do what was requested. */
 export class ArchiveStoreError extends CodedError<
-  /** There is no object of that name. */
   | 'not-found'
-  /** The name is taken. */
+  /** An object with this key already exists. */
   | 'exists'
   /** No space is left. */
   | 'full'
-  /** It denies access. */
+  /** The store denied access. */
   | 'denied'
-  /** It could not be reached, or failed: a retry may help. */
+  /** The store is unreachable or returned an error. A retry may succeed. */
   | 'unavailable'
-  /** It cannot store an archive, or does not exist. */
+  /** The location does not exist or cannot hold an archive. */
   | 'unsuitable'
   /** The caller has cancelled the call. */
   | 'aborted'
 > {}
 
-/** @throws {@link ArchiveStoreError} `aborted` */
+/** @throws {@link ArchiveStoreError} with code `aborted` if the signal has aborted */
 export function throwIfAborted(signal: AbortSignal): void {
-  if (signal.aborted) throw new ArchiveStoreError('aborted', 'the archive was not waited for');
+  if (signal.aborted) throw new ArchiveStoreError('aborted', 'the archive request was aborted');
 }
 
-/** Longest key of an object, in characters. */
 const KEY_CHARACTERS_MAX = 512;
 const KEY = /^[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*$/;
 
-/** Keys are made by our own code, so an invalid one is a bug. No valid key leads out of a directory. */
+/** Keys are generated internally, so an invalid key is a bug. The pattern also rules out path traversal. */
 export function assertKey(key: string): void {
-  assert(
-    key.length <= KEY_CHARACTERS_MAX && KEY.test(key),
-    `not a key of an archive: ${JSON.stringify(key)}`,
-  );
+  assert(key.length <= KEY_CHARACTERS_MAX && KEY.test(key), `invalid object key: ${JSON.stringify(key)}`);
 }
 
 /** @throws {@link ArchiveStoreError} `not-found` if the range ends beyond the object */
 export function assertWithin(key: string, range: ReadOptions['range'], sizeBytes: number): void {
   if (range === undefined) return;
-  assert(range.offset >= 0 && range.length >= 0, `a range of ${range.length} bytes at ${range.offset}`);
+  assert(range.offset >= 0 && range.length >= 0, `invalid range of ${range.length} bytes at ${range.offset}`);
   if (range.offset + range.length <= sizeBytes) return;
   const end = range.offset + range.length;
-  throw new ArchiveStoreError('not-found', `${key} has ${sizeBytes} bytes, ${end} were wanted`);
+  throw new ArchiveStoreError('not-found', `${key} has ${sizeBytes} bytes, but ${end} were requested`);
 }
 
 /** Reads a whole object. Rejects with `not-found`, or with `unsuitable` if it has more than `bytesMax` bytes. */
@@ -131,7 +125,7 @@ export async function readWhole(
   return Buffer.concat(parts, sizeBytes);
 }
 
-/** The content as a stream, also if it was given as bytes. */
+/** Returns the content as a stream, even if it was passed as a buffer. */
 export async function* partsOf(content: ObjectContent): AsyncGenerator<Uint8Array, void, undefined> {
   if (content instanceof Uint8Array) yield content;
   else yield* content;

@@ -2,16 +2,16 @@ import { type Batch, cameAtMs } from '../format/batch.ts';
 import type { Gap } from '../format/documents.ts';
 import type { LogItem } from '../log/log-reader.ts';
 
-/** Revisions without a gap. */
+/** A contiguous range of revisions. */
 export interface TalliedRun {
   from: bigint;
   to: bigint;
-  /** When they were archived, by the archivers' clocks. */
+  /** When the first and last revisions were archived, according to the archiver's clock. */
   fromMs: number;
   toMs: number;
 }
 
-/** Counts what a log contains. */
+/** Accumulates statistics about a log. */
 export class LogTally {
   readonly runs: TalliedRun[] = [];
   readonly gaps: Gap[] = [];
@@ -31,7 +31,7 @@ export class LogTally {
     if (gap === null) return;
     this.gaps.push(gap);
     this.#isAfterGap = true;
-    // A revision that lacks a part is in the log, and does not count.
+    // Exclude logged revisions that fall inside the gap, because they are incomplete.
     const last = this.runs.at(-1);
     if (last !== undefined && last.to >= BigInt(gap.from)) last.to = BigInt(gap.from) - 1n;
   }

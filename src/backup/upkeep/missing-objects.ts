@@ -10,11 +10,10 @@ import type { Archive } from '../log/archive.ts';
 import type { Problem } from './survey.ts';
 
 /**
- * Finds objects that are missing although later ones are there: the document of an epoch, without which the rest of it
- * is unusable, and segments in the middle of a log, which then ends before them. Lists every object. What retention
- * removes at the same time does not count as missing, since retention removes the oldest segments first and the
- * document last.
- * @param known numbers of epochs whose document was read or reconstructed.
+ * Lists the entire archive to find missing objects. A missing `epoch.json` makes its epoch unusable, and a missing
+ * segment cuts off the rest of the log. Concurrent pruning causes no false positives, because pruning deletes the
+ * oldest segments first and `epoch.json` last.
+ * @param known the numbers of the epochs whose `epoch.json` was read or reconstructed
  */
 export async function findMissing(
   archive: Archive,
@@ -28,20 +27,20 @@ export async function findMissing(
   let sequence = 0;
   for await (const { key } of store.list(EPOCHS_PREFIX, { signal })) {
     const [number, next] = [epochWithin(key), sequenceOf(key)];
-    // The data of a full backup does not count without its description.
+    // Skip backup data files, because only `full.json` shows that a full backup exists.
     if (number === null || (next === null && fullOf(key) === null && key !== epochKey(number))) continue;
     if (number !== epoch) {
       [epoch, sequence] = [number, 0];
       if (!known.has(epoch) && key !== epochKey(epoch) && !(await exists(epochKey(epoch)))) {
-        const problem = 'is not there, and nothing of this epoch can be restored without it';
+        const problem = 'is missing, so this epoch cannot be restored';
         problems.push({ object: epochKey(epoch), problem });
       }
     }
     if (next === null) continue;
     const missing = segmentKey(epoch, sequence + 1);
     if (sequence > 0 && next > sequence + 1 && (await exists(segmentKey(epoch, sequence)))) {
-      const which = next === sequence + 2 ? 'is' : `and all up to segment ${next - 1} are`;
-      const problem = `${which} not there: what segment ${next} and later ones have cannot be restored`;
+      const which = next === sequence + 2 ? 'is' : `and all segments up to ${next - 1} are`;
+      const problem = `${which} missing, so the log cannot be restored from segment ${next} onward`;
       problems.push({ object: missing, problem });
     }
     sequence = next;

@@ -4,58 +4,55 @@ import type { EpochDocument } from '../format/documents.ts';
 import { byRevision, type Full, revisionOf } from '../log/full.ts';
 import { branchesOf } from '../restore/ancestry.ts';
 
-/** What is kept of an archive. At least one full backup from which the log goes on to its end is always kept. */
+/** Regardless of the policy, at least one full backup that can restore the latest revision is always kept. */
 export interface RetentionPolicy {
-  /** How many of the newest full backups are kept however old they are, with all later changes; at least 1. */
+  /** The minimum number of recent full backups to keep, along with all later changes. Must be at least 1. */
   readonly keepFulls: number;
-  /** How far back every moment can be restored. */
+  /** How far back point-in-time restores must remain possible. */
   readonly keepMs: number;
 }
 
-/** What an epoch has. */
+/** The full backups and log coverage of one epoch. */
 export interface EpochHoldings {
   readonly document: EpochDocument;
   readonly fulls: readonly HeldFull[];
-  /** The log has every revision after this one; `null` if there is no log. */
+  /** The revision after which the log has no gaps, or `null` if the epoch has no log. */
   readonly base: bigint | null;
 }
 export interface HeldFull {
   readonly full: Full;
-  /** Whether its data is there, in the size that was stored. */
+  /** Whether the backup's data exists and has the expected size. */
   readonly isThere: boolean;
 }
 
 export interface Keeping {
   readonly fulls: ReadonlySet<Full>;
-  /** By epoch the first revision of the log that is kept; 0: all of it. Epochs that are not here are removed. */
+  /** Maps each epoch to the first log revision to keep (0 keeps the entire log). Unlisted epochs are deleted. */
   readonly logs: ReadonlyMap<number, bigint>;
-  /**
-   * One of `fulls` that the policy alone would not keep, for the way back from an upgrade of etcd. The log after it is
-   * not kept. `null` if none is needed.
-   */
+  /** An extra full backup that is kept for rolling back an etcd upgrade, or `null`. Its log is not kept. */
   readonly wayBack: Full | null;
 }
 
-/** The first revision that is kept of a log if its epoch stays only for a full backup. */
+/** A retention cutoff beyond all revisions. Used when an epoch must be kept but its log is not needed. */
 const AFTER_ALL = 2n ** 63n - 1n;
 
 /**
- * Decides what a policy keeps. Of the newest epoch and its ancestors these are: the newest full backups, those that are
- * young enough, and the one before them, which a restore to the oldest moment needs; and all logs after any of these.
- * Other epochs are kept as long as they are young enough.
+ * Applies a retention policy. In the latest epoch and its ancestors, the policy keeps the `keepFulls` newest full
+ * backups, all backups within the retention window, and the last backup before the window. The logs that follow these
+ * backups are kept too. Other epochs are kept until they fall outside the window.
  *
- * The newest full backup of an older minor version of etcd than the newest is always kept: after an upgrade there is no
- * other way back.
+ * The newest full backup from an older etcd minor version is always kept, because it is the only way to roll back an
+ * upgrade.
  *
- * `null`: everything is kept, because the newest epoch has no full backup from which its log goes on to its end.
- * @param epochs oldest first.
+ * Returns `null` (keep everything) if no full backup in the latest epoch can restore the latest revision.
+ * @param epochs all epochs, oldest first
  */
 export function whatToKeep(
   epochs: readonly EpochHoldings[],
   policy: RetentionPolicy,
   nowMs: number,
 ): Keeping | null {
-  assert(policy.keepFulls >= 1 && policy.keepMs >= 0, 'something is kept');
+  assert(policy.keepFulls >= 1 && policy.keepMs >= 0, 'invalid retention policy');
   const sinceMs = nowMs - policy.keepMs;
   const newest = epochs.at(-1);
   if (newest === undefined) return null;
@@ -69,7 +66,7 @@ export function whatToKeep(
     (full) => full.document.epoch === document.epoch && (base === null || revisionOf(full) >= base),
   );
   if (anchor === -1) return null;
-  // One from the future was taken while a clock was ahead, so its age follows from its neighbours.
+  // A timestamp in the future comes from a wrong clock, so that backup's age is inferred from its neighbours.
   const young = history.findIndex((full) => takenMs(full) > sinceMs && takenMs(full) <= nowMs);
   const before = (young === -1 ? history.length : young) - 1;
   const first = Math.max(0, Math.min(anchor, before, history.length - policy.keepFulls));
@@ -78,9 +75,9 @@ export function whatToKeep(
     for (const { full } of fulls) if (takenMs(full) > sinceMs && !history.includes(full)) kept.add(full);
   }
   const logs = logsToKeep(epochs, kept, sinceMs);
-  const wayBack = wayBackIn(history);
+  const wayBack = findRollbackBackup(history);
   if (wayBack === null || kept.has(wayBack)) return { fulls: kept, logs, wayBack: null };
-  // Without the epochs in between, nothing would connect it to the newest.
+  // Keep the intermediate epochs too, because they link the rollback backup to the latest epoch.
   const numbers = branches.map(({ epoch }) => epoch.document.epoch);
   for (const number of numbers.slice(numbers.indexOf(wayBack.document.epoch))) {
     if (!logs.has(number)) logs.set(number, AFTER_ALL);
@@ -88,7 +85,7 @@ export function whatToKeep(
   return { fulls: kept.add(wayBack), logs, wayBack };
 }
 
-function wayBackIn(history: readonly Full[]): Full | null {
+function findRollbackBackup(history: readonly Full[]): Full | null {
   const minorOf = ({ document }: Full): number => readEtcdVersion(document.etcdVersion)?.minor ?? 0;
   const newestMinor = Math.max(...history.map(minorOf));
   return history.findLast((full) => minorOf(full) < newestMinor) ?? null;
@@ -100,7 +97,7 @@ function logsToKeep(
   sinceMs: number,
 ): Map<number, bigint> {
   const logs = new Map<number, bigint>();
-  /** By epoch the lowest revision after which the log is needed. */
+  /** Maps each epoch to the revision from which its log is needed. */
   const starts = new Map<number, bigint>();
   epochs.forEach(({ document, fulls }, at) => {
     const { epoch, parent } = document;

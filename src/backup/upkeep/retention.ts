@@ -24,20 +24,20 @@ import {
   whatToKeep,
 } from './retention-policy.ts';
 
-/** What is removed, in this order. For people and as JSON. */
+/** The objects to delete. The plan is shown to the operator as text or JSON. */
 export interface RemovalPlan {
   /** Oldest first. */
   readonly fulls: readonly RemovedFull[];
-  /** Segments, from the oldest on. */
+  /** The ranges of log segments to delete, oldest first. */
   readonly logs: readonly RemovedSegments[];
   /** Epochs that are removed completely. */
   readonly epochs: readonly number[];
   /** The data of full backups that were never completed. */
   readonly leftovers: readonly string[];
   readonly fullsKept: number;
-  /** A full backup that is kept only for the way back from an upgrade of etcd; `null` if none is needed. */
+  /** The full backup that is kept only to allow rolling back an etcd upgrade, or `null` if none is needed. */
   readonly wayBack: string | null;
-  /** Why nothing but `leftovers` can be removed; `null` otherwise. */
+  /** If set, the reason why only `leftovers` can be deleted. */
   readonly held: string | null;
 }
 export interface RemovedFull {
@@ -53,12 +53,12 @@ export interface RemovedSegments {
   readonly last: number;
 }
 
-/** A full backup that is still being taken has data without a description, but never for this long. */
+/** Backup data is considered abandoned if it still has no `full.json` after this long. */
 const LEFTOVER_AGE_MS = 24 * 60 * 60 * 1000;
-/** At the end of a log that are always kept: the next writer of the log looks at them. */
+/** The newest segments are always kept, because the next writer reads them to find the end of the log. */
 const NEWEST_SEGMENTS_KEPT = SEGMENTS_LOOKED_BACK + 1;
 
-/** Finds out what a policy removes, by a few reads however large the archive is. Changes nothing. */
+/** Determines which objects the policy would delete. This function is read-only and does not scan entire logs. */
 export async function planRemovals(
   archive: Archive,
   policy: RetentionPolicy,
@@ -78,7 +78,7 @@ export async function planRemovals(
     const held =
       all.length === 0
         ? 'there is no full backup'
-        : 'the newest epoch has no full backup from which its log goes on to its end';
+        : 'the newest epoch has no full backup that can restore its latest revision';
     return { fulls: [], logs: [], epochs: [], leftovers, fullsKept: all.length, wayBack: null, held };
   }
   const removed = all.filter((full) => !keeping.fulls.has(full));
@@ -88,7 +88,7 @@ export async function planRemovals(
     if (segments !== null) logs.push({ epoch: epoch.document.epoch, ...segments });
   }
   return {
-    fulls: removed.toSorted((left, right) => takenMs(left) - takenMs(right)).map(shown),
+    fulls: removed.toSorted((left, right) => takenMs(left) - takenMs(right)).map(toRemovedFull),
     logs,
     epochs: epochs.map(({ document }) => document.epoch).filter((epoch) => !keeping.logs.has(epoch)),
     leftovers,
@@ -98,7 +98,7 @@ export async function planRemovals(
   };
 }
 
-function shown(full: Full): RemovedFull {
+function toRemovedFull(full: Full): RemovedFull {
   const { epoch, sizeBytes, finishedAtMs } = full.document;
   return { name: full.name, epoch, revision: String(revisionOf(full)), sizeBytes, finishedAtMs };
 }
@@ -132,7 +132,7 @@ async function leftoversOf(
     .map((name) => fullDataKey(number, name));
 }
 
-/** The segments before the one with the first revision that is kept; `null` if there are none, or it is uncertain. */
+/** Returns the segments that precede the first retained revision, or `null` if none can be safely deleted. */
 async function segmentsToRemove(
   archive: Archive,
   epoch: Epoch,
@@ -147,9 +147,9 @@ async function segmentsToRemove(
   if (from === undefined) return bounds;
   const holding = await segmentOf(archive, epoch, bounds, from, signal);
   const header = await headerOf(archive, epoch, holding, signal);
-  // An unreadable header may have misled the search.
+  // Delete nothing if an unreadable header may have made the binary search return the wrong segment.
   if (header === null || BigInt(header.firstRevision) > from) return null;
-  // An epoch that was forked from this one names the segment up to which this log is read.
+  // Keep the segments that child epochs reference as their fork points.
   const forks = epochs.flatMap(({ document: { parent } }) =>
     parent?.epoch === number && parent.logEnd !== null ? [parent.logEnd.sequence] : [],
   );
@@ -158,9 +158,8 @@ async function segmentsToRemove(
 }
 
 /**
- * The objects to remove, in an order that leaves a consistent archive after each of them: of a full backup the
- * description first, since data without one does not count; of a log the oldest segment first, so that none is missing
- * in between; and the document of an epoch last.
+ * Yields the keys to delete in an order that keeps the archive consistent after every deletion. `full.json` is deleted
+ * before its data, segments are deleted oldest first, and `epoch.json` is deleted last.
  */
 export function* removalsOf(plan: RemovalPlan): Generator<string, void, undefined> {
   for (const { epoch, name } of plan.fulls) {
@@ -174,7 +173,7 @@ export function* removalsOf(plan: RemovalPlan): Generator<string, void, undefine
   for (const epoch of plan.epochs) yield epochKey(epoch);
 }
 
-/** Removes what a plan names. Safe to repeat, and to stop at any time. Resolves with the number of objects. */
+/** Deletes the objects in the plan and returns their count. Safe to interrupt and to retry. */
 export async function removePlanned(
   archive: Archive,
   plan: RemovalPlan,
@@ -190,8 +189,8 @@ export async function removePlanned(
 }
 
 /**
- * The wall clock for {@link retain}. After a jump ahead it counts only the time that has really passed: the clock may
- * soon be set back, and nothing brings back what was removed.
+ * Wraps a clock for {@link retain} so that the first reading after a forward jump ignores the jump. The jump may be a
+ * mistake, and backups that were deleted too early cannot be recovered.
  */
 export function cautiousClock(clock: Clock): Clock {
   const read = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
@@ -206,12 +205,12 @@ export function cautiousClock(clock: Clock): Clock {
   };
 }
 
-/** For one request to the store. */
+/** The timeout for a single store request. */
 const REQUEST_MS_MAX = 2 * 60_000;
 
 /**
- * Removes what a policy does not keep. Safe to repeat. Rejects with an `ArchiveError` or an `ArchiveStoreError`, with
- * the code `unavailable` also if the store hangs.
+ * Deletes the objects that the policy does not retain. Safe to retry. Rejects with an `ArchiveError` or an
+ * `ArchiveStoreError`. A store timeout is reported as `unavailable`.
  */
 export async function retain(
   archive: Archive,

@@ -11,38 +11,38 @@ import { isUnusableFull, restoreBySplice } from '../restore/splice-restore.ts';
 
 /** The result of restoring the newest revision and comparing it with the hashes that members reported. */
 export interface ArchiveVerification {
-  /** The last revision that was restored; decimal. */
+  /** The restored revision, as a decimal string. */
   readonly revision: string;
   readonly proofsCompared: number;
-  /** For people; empty if there are none. */
+  /** Human-readable descriptions of the problems that were found. */
   readonly problems: readonly string[];
   /**
-   * Revisions, decimal, in which the log lacks something, as a hash shows; `null` if none shows that. They become a gap
-   * of the log, so that nothing is restored across them without a full backup that has them.
+   * The revision range (in decimal) in which a hash mismatch shows that events were lost, or `null`. The range is
+   * recorded as a gap in the log, so that restoring a later revision requires a newer full backup.
    */
   readonly lost: { readonly from: string; readonly to: string } | null;
 }
 
-/** One that was done. */
+/** A verification result with its completion time. */
 export interface DoneVerification extends ArchiveVerification {
   readonly atMs: number;
 }
 
 export interface VerificationOptions {
-  /** `null`: never by itself. */
+  /** `null` disables scheduled verification. */
   readonly schedule: Schedule | null;
   readonly run: (signal: AbortSignal) => Promise<ArchiveVerification>;
 }
 
-/** Between two looks at the wall clock, which may jump. */
+/** The wall clock can jump, so it is re-read at least this often. */
 const CHECK_MS_MAX = 60_000;
-/** After a verification that failed. */
+/** The delay before retrying a verification that could not be completed. */
 const RETRY_MS = 10 * 60_000;
 
 /** Verifies an archive whenever it is due, until `signal` aborts. */
 export async function verifyBySchedule(
   { schedule, run }: VerificationOptions,
-  around: {
+  context: {
     readonly clock: Clock;
     readonly logger: Logger;
     readonly onDone: (verification: ArchiveVerification) => void;
@@ -50,8 +50,8 @@ export async function verifyBySchedule(
   signal: AbortSignal,
 ): Promise<void> {
   if (schedule === null) return;
-  const { clock, logger, onDone } = around;
-  // A verification while the clock was ahead does not delay the next one.
+  const { clock, logger, onDone } = context;
+  // Cap the base time at the current time, so that setting the clock back does not delay the next verification.
   for (let countedFromMs = clock.wallMs(); !signal.aborted; ) {
     countedFromMs = Math.min(countedFromMs, clock.wallMs());
     const leftMs = schedule.nextMs(countedFromMs) - clock.wallMs();
@@ -68,13 +68,13 @@ export async function verifyBySchedule(
       countedFromMs = clock.wallMs();
     } catch (error) {
       if (signal.aborted) return;
-      logger.warn('the archive was not verified', { problem: describeError(error) });
+      logger.warn('failed to verify the archive', { problem: describeError(error) });
       await clock.sleep(RETRY_MS, signal);
     }
   }
 }
 
-/** Restores the newest revision of the newest epoch, and removes the result. Rejects if the store or the disk fails. */
+/** Runs a test restore of the latest revision and discards the output. Rejects if the store or the disk fails. */
 export async function verifyNewest(
   archive: Archive,
   options: Pick<RestoreOptions, 'work' | 'signal'> & { readonly nowMs: number },
@@ -88,7 +88,7 @@ export async function verifyNewest(
       revision,
       proofsCompared: proofs.agreeing + proofs.disagreeing.length,
       problems: [
-        ...passedOver.map(({ full, why }) => `full ${full} cannot be used: ${why}`),
+        ...passedOver.map(({ full, why }) => `full backup ${full} cannot be used: ${why}`),
         ...proofs.disagreeing.map(disagreementText),
       ],
       lost: lostRevisions(report),
@@ -100,10 +100,10 @@ export async function verifyNewest(
   }
 }
 
-/** The revisions after the last hash that agrees, up to the first that disagrees. */
+/** Returns the revisions between the last matching hash and the first mismatching hash. */
 function lostRevisions({ full, proofs }: RestoreReport): ArchiveVerification['lost'] {
   const to = proofs.disagreeing[0]?.proof.revision;
-  // A hash of a revision that the full backup itself has says nothing about the log.
+  // A mismatch at or before the full backup's revision cannot have been caused by the log.
   if (to === undefined || BigInt(to) <= BigInt(full.revision)) return null;
   const { newestAgreeing } = proofs;
   const proven = newestAgreeing === null || BigInt(newestAgreeing) > BigInt(to) ? '0' : newestAgreeing;

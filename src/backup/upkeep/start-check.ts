@@ -13,20 +13,16 @@ import { restoreBySplice } from '../restore/splice-restore.ts';
 /** The result of starting an etcd on the newest revision of an archive. */
 export interface StartCheck {
   readonly revision: string;
-  /** Of the etcd that was started. */
   readonly etcdVersion: string;
   readonly etcd: string;
-  /** HashKV at the revision, as that etcd computed it. */
+  /** The HashKV result that the temporary etcd returned for `revision`. */
   readonly hash: number;
   readonly keys: number;
-  /** Empty: it has what was archived. */
+  /** Empty if etcd's data matches the archive. */
   readonly problems: readonly string[];
 }
 
-/**
- * Restores the newest revision, starts a private etcd on it, and compares its HashKV and its number of keys with those
- * of the snapshot.
- */
+/** Restores the latest revision into a temporary etcd and checks etcd's hash and key count against the snapshot. */
 export async function startNewest(
   archive: Archive,
   programs: EtcdPrograms,
@@ -35,7 +31,7 @@ export async function startNewest(
   const { host, signal } = options;
   const newest = await planRestore(archive, { kind: 'head' }, { nowMs: host.clock.wallMs(), signal });
   const plan = onlyReadableBy(programs.restore, newest);
-  // The verification before this one has reported the hashes that disagree.
+  // Accept hash mismatches here, because the preceding archive verification has already reported them.
   const { file, report } = await restoreBySplice({ ...options, archive, plan, acceptsMismatch: true });
   const backend = await openBackend(databaseIn(file));
   const expected = {
@@ -50,9 +46,9 @@ export async function startNewest(
       ...(hash === expected.hash
         ? []
         : [
-            `its hash at revision ${revision}, compacted at ${compactRevision}, is ${hash}, not ${expected.hash}`,
+            `etcd’s hash at revision ${revision}, compacted at ${compactRevision}, is ${hash}, not ${expected.hash}`,
           ]),
-      ...(keys === expected.keys ? [] : [`it has ${keys} keys, not ${expected.keys}`]),
+      ...(keys === expected.keys ? [] : [`etcd has ${keys} keys, not ${expected.keys}`]),
     ];
     const { version, path } = programs.etcd;
     return { revision, etcdVersion: version, etcd: path, hash, keys, problems };

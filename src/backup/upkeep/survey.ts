@@ -8,31 +8,31 @@ import { baseOfLog } from '../log/log-runs.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import { restorableRanges } from '../restore/restore-plan.ts';
 
-/** What an archive has, found by a few reads, however long its logs are. For people and as JSON. */
+/** An overview of an archive for text or JSON output. Building the overview does not read entire logs. */
 export interface ArchiveSurvey {
   readonly place: string;
   readonly archiveId: string;
   readonly owner: string;
   /** Oldest first. */
   readonly epochs: readonly EpochSurvey[];
-  /** Epochs with a damaged document: nothing of them can be restored. */
+  /** The epochs that cannot be restored because their `epoch.json` is damaged. */
   readonly damaged: readonly Problem[];
 }
 export interface EpochSurvey {
   readonly document: EpochDocument;
   /** Oldest first. */
   readonly fulls: readonly FullSurvey[];
-  /** Full backups with a damaged description: they cannot be used. */
+  /** The full backups that are unusable because their `full.json` is damaged. */
   readonly damaged: readonly DamageSurvey[];
-  /** `null` if it has none. */
+  /** `null` if the epoch has no log. */
   readonly log: LogSurvey | null;
-  /** Revisions of it and of its ancestors that can be restored, oldest first. */
+  /** The restorable revision ranges of this epoch and its ancestors, oldest first. */
   readonly restorable: readonly RangeSurvey[];
 }
 export interface RangeSurvey {
   readonly from: string;
   readonly to: string;
-  /** When they were archived; `null` if that is not known. */
+  /** When the first and last revisions were archived, or `null` if unknown. */
   readonly fromMs: number | null;
   readonly toMs: number | null;
 }
@@ -45,11 +45,11 @@ export interface DamageSurvey {
   readonly problem: string;
 }
 export interface LogSurvey {
-  /** The log has every revision after this one. */
+  /** The revision after which the log has no gaps. */
   readonly base: string;
   readonly lastRevision: string;
   readonly segments: number;
-  /** Of its last writer. */
+  /** The generation of the scheduler that last wrote to the log. */
   readonly generation: number;
   readonly rest: TornTail | null;
 }
@@ -59,7 +59,7 @@ export interface Problem {
   readonly problem: string;
 }
 
-/** Reads everything but the content of the logs. Rejects with an {@link ArchiveError} if it makes no sense. */
+/** Summarizes an archive from its metadata. Rejects with an {@link ArchiveError} if the metadata is inconsistent. */
 export async function surveyArchive(archive: Archive, signal: AbortSignal): Promise<ArchiveSurvey> {
   const found = await lookAtEpochs(archive, signal);
   const epochs: EpochSurvey[] = [];
@@ -101,7 +101,7 @@ export const damagedEpoch = ({ number, error }: Epochs['damaged'][number]): Prob
   problem: error.message,
 });
 
-/** Rejects with an {@link ArchiveError}: `missing` if no full backup has that name, `corrupt` if it is damaged. */
+/** Finds a full backup by name. Rejects with an {@link ArchiveError} if the backup is `missing` or `corrupt`. */
 export async function findFull(archive: Archive, name: string, signal: AbortSignal): Promise<FullSurvey> {
   for (const epoch of (await lookAtEpochs(archive, signal)).sound) {
     const { sound, damaged } = await lookAtFulls(archive, epoch, signal);
@@ -111,6 +111,6 @@ export async function findFull(archive: Archive, name: string, signal: AbortSign
     if (unreadable !== undefined) throw unreadable.error;
   }
   throw new ArchiveError('missing', `${archive.store.place} has no full backup ${JSON.stringify(name)}`, {
-    hint: 'Name one that `etcd-mesos backup list` prints.',
+    hint: 'Run `etcd-mesos backup list` to see the available backups.',
   });
 }

@@ -7,15 +7,15 @@ import { planRestore } from '../restore/restore-plan.ts';
 import type { RestoreReport } from '../restore/restore-report.ts';
 import { restoreBySplice } from '../restore/splice-restore.ts';
 
-/** A full backup that was made without a member. */
+/** A full backup that was built from the archive alone, without contacting a member. */
 export interface Synthesis {
   readonly full: Full;
-  /** `null` if nothing was made, because the newest full backup, `full`, already has everything in the log. */
+  /** `null` if the latest full backup was already up to date, in which case `full` is that existing backup. */
   readonly report: RestoreReport | null;
 }
 
 export interface SynthesisOptions extends Pick<RestoreOptions, 'archive' | 'work' | 'onProgress' | 'signal'> {
-  /** `null`: the newest. */
+  /** `null` selects the latest epoch. */
   readonly epoch: number | null;
   readonly clock: Clock;
 }
@@ -23,9 +23,9 @@ export interface SynthesisOptions extends Pick<RestoreOptions, 'archive' | 'work
 const PIECE_BYTES = 1024 * 1024;
 
 /**
- * Makes a full backup from the newest one and the log, and stores it in the archive. It is as good as one from a
- * member: every field of every record is the same, and the hashes that members reported are compared. Safe to repeat,
- * and while the archive is written. Rejects as a restore does.
+ * Builds a new full backup from the latest full backup and the log, and stores it in the archive. The records are
+ * identical to a member's and are checked against the recorded hashes. The call is idempotent and is safe while the
+ * archiver is running. Rejects with the same errors as a restore.
  */
 export async function synthesizeFull(options: SynthesisOptions): Promise<Synthesis> {
   const { archive, clock, signal, epoch } = options;
@@ -37,7 +37,7 @@ export async function synthesizeFull(options: SynthesisOptions): Promise<Synthes
     const source = sourceOf(report, plan.fulls);
     const { memberId, etcdVersion, generation } = source.document;
     const about = { memberId, etcdVersion, revisionAtLeast: report.revision, madeFrom: source.name };
-    const reason = `made of full ${source.name} and the log`;
+    const reason = `built from full backup ${source.name} and the log`;
     const full = await putFull(
       { archive, epoch: plan.ancestry.epoch, generation, clock },
       { data: piecesOf(file), about: { ...about, reason } },
@@ -52,7 +52,7 @@ export async function synthesizeFull(options: SynthesisOptions): Promise<Synthes
 function sourceOf({ full }: RestoreReport, fulls: readonly Full[]): Full {
   const source = fulls.find(({ name, document }) => name === full.name && document.epoch === full.epoch);
   if (source === undefined)
-    throw new ArchiveError('missing', `full ${full.name} is not in the archive any more`);
+    throw new ArchiveError('missing', `full backup ${full.name} is no longer in the archive`);
   return source;
 }
 
@@ -61,7 +61,7 @@ async function* piecesOf(file: ReadableFile): AsyncGenerator<Uint8Array, void, u
     const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, file.sizeBytes - offset));
     const length = await file.readAt(piece, offset);
     if (length === 0)
-      throw new ArchiveError('corrupt', `a file of ours ends at ${offset} of ${file.sizeBytes} bytes`);
+      throw new ArchiveError('corrupt', `a temporary file ends after ${offset} of ${file.sizeBytes} bytes`);
     yield piece.subarray(0, length);
     offset += length;
   }

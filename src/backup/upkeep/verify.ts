@@ -16,12 +16,12 @@ import { LogTally, type TalliedRun } from './log-tally.ts';
 import { findMissing } from './missing-objects.ts';
 import { damagedEpoch, type Problem } from './survey.ts';
 
-/** What was found when everything was read. For people and as JSON. */
+/** The result of verifying an entire archive, for text or JSON output. */
 export interface Verification {
   readonly place: string;
   readonly archiveId: string;
   readonly epochs: readonly VerifiedEpoch[];
-  /** Empty: every byte is the one that was written. */
+  /** Empty if the archive is intact. */
   readonly problems: readonly Problem[];
 }
 export interface VerifiedEpoch {
@@ -31,15 +31,15 @@ export interface VerifiedEpoch {
   readonly events: number;
   readonly proofs: number;
   readonly gaps: readonly Gap[];
-  /** Revisions of the log without a gap. */
+  /** The contiguous revision ranges in the log. */
   readonly runs: readonly RevisionRun[];
-  /** Every sound full backup, and how far the log goes on from it. */
+  /** Each intact full backup, with the range of revisions that can be restored from it. */
   readonly restorable: readonly Restorable[];
 }
 export interface RevisionRun {
   readonly from: string;
   readonly to: string;
-  /** When they were archived, by the archivers' clocks. */
+  /** When the first and last revisions were archived, according to the archiver's clock. */
   readonly fromMs: number;
   readonly toMs: number;
 }
@@ -47,14 +47,14 @@ export interface Restorable {
   readonly full: string;
   readonly fromRevision: string;
   readonly toRevision: string;
-  /** The hashes that were compared after a restore to the last revision; `null` if it was not restored. */
+  /** The hash comparisons from a test restore to `toRevision`, or `null` if no test restore was completed. */
   readonly proofs: ProofReport | null;
 }
 export interface VerifyOptions {
-  /** If given, every sound full backup is restored to the end of its log, and compared with all hashes of members. */
+  /** If set, each intact full backup is test-restored with its log and checked against all recorded hashes. */
   readonly work?: WorkDirectory;
   readonly onProgress?: (progress: VerifyProgress) => void;
-  /** Called with each finding at once, so that it is known even if the verification fails later. */
+  /** Called immediately for each finding, so that findings are not lost if the verification fails later. */
   readonly onFinding?: (finding: Finding) => void;
   readonly signal: AbortSignal;
 }
@@ -64,14 +64,14 @@ export type Finding =
 export interface VerifyProgress {
   readonly step: string;
   readonly done: number;
-  /** The expected end of `done`; `null` if it is unknown. */
+  /** The expected final value of `done`, or `null` if unknown. */
   readonly total: number | null;
   readonly unit: 'bytes' | 'revisions' | 'hashes';
 }
 
 /**
- * Reads every byte of an archive and compares it with its hashes. Damage becomes a problem of the result. Rejects only
- * if the store cannot be read, or the disk has no room for what is restored.
+ * Reads an entire archive and verifies all of its hashes. Damage is reported in the result's `problems`. Rejects only
+ * if the store is unreadable or a test restore runs out of disk space.
  */
 export async function verifyArchive(archive: Archive, options: VerifyOptions): Promise<Verification> {
   const { signal } = options;
@@ -122,8 +122,8 @@ class Verifier {
     );
     const restorable: Restorable[] = [];
     for (const full of fulls?.sound ?? []) {
-      const isSound = await this.#check(fullKey(number, full.name), async () => await this.#readFull(full));
-      if (isSound !== null) restorable.push(await this.#restoreToLogEnd(full, log.runs));
+      const isIntact = await this.#check(fullKey(number, full.name), async () => await this.#readFull(full));
+      if (isIntact !== null) restorable.push(await this.#restoreToLogEnd(full, log.runs));
     }
     const { batches, revisions, events, proofs, gaps } = log;
     const runs = log.runs.map((run) => ({ ...run, from: String(run.from), to: String(run.to) }));
@@ -132,14 +132,14 @@ class Verifier {
     this.#options.onFinding?.({ kind: 'epoch', epoch: verified });
   }
 
-  /** The newest revision must be restorable too, if need be from a full backup of an earlier epoch. */
+  /** Checks that the latest revision can be restored, even if that requires a full backup from an earlier epoch. */
   async verifyNewestRevision(): Promise<void> {
     const { work, signal } = this.#options;
     if (work === undefined) return;
     await this.#check('the newest revision', async () => {
       const plan = await planRestore(this.#archive, { kind: 'head' }, { nowMs: 0, signal });
       const [full] = plan.fulls;
-      // A full backup of the newest epoch itself was restored before.
+      // `verifyEpoch` has already test-restored the latest epoch's own full backups.
       if (full === undefined || full.document.epoch === plan.ancestry.epoch.document.epoch) return;
       await this.#restore(fullKey(full.document.epoch, full.name), plan);
     });
@@ -178,7 +178,7 @@ class Verifier {
     return { full: full.name, fromRevision: String(from), toRevision: String(to), proofs };
   }
 
-  /** Restores, compares all hashes of members, and removes the result. */
+  /** Runs a test restore, checks all recorded hashes and discards the output. */
   async #restore(object: string, plan: RestorePlan): Promise<ProofReport | null> {
     const { work, onProgress, signal } = this.#options;
     if (work === undefined) return null;
@@ -197,7 +197,7 @@ class Verifier {
     return proofs;
   }
 
-  /** Makes damage in the archive a problem; `null` then. */
+  /** Runs `work`. If `work` fails because the archive is damaged, records the problem and returns `null`. */
   async #check<T>(object: string, work: () => Promise<T>): Promise<T | null> {
     try {
       return await work();
@@ -209,25 +209,25 @@ class Verifier {
   }
 }
 
-/** Whether an error is about the content of the archive. */
+/** Whether the error indicates damaged archive content. */
 function isDamage(error: unknown): boolean {
   if (error instanceof RestoreError) return error.code !== 'no-room' && error.code !== 'interrupted';
   if (error instanceof ArchiveStoreError) return error.code === 'not-found';
   return isUnusableFull(error);
 }
 
-/** Documents that were lost or damaged, and whose content was found in other objects. */
+/** Reports the lost or damaged metadata files that had to be reconstructed from other objects. */
 function rebuiltDocuments(archive: Archive, { sound }: Epochs): readonly Problem[] {
   const documents = [
     { object: ARCHIVE_KEY, damage: archive.damage },
     ...sound.map(({ document, damage }) => ({ object: epochKey(document.epoch), damage })),
   ];
   return documents.flatMap(({ object, damage }) =>
-    damage === null ? [] : [{ object, problem: `${damage}; what it said is taken from other objects` }],
+    damage === null ? [] : [{ object, problem: `${damage}; its content was recovered from other objects` }],
   );
 }
 
 function problemOf({ key, bytes, damage }: TornTail): Problem {
-  const cut = `${bytes} bytes at its end are no whole frame: a crash has cut it, or it is written now`;
+  const cut = `the last ${bytes} bytes are an incomplete frame, caused by a crash or a write in progress`;
   return { object: key, problem: damage ?? cut };
 }
