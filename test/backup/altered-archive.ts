@@ -21,7 +21,7 @@ import { createMemoryWorkDirectory } from './memory-work-directory.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, sampleWriter, shown } from './sample-log.ts';
 
 const SEED = Number(process.env['SEED'] ?? 1);
-/** With so many alterations the test also checks that they had all kinds of effects. */
+/** With at least this many runs, the test also checks that every kind of outcome occurred. */
 const MANY_RUNS = 300;
 
 /** The result of reading a part of an archive. */
@@ -31,14 +31,13 @@ interface Reading {
 }
 
 /**
- * Tests that after any alteration of an archive every read returns what was written, or a beginning of it that is
- * reported as such, or rejects with an error.
- * @param project the vitest project, for the command that repeats a run
+ * Tests that reading a corrupted archive returns the original data, returns a prefix and reports it, or rejects.
+ * @param project the vitest project name to print in the reproduction command
  */
 export function testAlteredArchive(project: string, runs: number): void {
   describe.for([
-    ['with objects that grow', true],
-    ['with whole objects only', false],
+    ['with append support', true],
+    ['without append support', false],
   ] as const)('an altered archive in a store %s', ([, grows]) => {
     test(
       `never returns altered bytes (${runs} alterations)`,
@@ -73,12 +72,12 @@ export function testAlteredArchive(project: string, runs: number): void {
   });
 }
 
-/** A log with several segments, writers and a gap, and two full backups. Small, so that every byte is altered. */
+/** Writes two full backups and a log with several segments, writers and a gap. Kept small so every byte is hit. */
 async function fill(store: MemoryArchiveStore): Promise<void> {
   const place = await sampleArchive(store);
   const member = createFakeMember();
   for (const generation of [1, 2]) {
-    // The log continues the first full backup; the second has everything.
+    // The log starts at the first full backup. The second full backup contains all revisions.
     member.write(generation === 1 ? 4 : 36);
     const log = await sampleWriter(place, generation, { segmentBytesMax: 1_500 });
     const from = log.position.lastRevision + 1n;
@@ -107,7 +106,7 @@ async function fill(store: MemoryArchiveStore): Promise<void> {
 const opened = async (store: MemoryArchiveStore) =>
   await openArchive(store, { archiveId: null, owner: 'etcd' }, never);
 
-/** Reads the archive in every way. A rejection is a result too. */
+/** Reads the archive through every API and records each result or rejection. */
 async function readAll(store: MemoryArchiveStore): Promise<readonly Reading[]> {
   const readings: Reading[] = [];
   const read = async <T>(name: string, work: () => Promise<T>): Promise<T | null> => {
@@ -164,7 +163,7 @@ async function readAll(store: MemoryArchiveStore): Promise<readonly Reading[]> {
 
 const REFUSED = Symbol('refused');
 const RESTORED_TO = 'restored to';
-/** Revisions of the first full backup, of the log, and of the second full backup alone. */
+/** One revision from the first full backup, one from the log, and one that only the second full backup has. */
 const RESTORED = [5n, 29n, 41n];
 
 /** A hash of the restored data. */
@@ -175,7 +174,7 @@ async function restored(archive: Archive, revision: bigint): Promise<unknown> {
     { nowMs: clock.wallMs(), signal: never },
   );
   const work = createMemoryWorkDirectory();
-  // The proofs of this archive are invented.
+  // The hashes recorded in this archive are fake.
   const { file } = await restoreBySplice({ archive, plan, work, acceptsMismatch: true, signal: never });
   return await hashKv(await openBackend(await checkedDatabase(file)));
 }
@@ -186,7 +185,7 @@ function isRefusal(error: unknown): boolean {
   return error instanceof ArchiveStoreError && error.code === 'not-found';
 }
 
-/** Throws if anything was read that was not written. */
+/** Throws if any read returned data that was never written. */
 async function compare(
   store: MemoryArchiveStore,
   written: readonly Reading[],
@@ -196,7 +195,7 @@ async function compare(
   let outcome: 'same' | 'shorter' | 'refused' = readings.length < written.length ? 'shorter' : 'same';
   for (const { name, value } of readings) {
     if (value === REFUSED) {
-      // The full backup that it needs may have disappeared.
+      // The full backup that the restore needs may have been deleted.
       if (!name.startsWith(RESTORED_TO)) outcome = 'refused';
       else if (outcome === 'same') outcome = 'shorter';
       continue;
@@ -208,13 +207,13 @@ async function compare(
   }
   if (readings.some(({ name, value }) => name === 'archive' && value === REFUSED)) return outcome;
   const { problems, epochs } = await verifyArchive(await opened(store), { signal: never });
-  // Nothing shows that a full backup, or the last segment, has existed.
+  // Deleting a full backup or the last segment leaves no trace, so verification cannot always detect it.
   if (outcome === 'refused') expect(problems).not.toEqual([]);
   if (problems.length === 0 && outcome === 'same') expect(epochs).toEqual(verified.epochs);
   return outcome;
 }
 
-/** A log may be shorter, and a full backup missing. The rest must be what was written. */
+/** The log may be truncated and a full backup may be missing, but the remaining data must be unchanged. */
 function expectBeginning(name: string, value: unknown, original: unknown): void {
   if (name.endsWith(', log')) {
     const [found, whole] = [value as LogReading, original as LogReading];
@@ -239,7 +238,7 @@ interface EndReading {
   readonly position: { readonly lastRevision: bigint };
 }
 
-/** Alters one thing, and returns its description. */
+/** Applies one random corruption and returns a description of it. */
 function alter({ objects }: MemoryArchiveStore, random: RandomStream): string {
   const key = random.pick([...objects.keys()]);
   const bytes = Buffer.from(objects.get(key) ?? '');
@@ -268,7 +267,7 @@ function alter({ objects }: MemoryArchiveStore, random: RandomStream): string {
         key,
         Buffer.concat([bytes.subarray(0, at), Buffer.of(random.integer(0, 255)), bytes.subarray(at)]),
       );
-      return `a byte more at ${at} of ${key}`;
+      return `an extra byte at ${at} of ${key}`;
     case 7: {
       const exchanged = objects.get(otherKey) ?? bytes;
       objects.set(otherKey, bytes);

@@ -6,7 +6,7 @@ import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import type { KeyValueFields } from '../../src/etcd/messages.ts';
 import { encodeFields } from '../../src/etcd/protobuf.ts';
 
-/** A key as the store had it at a revision; `null` if it had none. */
+/** Returns a key's record at a revision, or `null` if the key did not exist. */
 export async function lookUp(
   backend: EtcdBackend,
   key: Uint8Array,
@@ -19,7 +19,7 @@ export async function lookUp(
   return found === null ? null : fieldsOf(found);
 }
 
-/** The changes of all revisions after a compaction, from `from` on, as a watch sends them. */
+/** Yields the uncompacted revisions starting at `from`, in the form of watch events. */
 export async function* revisionsOf(
   backend: EtcdBackend,
   from: bigint,
@@ -40,7 +40,7 @@ export async function* revisionsOf(
   if (open !== null) yield open;
 }
 
-/** `mvccpb.Event`. etcd adds the revision to the record of a delete. */
+/** Encodes an `mvccpb.Event`. In a delete event, etcd adds the revision to the stored record. */
 function eventOf(revision: bigint, isDelete: boolean, record: Buffer): Buffer {
   if (!isDelete) return encodeFields([[2, record]]);
   return encodeFields([

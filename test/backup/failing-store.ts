@@ -1,8 +1,8 @@
 import { type ArchiveStore, ArchiveStoreError } from '../../src/backup/store/store-port.ts';
 
 /**
- * A store that sometimes rejects a call, does only a part of it, or loses the answer.
- * @param fails called before each call, and after each that changes something
+ * A store that sometimes rejects a call, completes it only partially, or loses the response.
+ * @param fails decides whether to inject a failure. Called before every call and after every write.
  */
 export function failingStore(
   store: ArchiveStore,
@@ -10,7 +10,7 @@ export function failingStore(
   code: 'unavailable' | 'full' = 'unavailable',
 ): ArchiveStore {
   const maybe = (): void => {
-    if (fails()) throw new ArchiveStoreError(code, 'as the test wants it');
+    if (fails()) throw new ArchiveStoreError(code, 'injected failure');
   };
   const { growing } = store;
   return {

@@ -5,18 +5,18 @@ import { sampleRevision } from './sample-log.ts';
 import { smallestBackend } from './smallest-backend.ts';
 import { watchAnswer } from './watch-answer.ts';
 
-/** What an archiver needs of an etcd member, controlled by a test. */
+/** A fake etcd member for archiver tests. */
 export interface FakeMember {
-  /** Writes so many revisions. */
+  /** Writes `count` revisions. */
   write(count: number): void;
   compact(revision: bigint): void;
   readonly revision: bigint;
   /** Breaks all watches. */
   breakAll(): void;
-  /** Replaces an answer to a watch; by default it returns the answer itself. */
+  /** Intercepts each watch response. By default, the response is passed through. */
   tell: (answer: WatchAnswer) => readonly WatchAnswer[];
   connect(url: string): StreamClient;
-  /** `null`: the member does not know it. */
+  /** `null` simulates a member that does not report an auth revision. */
   authRevision: bigint | null;
   /** The data of a full backup. */
   snapshot: () => AsyncIterable<Uint8Array>;
@@ -24,7 +24,7 @@ export interface FakeMember {
 
 export const FAKE_CLUSTER = 'abc';
 
-/** @param answerRevisions revisions in one answer to a watch that catches up */
+/** @param answerRevisions the number of revisions per response while a watch is catching up */
 export function createFakeMember({ answerRevisions = 7 } = {}): FakeMember {
   const history: RevisionEvents[] = [];
   let revision = 1n;
@@ -60,7 +60,7 @@ export function createFakeMember({ answerRevisions = 7 } = {}): FakeMember {
     }
   }
   const hashAt = (at: bigint): KvHash => {
-    if (at > revision) throw new EtcdError('future-revision', 'HashKV: it is yet to come');
+    if (at > revision) throw new EtcdError('future-revision', 'HashKV: future revision');
     if (at < compactRevision) throw new EtcdError('compacted', 'HashKV: it was compacted');
     return { hash: Number(at % 97n), compactRevision: String(compactRevision) };
   };

@@ -4,7 +4,7 @@ import { gunzipSync } from 'node:zlib';
 
 const DATA = join(import.meta.dirname, '..', 'data', 'backend');
 
-/** What was recorded of an etcd of each minor; test/data/backend/README.md says how. */
+/** The etcd versions that have recorded fixtures. See test/data/backend/README.md for how they were recorded. */
 export const RECORDED_VERSIONS = ['3.4.23', '3.5.30', '3.6.16'] as const;
 export type RecordedVersion = (typeof RECORDED_VERSIONS)[number];
 
@@ -13,7 +13,7 @@ export function recordedSnapshot(version: RecordedVersion): Buffer {
   return gunzipSync(readFileSync(join(DATA, `etcd-${version}.db.gz`)));
 }
 
-/** What its HashKV answered, by the revision that was asked for; `null` where it refused. */
+/** Returns the recorded HashKV results by revision. A result is `null` if etcd rejected the request. */
 export function recordedHashes(version: RecordedVersion): Readonly<Record<string, RecordedHash | null>> {
   return JSON.parse(readFileSync(join(DATA, `etcd-${version}.hashes.json`), 'utf8')) as Readonly<
     Record<string, RecordedHash | null>

@@ -3,17 +3,17 @@ import type { MemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import type { RandomStream } from '../sim/prng.ts';
 
 /**
- * Lets several actors use one store concurrently, one step of a random actor at a time. So each may be paused at any
- * point for any time, and the same seed repeats the same run.
+ * Interleaves the store calls of several actors by running one step of a random actor at a time. Any actor can
+ * therefore be paused anywhere for any duration. Runs are reproducible from the seed.
  */
 export interface Interleaving {
-  /** The store for one actor: every call waits for a turn before it starts, and before it returns. */
+  /** Returns an actor's view of the store. Each call waits for a turn before starting and before returning. */
   storeOf(actor: string): ArchiveStore;
   /** The actor gets no more turns. */
   kill(actor: string): void;
-  /** The probability that a call fails, before it starts or before it returns; an append also in the middle. */
+  /** The probability that a call fails before starting or before returning. An append can also fail midway. */
   failing: number;
-  /** Gives a turn to one actor. `false` if none waits. */
+  /** Gives a turn to one actor. Returns `false` if no actor is waiting. */
   step(): Promise<boolean>;
 }
 
@@ -25,10 +25,10 @@ interface Waiting {
 export function interleave(memory: MemoryArchiveStore, random: RandomStream): Interleaving {
   let waiting: Waiting[] = [];
   const dead = new Set<string>();
-  /** Gets more turns than the others for a while, since otherwise all would be equally fast. */
+  /** This actor gets extra turns for a while, so that the actors run at different speeds. */
   let favourite: string | null = null;
 
-  const failed = () => new ArchiveStoreError('unavailable', 'as the test wants it');
+  const failed = () => new ArchiveStoreError('unavailable', 'injected failure');
   const turn = async (actor: string): Promise<void> => {
     await new Promise<void>((resolve) => waiting.push({ actor, go: resolve }));
     if (random.chance(run.failing)) throw failed();
@@ -47,7 +47,7 @@ export function interleave(memory: MemoryArchiveStore, random: RandomStream): In
       waiting = waiting.filter((each) => each.actor !== actor);
     },
     step: async () => {
-      // First everything ends that needs no turn.
+      // First let all work finish that does not need a turn.
       await new Promise<void>((resolve) => setImmediate(resolve));
       waiting = waiting.filter(({ actor }) => !dead.has(actor));
       if (waiting.length === 0) return false;

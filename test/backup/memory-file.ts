@@ -1,6 +1,6 @@
 import type { ReadableFile, WritableFile } from '../../src/backup/bolt/file-port.ts';
 
-/** A file in memory that counts what is read of it and refuses to be read outside. */
+/** An in-memory file that counts reads and rejects out-of-bounds reads. */
 export interface MemoryFile extends ReadableFile, WritableFile {
   readonly bytes: Buffer;
   readonly bytesRead: number;

@@ -10,7 +10,7 @@ import { clock } from '../wait.ts';
 
 export const never = new AbortController().signal;
 
-/** Events that follow from the number of the revision: one to three puts, some with a lease, or deletes. */
+/** Generates one to three deterministic events for a revision: puts (some with a lease) or deletes. */
 export function sampleRevision(revision: bigint): RevisionEvents {
   const count = Number(revision % 3n) + 1;
   return { revision, events: Array.from({ length: count }, (_, at) => sampleEvent(revision, at)) };
@@ -64,11 +64,11 @@ export async function sampleWriter(
   return await LogWriter.open({ archive, epoch, generation, writer, clock, ...limits }, never);
 }
 
-/** Without a spool. */
+/** Creates a queue that has no spool. */
 export const sampleQueue = ({ batchBytesMax = 1e9 } = {}): LogQueue =>
   new LogQueue({ bytesMax: 1e9, batchBytesMax, clock, spooling: null });
 
-/** All that a log contains. */
+/** Reads the entire log. */
 export async function contentOf({ archive, epoch }: { archive: Archive; epoch: Epoch }, from?: bigint) {
   const revisions: RevisionEvents[] = [];
   const kinds: string[] = [];
@@ -86,7 +86,7 @@ export async function contentOf({ archive, epoch }: { archive: Archive; epoch: E
   return { revisions, kinds, gaps, leases };
 }
 
-/** As text, for the output of a failing test. */
+/** Formats revisions as text to make test failures readable. */
 export function shown(revisions: readonly RevisionEvents[]): string[] {
   return revisions.map(
     ({ revision, events }) =>

@@ -3,7 +3,7 @@ import { revisionKey } from '../../src/backup/backend/revision-key.ts';
 import { type RevisionEvents, readEvent } from '../../src/backup/format/events.ts';
 import { writeDatabase } from './bolt/database.ts';
 
-/** The smallest backend file of etcd that is at a revision: it holds the first event of it, and nothing else. */
+/** Builds a minimal etcd backend at the given revision, containing only that revision's first event. */
 export async function smallestBackend(
   { revision, events }: RevisionEvents,
   authRevision: bigint,

@@ -1,6 +1,6 @@
 import type { WatchAnswer } from '../../src/etcd/port.ts';
 
-/** A normal answer to a watch with these events. @param more what differs */
+/** Builds a watch response with the given events. @param more the fields to override */
 export function watchAnswer(
   member: Pick<WatchAnswer, 'clusterId' | 'memberId' | 'revision'>,
   events: readonly Uint8Array[],

@@ -12,7 +12,7 @@ import { type RunOptions, start } from './archiver-run.ts';
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
-/** An archiver after its first full backup, with a wall clock that jumps. */
+/** Creates an archiver that has taken its first full backup and whose wall clock can jump. */
 async function createWorld(options: RunOptions) {
   const clock = createVirtualClock({ settleTurns: 4 });
   const member = createFakeMember();
@@ -35,9 +35,9 @@ async function createWorld(options: RunOptions) {
   };
 }
 
-test('a failed verification leads to one full backup, also if the clock is set back by an hour at that moment', async () => {
+test('a failed verification leads to one full backup, even if the clock is set back by an hour at that moment', async () => {
   const run = () => {
-    // The next call is the one for the full backup.
+    // The next call belongs to the full backup.
     world.jumpAtNextCall(-HOUR_MS);
     return Promise.resolve({ revision: '1', proofsCompared: 1, problems: ['a hash differs'], lost: null });
   };
@@ -70,7 +70,7 @@ test('an archive that was verified while the clock was a year ahead is verified 
   await run.stop();
 });
 
-test('the lag is the time that has passed, also if the wall clock jumps', async () => {
+test('the lag measures elapsed time, even if the wall clock jumps', async () => {
   const clock = createVirtualClock();
   const lagOf = createLagMeter(clock);
   expect(lagOf(null)).toBe(0);
@@ -84,7 +84,7 @@ test('the lag is the time that has passed, also if the wall clock jumps', async 
   expect(lags).toEqual([0, MINUTE_MS, 2 * MINUTE_MS, 3 * MINUTE_MS]);
 });
 
-test('revisions keep their own times in the queue, also after the clock was set back', async () => {
+test('revisions keep their own times in the queue, even after the clock was set back', async () => {
   const queue = sampleQueue();
   const times = [6, 6.5, 5, 5.5, 7].map((hours) => hours * HOUR_MS);
   for (const [index, atMs] of times.entries()) {

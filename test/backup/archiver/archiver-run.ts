@@ -14,7 +14,7 @@ export interface Place {
   readonly epoch: Epoch;
 }
 
-/** What differs from the simplest archiver. */
+/** Overrides for the default archiver options. */
 export type RunOptions = Partial<
   Pick<
     ArchiverOptions,

@@ -11,7 +11,7 @@ import { createFakeMember, type FakeMember } from '../fake-member.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, shown } from '../sample-log.ts';
 import { type Place, type Run, type RunOptions, start } from './archiver-run.ts';
 
-/** What an archiver does at certain times, and after certain amounts, with a virtual clock. */
+/** Tests the archiver's time-based and size-based triggers with a virtual clock. */
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
@@ -51,11 +51,11 @@ const has = async (
 };
 const hasFull = ({ lastFull }: ArchiverStatus): boolean => lastFull !== null;
 
-test('full backups are taken by the schedule, also after a restart if one was missed', async () => {
+test('full backups are taken on schedule, and a missed backup is taken after a restart', async () => {
   const world = await createWorld();
   const fullSchedule = scheduleOf('17 3 * * *');
   const first = world.begin({ fullSchedule });
-  // The clock begins at midnight, 2026-01-01.
+  // The clock starts at midnight on 2026-01-01.
   const { nextFullAtMs } = await has(world, first, hasFull);
   expect(nextFullAtMs).toBe(Date.UTC(2026, 0, 1, 3, 17));
   await world.clock.advance(3 * HOUR_MS);
@@ -92,17 +92,17 @@ test('a full backup that was taken while the clock was ahead does not delay the 
   await second.stop();
 });
 
-test('a full backup is taken after some amount of log, and then old backups are removed', async () => {
+test('a full backup is taken when the log reaches its size limit, and then old backups are removed', async () => {
   const world = await createWorld();
   let calls = 0;
   const retain = () => {
     calls += 1;
-    return calls === 1 ? Promise.reject(new Error('as the test wants it')) : Promise.resolve();
+    return calls === 1 ? Promise.reject(new Error('injected failure')) : Promise.resolve();
   };
   const run = world.begin({ retain, limits: { logBytesPerFull: 20_000 } });
   await has(world, run, hasFull);
   expect((await has(world, run, ({ problem }) => problem !== null)).problem).toContain(
-    'old backups were not removed: as the test wants it',
+    'old backups were not removed: injected failure',
   );
   world.member.write(50);
   await world.clock.advance(MINUTE_MS);
@@ -111,7 +111,7 @@ test('a full backup is taken after some amount of log, and then old backups are 
     world.member.write(50);
     await world.clock.advance(MINUTE_MS);
   }
-  expect((await world.fulls()).at(-1)).toMatch(/^\d+ bytes of log since the newest one$/);
+  expect((await world.fulls()).at(-1)).toMatch(/^\d+ bytes logged since the last full backup$/);
   await world.clock.advance(MINUTE_MS);
   expect(await world.fulls()).toHaveLength(2);
   expect(calls).toBe(2);
@@ -142,7 +142,7 @@ test('a full backup with verification is read back, and removed if it is damaged
   await run.stop();
 });
 
-test('a change of users or roles leads to a full backup, also if no archiver was running', async () => {
+test('a change of users or roles leads to a full backup, even if no archiver was running', async () => {
   const world = await createWorld();
   const first = world.begin();
   await has(world, first, hasFull);
@@ -162,7 +162,7 @@ test('a change of users or roles leads to a full backup, also if no archiver was
   await second.stop();
 });
 
-test('the archive is verified by its schedule; revisions that it lacks become a gap, and a full backup follows', async () => {
+test('the archive is verified on schedule, and missing revisions cause a gap and a full backup', async () => {
   const world = await createWorld();
   let found: { from: string; to: string } | null = null;
   const run = world.begin({
@@ -202,7 +202,7 @@ test('the archive is verified by its schedule; revisions that it lacks become a 
   );
 });
 
-test('proofs are taken after writes, after a full backup and at the end, and more often than compactions', async () => {
+test('proofs are taken after writes, after a full backup and at shutdown, and more often than compactions', async () => {
   const world = await createWorld();
   const proofs = async () => (await contentOf(world.place)).kinds.filter((kind) => kind === 'proof').length;
   const run = world.begin();

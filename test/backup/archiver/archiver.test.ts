@@ -16,32 +16,32 @@ const archived = async (member: FakeMember, { archiver }: Run): Promise<void> =>
     () => archiver.status().archivedRevision === member.revision,
   ));
 
-/** The archive begins after revision 1, which every new etcd has. */
+/** The log starts after revision 1, the initial revision of every etcd cluster. */
 const followed = async ({ archiver }: Run): Promise<void> =>
   void (await until('it follows', 20_000, () => archiver.status().archivedRevision === 1n));
 
-/** Expects all revisions from 2 on, the first that is written to a new etcd. */
+/** Expects the log to contain every revision from 2 (a new cluster's first write) onward. */
 const expectAll = async (place: Place, member: FakeMember): Promise<void> => {
   const { revisions } = await contentOf(place);
   expect(shown(revisions)).toEqual(shown(sampleRevisions(2n, member.revision)));
 };
 
 describe.for([
-  ['with objects that grow', true],
-  ['with whole objects only', false],
+  ['with append support', true],
+  ['without append support', false],
 ] as const)('an archiver on a store %s', ([, grows]) => {
   const setUp = async () => {
     const store = createMemoryArchiveStore({ grows });
     return { store, place: await sampleArchive(store), member: createFakeMember() };
   };
 
-  test('takes a full backup, archives new revisions, and continues the log of the archiver before', async () => {
+  test('takes a full backup, archives new revisions, and continues the previous archiver’s log', async () => {
     const { place, member } = await setUp();
     member.write(30);
     const first = start(member, place, { limits: { segmentMs: 20 } });
     await until('it follows', 5_000, () => first.archiver.status().archivedRevision === 31n);
-    await until('there is a full', 5_000, () => first.archiver.status().lastFull);
-    // The full backup has the revisions before.
+    await until('a full backup exists', 5_000, () => first.archiver.status().lastFull);
+    // The full backup covers the earlier revisions.
     expect(first.archiver.status()).toMatchObject({
       state: 'following',
       archivedRevision: 31n,
@@ -89,7 +89,7 @@ describe.for([
     const second = start(member, place, { generation: 2 });
     await archived(member, second);
     await until(
-      'the full is taken',
+      'the full backup is taken',
       5_000,
       () => second.archiver.status().lastFull?.document.generation === 2,
     );
@@ -102,10 +102,10 @@ describe.for([
     expect(BigInt(full?.document.revision ?? 0)).toBeGreaterThanOrEqual(36n);
   });
 
-  test('after a gap the next archiver takes the full backup if this one ends before', async () => {
+  test('after a gap the next archiver takes the full backup if the previous archiver stopped too early', async () => {
     const { place, member } = await setUp();
     const first = start(member, place);
-    await until('there is a full', 5_000, () => first.archiver.status().lastFull);
+    await until('a full backup exists', 5_000, () => first.archiver.status().lastFull);
     member.write(5);
     await archived(member, first);
     await first.stop();
@@ -115,7 +115,7 @@ describe.for([
     // biome-ignore lint/correctness/useYield: it only throws
     member.snapshot = async function* () {
       await Promise.resolve();
-      throw new ArchiveStoreError('unavailable', 'as the test wants it');
+      throw new ArchiveStoreError('unavailable', 'injected failure');
     };
     const second = start(member, place, { generation: 2 });
     await archived(member, second);
@@ -123,7 +123,11 @@ describe.for([
     await second.stop();
     member.snapshot = snapshot;
     const third = start(member, place, { generation: 3 });
-    await until('there is a full', 5_000, () => third.archiver.status().lastFull?.document.generation === 3);
+    await until(
+      'a full backup exists',
+      5_000,
+      () => third.archiver.status().lastFull?.document.generation === 3,
+    );
     await third.stop();
     expect(await listFulls(place.archive, place.epoch, never)).toHaveLength(2);
   });
@@ -139,10 +143,10 @@ describe.for([
       return isToBeEaten ? [] : [whole];
     };
     member.write(1);
-    await until('it was told nothing', 5_000, () => eaten);
+    await until('a response was dropped', 5_000, () => eaten);
     member.write(5);
     await archived(member, run);
-    await until('the full is taken', 5_000, () => run.archiver.status().fullWanted === null);
+    await until('the full backup is taken', 5_000, () => run.archiver.status().fullWanted === null);
     await run.stop();
     const { gaps, revisions } = await contentOf(place);
     expect(gaps.at(-1)).toEqual({ reason: 'lost', from: '2', to: '2' });
@@ -181,18 +185,18 @@ describe.for([
     isAway = true;
     member.write(500);
     await until('it says so', 5_000, () => run.archiver.status().state === 'away');
-    await until('it is full', 5_000, () => run.archiver.status().waitingBytes >= 5_000);
+    await until('the buffer is full', 5_000, () => run.archiver.status().waitingBytes >= 5_000);
     const { waitingBytes, lagMs, problem } = run.archiver.status();
     expect(waitingBytes).toBeLessThan(10_000);
     expect(lagMs).toBeGreaterThan(0);
-    expect(problem).toContain('as the test wants it');
+    expect(problem).toContain('injected failure');
     isAway = false;
     await archived(member, run);
     await run.stop();
     await expectAll(place, member);
   });
 
-  test('reports a store that hangs as away, and continues when it answers', async () => {
+  test('reports a hung store as unavailable, and resumes when the store responds', async () => {
     const { place, member, store } = await setUp();
     const gate = { held: null as Promise<void> | null };
     const { growing, put } = store;
@@ -223,8 +227,8 @@ describe.for([
     const { promise, resolve } = Promise.withResolvers<void>();
     gate.held = promise;
     member.write(5);
-    await until('it is away', 5_000, () => run.archiver.status().state === 'away');
-    expect(run.archiver.status().problem).toContain('it has not answered for 0.05 s');
+    await until('the store is unavailable', 5_000, () => run.archiver.status().state === 'away');
+    expect(run.archiver.status().problem).toContain('the archive store has not responded for 0.05 s');
     gate.held = null;
     resolve();
     await archived(member, run);
@@ -233,10 +237,10 @@ describe.for([
     await expectAll(place, member);
   });
 
-  test('takes full backups on request, one at a time, and keeps none that is damaged', async () => {
+  test('takes full backups on request, one at a time, and discards damaged backups', async () => {
     const { place, member } = await setUp();
     const run = start(member, place);
-    await until('there is a full', 5_000, () => run.archiver.status().lastFull);
+    await until('a full backup exists', 5_000, () => run.archiver.status().lastFull);
     const { snapshot } = member;
     member.snapshot = async function* () {
       let isFirst = true;
@@ -250,13 +254,13 @@ describe.for([
     await expect(run.archiver.fullNow('test')).rejects.toMatchObject({
       code: 'corrupt',
     });
-    // Intact, but older than the member's revision.
+    // This snapshot is intact but older than the member's revision.
     const earlier = createFakeMember();
     member.write(3);
     member.snapshot = earlier.snapshot;
     await expect(run.archiver.fullNow('test')).rejects.toMatchObject({
       code: 'corrupt',
-      message: expect.stringMatching(/has revision 1, and 4 was told/),
+      message: expect.stringMatching(/has revision 1, but the member had already reported revision 4/),
     });
     expect(await listFulls(place.archive, place.epoch, never)).toHaveLength(1);
     member.snapshot = snapshot;
@@ -282,27 +286,27 @@ describe.for([
   });
 });
 
-test('a gap that the newest full backup already covers leads to no other', async () => {
+test('a gap that the newest full backup already covers triggers no new backup', async () => {
   const place = await sampleArchive(createMemoryArchiveStore());
   const member = createFakeMember();
   let full: unknown = null;
   const connect: FakeMember['connect'] = (url) => {
     const client = member.connect(url);
     const watchAll: typeof client.watchAll = async function* (from, signal) {
-      await until('there is a full', 5_000, () => full);
+      await until('a full backup exists', 5_000, () => full);
       yield* client.watchAll(from, signal);
     };
     return { ...client, watchAll };
   };
   member.tell = (answer) => {
-    // The revisions that the full backup has are compacted before the watch begins.
+    // The revisions in the full backup are compacted before the watch starts.
     if (!answer.created) return [answer];
     member.tell = (whole) => [whole];
     return [{ ...answer, cancelled: true, compactRevision: member.revision }];
   };
   const run = start(member, place, { connect });
-  full = await until('there is a full', 5_000, () => run.archiver.status().lastFull);
-  await until('the gap is there', 5_000, () => run.archiver.status().gaps.length === 2);
+  full = await until('a full backup exists', 5_000, () => run.archiver.status().lastFull);
+  await until('the gap is recorded', 5_000, () => run.archiver.status().gaps.length === 2);
   expect(run.archiver.status().fullWanted).toBeNull();
   member.write(1);
   await archived(member, run);
@@ -322,11 +326,11 @@ test('a member that is behind the archive is not followed', async () => {
   behind.write(3);
   const second = start(behind, place, { generation: 2 });
   await until('it says so', 5_000, () =>
-    second.archiver.status().problem?.includes('revision 4, the archive at 21'),
+    second.archiver.status().problem?.includes('revision 4, but the archive is at 21'),
   );
   expect(second.archiver.status().state).toBe('no-member');
   behind.write(20);
-  await until('it has caught up', 10_000, () => second.archiver.status().archivedRevision === 24n);
+  await until('the log catches up', 10_000, () => second.archiver.status().archivedRevision === 24n);
   await second.stop();
 });
 
@@ -335,9 +339,9 @@ test('an etcd with authentication is not followed, and the status says why', asy
   const cancelReason = 'rpc error: code = InvalidArgument desc = etcdserver: user name is empty';
   member.tell = (answer) => [{ ...answer, cancelled: true, cancelReason }];
   const run = start(member, await sampleArchive(createMemoryArchiveStore()));
-  await until('it is said', 20_000, () => {
+  await until('the problem is reported', 20_000, () => {
     const { state, problem } = run.archiver.status();
-    return state === 'no-member' && problem?.includes('etcd’s authentication is on');
+    return state === 'no-member' && problem?.includes('etcd authentication is enabled');
   });
   await run.stop();
 });

@@ -10,19 +10,19 @@ import { interleave } from '../interleave.ts';
 import { contentOf, sampleArchive, sampleWriter } from '../sample-log.ts';
 
 const SEED = Number(process.env['SEED'] ?? 1);
-/** With so many runs the test also checks that enough has happened in them. */
+/** With at least this many runs, the test also checks that the runs exercised enough cases. */
 const MANY_RUNS = 100;
 const STEPS = 300;
 const AT_ONCE_MAX = 4;
 
 /**
- * Tests several archivers of different generations with one store. Each may be paused, fail or die at any point.
- * @param project the vitest project, for the command that repeats a run
+ * Tests archivers of different generations that share a store. Each archiver may pause, fail or crash at any point.
+ * @param project the vitest project name to print in the reproduction command
  */
 export function testArchiversAtOnce(project: string, runs: number): void {
   describe.for([
-    ['with objects that grow', true],
-    ['with whole objects only', false],
+    ['with append support', true],
+    ['without append support', false],
   ] as const)('concurrent archivers with a store %s', ([, grows]) => {
     test(
       `write one log, with everything that was acknowledged (${runs} runs)`,
@@ -54,7 +54,7 @@ async function randomRun(chance: Chance, grows: boolean) {
   const memory = createMemoryArchiveStore({ grows });
   const place = await sampleArchive(memory);
   const run = interleave(memory, random);
-  /** The writer that has acknowledged a revision. */
+  /** Maps each revision to the writer that acknowledged it. */
   const writerOf = new Map<bigint, string>();
   const living = new Set<string>();
   const counts = { durable: 0, fenced: 0, read: 0 };
@@ -99,7 +99,7 @@ async function randomRun(chance: Chance, grows: boolean) {
       const actor = `actor-${started}`;
       if (random.chance(0.3)) begin(actor, look(actor));
       else {
-        // Usually the next generation, sometimes one that was paused, or a second archiver of the same.
+        // Usually start the next generation. Sometimes simulate a stale scheduler or a duplicate archiver instead.
         if (random.chance(0.8)) generation += 1;
         begin(actor, archive(actor, Math.max(1, generation - (random.chance(0.2) ? 1 : 0))));
       }
@@ -129,7 +129,7 @@ async function persist(work: () => Promise<void>): Promise<void> {
   }
 }
 
-/** The log has no gap, and has what every writer has acknowledged. */
+/** Asserts that the log has no gaps and contains every acknowledged revision. */
 async function assertAcknowledged(
   place: Parameters<typeof contentOf>[0],
   acknowledged: readonly (readonly [bigint, string])[],
@@ -146,7 +146,7 @@ async function assertAcknowledged(
   expect(found).toEqual(acknowledged);
 }
 
-/** Revisions that name their writer. */
+/** Creates revisions that are tagged with their writer's name. */
 function batchBy(actor: string, from: bigint, to: bigint): Batch {
   const revisions = [];
   for (let revision = from; revision <= to; revision += 1n) {

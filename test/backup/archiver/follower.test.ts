@@ -24,7 +24,7 @@ const leasedPut = (revision: bigint, lease: bigint): Buffer =>
     ],
   ]);
 
-test('the TTL of a lease is read again after a minute, since its id may be reused; an expired lease keeps its TTL', async () => {
+test('lease TTLs are re-read after a minute in case an ID was reused, but an expired lease keeps its TTL', async () => {
   let aheadMs = 0;
   let ttlSeconds: bigint | null = 3600n;
   let revision = 1n;
@@ -37,8 +37,8 @@ test('the TTL of a lease is read again after a minute, since its id may be reuse
         await new Promise<void>((resolve) => {
           answered = resolve;
         });
-        const told = { clusterId: FAKE_CLUSTER, memberId: 'f', revision };
-        yield watchAnswer(told, [leasedPut(revision, 7n)]);
+        const header = { clusterId: FAKE_CLUSTER, memberId: 'f', revision };
+        yield watchAnswer(header, [leasedPut(revision, 7n)]);
       }
     },
   };
@@ -75,7 +75,7 @@ test('the TTL of a lease is read again after a minute, since its id may be reuse
   over.abort();
 });
 
-test('a member that was restored, and has another history, is detected at the last known revision', async () => {
+test('a restored member with a diverged history is detected at the last known revision', async () => {
   const member = createFakeMember();
   const queue = sampleQueue();
   const over = new AbortController();
@@ -121,7 +121,7 @@ test('a member that was restored, and has another history, is detected at the la
   member.write(1);
   await seen(6n);
   expect(gaps).toEqual([{ reason: 'lost', from: '5', to: '5' }]);
-  // Only known revisions are compacted, so nothing is lost.
+  // Only revisions that were already received are compacted, so nothing is lost.
   member.compact(7n);
   member.breakAll();
   member.write(2);
@@ -130,7 +130,7 @@ test('a member that was restored, and has another history, is detected at the la
   over.abort();
 });
 
-test('no proof is taken of another cluster that listens at the address of a member', async () => {
+test('no hash is recorded if a different cluster listens on the member’s address', async () => {
   const member = createFakeMember();
   const proofTakerOf = (clusterId: string) =>
     new ProofTaker({

@@ -9,7 +9,7 @@ import { createFakeMember, type FakeMember } from '../fake-member.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, shown } from '../sample-log.ts';
 import { type Place, type Run, type RunOptions, start } from './archiver-run.ts';
 
-/** An archiver whose store is away, with a virtual clock. */
+/** Tests the archiver during store outages, using a virtual clock. */
 const MINUTE_MS = 60_000;
 
 interface World {
@@ -59,7 +59,7 @@ const level = async ({ clock, member }: World, { archiver }: Run): Promise<void>
     return archivedRevision === member.revision && fullWanted === null && lastFull !== null;
   }, 20 * MINUTE_MS);
 };
-/** Writes for some minutes, and compacts everything after each. */
+/** Writes for the given number of minutes and compacts the entire history after each minute. */
 const writeAndCompact = async ({ clock, member }: World, minutes: number): Promise<void> => {
   for (let minute = 0; minute < minutes; minute += 1) {
     for (let second = 0; second < 60; second += 10) {
@@ -75,7 +75,7 @@ const expectAll = async ({ place, member }: World): Promise<void> => {
   expect(shown(revisions)).toEqual(shown(sampleRevisions(2n, member.revision)));
 };
 
-test('nothing is lost if the store is away for ten minutes and etcd compacts everything each minute', async () => {
+test('nothing is lost if the store is down for ten minutes and etcd compacts everything each minute', async () => {
   const world = await createWorld();
   const run = world.begin();
   await level(world, run);
@@ -96,7 +96,7 @@ test('nothing is lost if the store is away for ten minutes and etcd compacts eve
   expect((await contentOf(world.place)).kinds.filter((kind) => kind === 'proof').length).toBeGreaterThan(2);
 });
 
-test('if the spool is too small, lost revisions become a gap, and a full backup has them', async () => {
+test('if the spool is too small, lost revisions become a gap, and a full backup covers them', async () => {
   const world = await createWorld({ spoolBytesMax: 20_000 });
   const run = world.begin();
   await level(world, run);
@@ -118,13 +118,13 @@ test('if the spool is too small, lost revisions become a gap, and a full backup 
   expect(BigInt(fulls.at(-1)?.document.revision ?? 0)).toBeGreaterThanOrEqual(to);
 });
 
-test('the next archiver writes what the one before has spooled', async () => {
+test('the next archiver writes the revisions that the previous archiver spooled', async () => {
   const world = await createWorld();
   const first = world.begin();
   await level(world, first);
   world.isAway = true;
   await writeAndCompact(world, 3);
-  // Only in memory.
+  // These revisions are buffered only in memory.
   world.member.write(3);
   await world.clock.advance(10);
   await world.clock.during(first.stop());
@@ -137,7 +137,7 @@ test('the next archiver writes what the one before has spooled', async () => {
   expect(world.spool.objects.size).toBe(0);
 });
 
-test('after a crash a truncated or altered spool is used up to that point, or not at all', async () => {
+test('after a crash a truncated or altered spool is used up to the damage, or not at all', async () => {
   const random = createChance(5).stream('spool');
   for (let round = 0; round < 40; round += 1) {
     const world = await createWorld();
@@ -197,7 +197,9 @@ test('the spool of another archive is dropped', async () => {
   const run = start(other.member, place, { clock: other.clock, spool: spoolIn(world.spool) });
   await level(other, run);
   expect(world.spool.objects.size).toBe(0);
-  expect(run.archiver.status().problem).toContain('0000000001 was of epoch 1 of archive a1 and is dropped');
+  expect(run.archiver.status().problem).toContain(
+    'discarding 0000000001, which belongs to epoch 1 of archive a1',
+  );
   await run.stop();
 });
 
@@ -223,7 +225,7 @@ test('garbage in the spool is reported and never archived, and removed if it has
 });
 
 test.for(['unavailable', 'full'] as const)(
-  'nothing is lost if the disk of the spool is sometimes %s, and the store away',
+  'nothing is lost if the spool disk is sometimes %s while the store is down',
   async (code) => {
     const world = await createWorld();
     const random = createChance(8).stream(code);
@@ -245,7 +247,7 @@ test.for(['unavailable', 'full'] as const)(
   },
 );
 
-test('if the disk is full the member is not read from, and the status says why', async () => {
+test('a full disk pauses the watch, and the status reports why', async () => {
   const world = await createWorld();
   let isFull = false;
   const run = world.begin({
@@ -257,7 +259,7 @@ test('if the disk is full the member is not read from, and the status says why',
   await world.clock.advance(MINUTE_MS);
   expect(run.archiver.status().waitingBytes).toBeGreaterThan(4_900);
   expect(run.archiver.status().waitingBytes).toBeLessThan(10_000);
-  expect(run.archiver.status().problem).toContain('the spool takes nothing: as the test wants it');
+  expect(run.archiver.status().problem).toContain('cannot write to the spool: injected failure');
   world.isAway = false;
   await world.clock.runUntil(() => run.archiver.status().state === 'following', MINUTE_MS);
   await level(world, run);

@@ -11,7 +11,7 @@ const answer = (events: readonly Uint8Array[], more?: Partial<WatchAnswer>): Wat
 const eventsOf = (from: bigint, to: bigint): Uint8Array[] =>
   sampleRevisions(from, to).flatMap(({ events }) => [...events]);
 
-test('assembles complete revisions, whatever fragments their events arrive in', () => {
+test('assembles complete revisions, regardless of how the events are fragmented', () => {
   fc.assert(
     fc.property(
       fc.array(
@@ -63,7 +63,7 @@ describe('detects missing revisions', () => {
     expect(step.revisions.map(({ revision }) => revision)).toEqual(revisions.slice(0, -1));
   });
 
-  test('between two answers', () => {
+  test('between two responses', () => {
     const assembly = createWatchAssembly('abc', 1n);
     assembly.take(answer(eventsOf(1n, 3n)));
     expect(assembly.take(answer(eventsOf(5n, 5n))).ending).toEqual({ kind: 'lost', from: 4n, to: 4n });
@@ -86,7 +86,7 @@ describe('detects missing revisions', () => {
   });
 });
 
-test('ignores old events that an old version of etcd repeats', () => {
+test('ignores duplicate events from old etcd versions', () => {
   const assembly = createWatchAssembly('abc', 1n);
   assembly.take(answer(eventsOf(1n, 4n)));
   const again = assembly.take(answer(eventsOf(2n, 5n)));
@@ -94,7 +94,7 @@ test('ignores old events that an old version of etcd repeats', () => {
   expect(shown(again.revisions)).toEqual(shown([sampleRevision(5n)]));
 });
 
-test('returns the leases of an answer, and the reason why a watch was cancelled', () => {
+test('returns the leases in a response, and the reason why a watch was cancelled', () => {
   const assembly = createWatchAssembly('abc', 1n);
   expect(assembly.take(answer(eventsOf(1n, 9n))).leases).toEqual([4n, 8n]);
   const compacted = assembly.take(answer([], { cancelled: true, compactRevision: 20n }));

@@ -16,7 +16,7 @@ const RUNS = Number(process.env['RUNS'] ?? 300);
 const HASH_BYTES = 32;
 
 it(
-  `what is made of an altered backend is made, or refused with a clear error (${RUNS} times)`,
+  `operations on a corrupted backend either succeed or fail with a clear error (${RUNS} times)`,
   async () => {
     console.log(`seed ${SEED}; again: SEED=${SEED} RUNS=${RUNS} npx vitest run --project unit backend/fuzz`);
     const random = createChance(SEED).stream('alterations');
@@ -41,7 +41,7 @@ it(
   20_000 + RUNS * 20,
 );
 
-/** A byte of what the pages hold, so that the pages themselves stay what they are: nearly all else is found there. */
+/** Corrupts a record but keeps the page structure valid, because page checks catch almost all other corruption. */
 function withAlteredRecord(base: Buffer, random: RandomStream): Buffer {
   const bytes = Buffer.from(base);
   const word = random.pick([

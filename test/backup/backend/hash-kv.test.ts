@@ -8,7 +8,7 @@ import { createChance } from '../../sim/prng.ts';
 import { writeDatabase } from '../bolt/database.ts';
 import { backendFile, compacted, type ModelRecord, newestOf, randomHistory } from './history-model.ts';
 
-/** etcd's own way, over what is left after a compaction. */
+/** A reference implementation of etcd's hash over the records that survive a compaction. */
 function oracle(left: readonly ModelRecord[], revision: bigint, compactRevision: bigint): number {
   const keep = newestOf(left, revision);
   return left
@@ -23,7 +23,7 @@ function oracle(left: readonly ModelRecord[], revision: bigint, compactRevision:
 }
 
 describe('HashKV', () => {
-  it('is etcd’s for any history and compaction, from a backend that was compacted there or not', async () => {
+  it('matches etcd for any history and compact revision, whether or not the backend is compacted', async () => {
     const random = createChance(7).stream('histories');
     for (let run = 0; run < 60; run += 1) {
       const records = randomHistory(random, random.integer(1, 40));
@@ -43,7 +43,7 @@ describe('HashKV', () => {
     }
   });
 
-  it('needs no more keys in memory than it may', async () => {
+  it('respects the memory limit for keys', async () => {
     const records = randomHistory(createChance(8).stream('histories'), 60);
     const { keys } = await openBackend(await backendFile({ records }));
     const at = { compactRevision: 40n, revision: 55n };
@@ -60,7 +60,7 @@ describe('HashKV', () => {
 describe('a backend', () => {
   const records = randomHistory(createChance(9).stream('histories'), 5);
 
-  it('whose newest record a compaction took still has its revision', async () => {
+  it('keeps its revision if compaction removed its newest record', async () => {
     for (const marks of [{ scheduled: 9n }, { scheduled: 9n, finished: 9n }, { finished: 9n }]) {
       const backend = await openBackend(await backendFile({ records, ...marks }));
       expect(backend).toMatchObject({ revision: 9n, compactRevision: 9n });
@@ -68,7 +68,7 @@ describe('a backend', () => {
     expect((await openBackend(await backendFile({ records: [] }))).revision).toBe(1n);
   });
 
-  it('of an etcd 3.4 to which nobody has written yet is at revision 1, without any mark', async () => {
+  it('from an empty etcd 3.4 is at revision 1 and has no metadata', async () => {
     const empty = await writeDatabase(
       new Map([
         ['key', []],
@@ -86,11 +86,11 @@ describe('a backend', () => {
     ['a version', { meta: { storageVersion: Buffer.from('3.7.0') } }, 'schema-unknown'],
     ['half an index', { meta: { consistent_index: Buffer.of(1) } }, 'malformed'],
     ['a compaction', { meta: { scheduledCompactRev: Buffer.of(1, 2) } }, 'malformed'],
-  ] as const)('with %s that no etcd of 3.4 to 3.6 writes is refused', async ([_, part, code]) => {
+  ] as const)('with %s that etcd 3.4 to 3.6 never writes is rejected', async ([_, part, code]) => {
     await expect(openBackend(await backendFile({ records, ...part }))).rejects.toMatchObject({ code });
   });
 
-  it('is told apart by version', async () => {
+  it('reports its schema version', async () => {
     const schemaWith = async (meta: Readonly<Record<string, Buffer>>) =>
       (await openBackend(await backendFile({ records, meta }))).schema;
     const term = { [String(META.term)]: Buffer.alloc(8) };

@@ -17,7 +17,7 @@ export interface ModelRecord {
   readonly record: Buffer;
 }
 
-/** Random changes of few keys, revision after revision from 2 on, as etcd numbers and stores them. */
+/** Generates random changes to a few keys, starting at revision 2, in etcd's storage format. */
 export function randomHistory(random: RandomStream, revisions: number): readonly ModelRecord[] {
   const live = new Map<string, { create: bigint; version: bigint }>();
   const names = Array.from({ length: random.integer(2, 12) }, (_, index) => `key-${index}`);
@@ -46,7 +46,7 @@ export function randomHistory(random: RandomStream, revisions: number): readonly
   return records;
 }
 
-/** The records up to a revision that a compaction leaves, as etcd 3.5.16 and later do: deletes there stay. */
+/** Returns the records that survive a compaction. As in etcd 3.5.16 and later, tombstones at `at` are kept. */
 export function compacted(records: readonly ModelRecord[], at: bigint): readonly ModelRecord[] {
   const kept = newestOf(records, at);
   return records.filter(
@@ -54,7 +54,7 @@ export function compacted(records: readonly ModelRecord[], at: bigint): readonly
   );
 }
 
-/** What etcd's index calls `keep`: of every key that is there at the revision the record that made it so. */
+/** Returns the latest record of each key that exists at revision `at`, like `keep` in etcd's index. */
 export function newestOf(records: readonly ModelRecord[], at: bigint): ReadonlySet<ModelRecord> {
   const newest = new Map<string, ModelRecord>();
   for (const record of records) {
@@ -103,7 +103,7 @@ export async function backendFile(model: ModelBackend): Promise<MemoryFile> {
   return file;
 }
 
-/** The same as a watch tells it. */
+/** Converts stored records to watch events. */
 export function eventsOf(records: readonly ModelRecord[]): readonly RevisionEvents[] {
   const byRevision = Map.groupBy(records, ({ revision }) => revision);
   return [...byRevision].map(([revision, changes]) => ({

@@ -3,9 +3,9 @@ import { KeyPlaces, NO_PLACE } from '../../../src/backup/backend/key-places.ts';
 import { createChance } from '../../sim/prng.ts';
 
 test.for([
-  ['as they should be', 2 ** 32],
+  ['well distributed', 2 ** 32],
   ['mostly the same', 7],
-] as const)('every key has the place that it was given last, also where hashes are %s', ([, hashes]) => {
+] as const)('every key maps to its latest position when hashes are %s', ([, hashes]) => {
   const random = createChance(hashes).stream('keys');
   const places = new KeyPlaces();
   const expected = new Map<string, number>();

@@ -18,7 +18,7 @@ const named = async (backend: EtcdBackend, revision?: bigint): Promise<readonly 
   );
 
 describe.for(RECORDED_VERSIONS)('the backend of etcd %s', (version) => {
-  it('says what it is and where its store stands', async () => {
+  it('reports its schema and revisions', async () => {
     const backend = await open(version);
     expect(backend).toMatchObject({
       schema: version.slice(0, 3),
@@ -36,7 +36,7 @@ describe.for(RECORDED_VERSIONS)('the backend of etcd %s', (version) => {
     expect(ttls.toSorted()).toEqual([3600n, 7200n]);
   });
 
-  it('lists its keys, now and as they were', async () => {
+  it('lists its keys at current and past revisions', async () => {
     const backend = await open(version);
     const bin = 'bin\u0001\u00ff 10 10 1 1';
     expect(await named(backend)).toEqual([
@@ -59,7 +59,7 @@ describe.for(RECORDED_VERSIONS)('the backend of etcd %s', (version) => {
     await expect(named(backend, 16n)).rejects.toMatchObject({ code: 'future-revision' });
   });
 
-  it('finds a key, now and as it was', async () => {
+  it('finds a key at current and past revisions', async () => {
     const backend = await open(version);
     expect(await lookUp(backend, Buffer.from('c'))).toMatchObject({ version: 2n, value: Buffer.from('c2') });
     expect(await lookUp(backend, Buffer.from('c'), 11n)).toMatchObject({
@@ -72,14 +72,14 @@ describe.for(RECORDED_VERSIONS)('the backend of etcd %s', (version) => {
     expect(await lookUp(backend, Buffer.from('nothing'))).toBeNull();
   });
 
-  it('tells what each revision did, as a watch does', async () => {
+  it('yields the same events as a watch', async () => {
     const backend = await open(version);
-    const told: string[] = [];
+    const summaries: string[] = [];
     for await (const { revision, events } of revisionsOf(backend, 8n)) {
       const each = events.map(readEvent).map(({ type, key, modRevision }) => `${type} ${key} ${modRevision}`);
-      told.push(`${revision}: ${each.join(', ').replaceAll(/[^ -~]+/g, '?')}`);
+      summaries.push(`${revision}: ${each.join(', ').replaceAll(/[^ -~]+/g, '?')}`);
     }
-    expect(told).toEqual([
+    expect(summaries).toEqual([
       '8: put t/2 8',
       '9: delete a 9',
       '10: put bin? 10',
@@ -91,7 +91,7 @@ describe.for(RECORDED_VERSIONS)('the backend of etcd %s', (version) => {
     ]);
   });
 
-  it('has the hash that its HashKV answered, at every revision that is left', async () => {
+  it('matches the recorded HashKV result at every uncompacted revision', async () => {
     const backend = await open(version);
     const recorded = Object.entries(recordedHashes(version)).filter(([, at]) => at?.compactRevision === '7');
     expect(recorded.length).toBe(8);
@@ -104,7 +104,7 @@ describe.for(RECORDED_VERSIONS)('the backend of etcd %s', (version) => {
     await expect(hashKv(backend, { revision: 16n })).rejects.toMatchObject({ code: 'future-revision' });
   });
 
-  it('is not taken from a snapshot that was altered, or has no hash', async () => {
+  it('is rejected if the snapshot was modified or has no hash', async () => {
     const snapshot = recordedSnapshot(version);
     for (const at of [0, 5000, snapshot.length - 40, snapshot.length - 1]) {
       const altered = Buffer.from(snapshot);
@@ -118,7 +118,7 @@ describe.for(RECORDED_VERSIONS)('the backend of etcd %s', (version) => {
   });
 });
 
-it('CRC-32C of what its definition names', () => {
+it('CRC-32C matches the standard test vectors', () => {
   expect(crc32c(Buffer.from('123456789'))).toBe(0xe3069283);
   expect(crc32c(Buffer.alloc(32))).toBe(0x8a9136aa);
   const text = Buffer.from('The quick brown fox jumps over the lazy dog');

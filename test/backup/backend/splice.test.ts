@@ -49,7 +49,7 @@ async function spliced(options: SpliceOptions) {
 }
 
 describe('a splice', () => {
-  it('is the store itself, at any revision, from any full and any batches', async () => {
+  it('reproduces the store at any revision, from any full backup and any batches', async () => {
     const random = createChance(11).stream('histories');
     for (let run = 0; run < 80; run += 1) {
       const records = randomHistory(random, random.integer(2, 40));
@@ -100,7 +100,7 @@ describe('a splice', () => {
   ) => await openBackend(await backendFile({ records: upTo(records, 10n), buckets, scheduled: 3n }));
   const batches = [{ revisions: eventsOf(records).slice(9), leases: [] }];
 
-  it('keeps users, roles, the cluster’s version and the log’s place, and leaves members and alarms out', async () => {
+  it('keeps users, roles, the cluster version and the Raft index, but drops members and alarms', async () => {
     const full = await fullWith(settings);
     expect(await full.alarms()).toEqual([{ memberId: '5', alarm: 'NOSPACE' }]);
     const { backend } = await spliced({ full, batches, revision: null });
@@ -112,7 +112,7 @@ describe('a splice', () => {
     expect([...after.keys()].toSorted()).toEqual([...before.keys(), 'lease'].toSorted());
   });
 
-  it('keeps the full’s leases as they are, and adds those that its events use', async () => {
+  it('keeps the full backup’s leases and adds the leases that the events use', async () => {
     const using = (id: bigint) =>
       encodeFields([
         [
@@ -127,7 +127,7 @@ describe('a splice', () => {
         ],
       ]);
     const events = [5n, 6n, 8n, 9n, 12n].map(using);
-    // What it kept of a lease's time while it ran is kept as well.
+    // The remaining TTL that etcd checkpointed for a lease is preserved too.
     const running = [
       lease(9n, 90n)[0],
       encodeFields([
@@ -160,7 +160,7 @@ describe('a splice', () => {
     ]);
   });
 
-  it('goes on from a raised revision, compacted there', async () => {
+  it('can bump the revision and mark it as compacted', async () => {
     const full = await fullWith({});
     const { result, backend } = await spliced({ full, batches, revision: 20n, raiseTo: 1_000_000_020n });
     expect(result).toMatchObject({ revision: 20n, headRevision: 1_000_000_020n });
@@ -175,7 +175,7 @@ describe('a splice', () => {
     expect(now.length).toBeGreaterThan(0);
   });
 
-  it('of a full alone is possible', async () => {
+  it('works with only a full backup', async () => {
     const full = await fullWith({});
     for (const revision of [null, 10n]) {
       const { result } = await spliced({ full, batches: [], revision });
@@ -194,7 +194,7 @@ describe('a splice', () => {
     ],
   ]);
   it.for([
-    ['a gap behind the full', { revisions: all.slice(10) }, 'gap'],
+    ['a gap after the full backup', { revisions: all.slice(10) }, 'gap'],
     ['a gap within', { revisions: [...all.slice(9, 12), ...all.slice(13)] }, 'gap'],
     [
       'a gap before the revision',
@@ -202,11 +202,11 @@ describe('a splice', () => {
       'gap',
     ],
     ['a revision twice', { revisions: [...all.slice(9, 11), ...all.slice(10)] }, 'gap'],
-    ['an end before the revision', { revisions: all.slice(9, 12), revision: 20n }, 'future-revision'],
-    ['a full after the revision', { revisions: all, revision: 9n }, 'compacted'],
+    ['a log that is too short', { revisions: all.slice(9, 12), revision: 20n }, 'future-revision'],
+    ['a full backup that is too new', { revisions: all, revision: 9n }, 'compacted'],
     ['an event of another revision', { revisions: [{ revision: 11n, events: [bad] }] }, 'malformed'],
     ['no event', { revisions: [{ revision: 11n, events: [Buffer.of(0xff)] }] }, 'malformed'],
-    ['a raise to before the end', { revisions: all, raiseTo: 20n }, 'future-revision'],
+    ['a revision bump that is too low', { revisions: all, raiseTo: 20n }, 'future-revision'],
   ] as const)('refuses %s', async ([_, { revisions, ...options }, code]) => {
     await expect(
       splice(createMemoryFile(), {
@@ -218,7 +218,7 @@ describe('a splice', () => {
     ).rejects.toMatchObject({ code });
   });
 
-  it('ends when it is told to', async () => {
+  it('stops when aborted', async () => {
     const signal = AbortSignal.abort(new Error('enough'));
     const aborted = splice(createMemoryFile(), { full: await fullWith({}), batches, revision: null, signal });
     await expect(aborted).rejects.toThrow('enough');

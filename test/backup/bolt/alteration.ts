@@ -4,10 +4,10 @@ import type { RandomStream } from '../../sim/prng.ts';
 
 const SPECIAL = [0, 1, 2, 3, 7, 15, 16, 17, 255, 4096, 0x7fff, 0xffff, 0x7fffffff, 0xffffffff];
 
-/** The database with one or a few things in it changed, of the kinds that a reader has to stand. */
+/** Returns a copy of the database with a few random corruptions that the reader must handle. */
 export function altered(base: Buffer, random: RandomStream): Buffer {
   let bytes = Buffer.from(base);
-  const pageSize = decodeMeta(bytes)?.pageSizeBytes ?? expect.fail('the base is no database');
+  const pageSize = decodeMeta(bytes)?.pageSizeBytes ?? expect.fail('the base is not a database');
   const pages = Math.floor(bytes.length / pageSize);
   const page = () => random.integer(0, pages - 1) * pageSize;
   const times = random.pick([1, 1, 1, 2, 5]);
@@ -32,7 +32,7 @@ export function altered(base: Buffer, random: RandomStream): Buffer {
         bytes = bytes.subarray(0, random.integer(0, bytes.length));
         if (bytes.length < pages * pageSize) return bytes;
         break;
-      case 5: // a root or a size that is not there, with the right checksum
+      case 5: // an invalid root or size with a valid checksum
         for (const index of [0, 1]) {
           const meta = decodeMeta(bytes.subarray(index * pageSize));
           if (meta === null) continue;
@@ -43,7 +43,7 @@ export function altered(base: Buffer, random: RandomStream): Buffer {
           encodeMeta({ ...meta, ...changes }, index).copy(bytes, index * pageSize);
         }
         break;
-      case 6: // a page that is a copy of another, under its own number
+      case 6: // a page overwritten by another page, keeping its ID
         copyUnderItsNumber(bytes, page(), page(), pageSize);
         break;
       default:

@@ -2,7 +2,7 @@ import { type BoltBucket, type BoltDatabase, openBolt } from '../../../src/backu
 import { BoltWriter } from '../../../src/backup/bolt/writer.ts';
 import { createMemoryFile, type MemoryFile } from '../memory-file.ts';
 
-/** Buckets by name, each its pairs in order of their keys. */
+/** Maps each bucket name to its sorted key-value pairs. */
 export type Content = ReadonlyMap<string, readonly (readonly [key: Buffer, value: Buffer])[]>;
 
 export async function writeDatabase(content: Content, pageSizeBytes = 4096): Promise<MemoryFile> {
@@ -19,7 +19,7 @@ export async function writeDatabase(content: Content, pageSizeBytes = 4096): Pro
   return file;
 }
 
-/** Everything that can be read, through every door of the reader. */
+/** Reads the entire database through the reader's API. */
 export async function readDatabase(database: BoltDatabase): Promise<Content> {
   const content = new Map<string, [Buffer, Buffer][]>();
   for await (const leaf of database.root.leaves()) {
@@ -27,7 +27,7 @@ export async function readDatabase(database: BoltDatabase): Promise<Content> {
       if (!leaf.isBucket(index)) continue;
       const name = leaf.key(index);
       const bucket = await database.root.bucket(name);
-      if (bucket === null) throw new Error(`bucket ${name} is listed and not found`);
+      if (bucket === null) throw new Error(`bucket ${name} is listed but not found`);
       content.set(name.toString(), await pairsOf(bucket));
     }
   }

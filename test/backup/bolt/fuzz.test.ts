@@ -8,11 +8,11 @@ import { altered } from './alteration.ts';
 import { pairsOf, writeDatabase } from './database.ts';
 
 const SEED = Number(process.env['SEED'] ?? 1);
-/** `npm run fuzz:backend` does a million. */
+/** `npm run fuzz:backend` runs a million iterations. */
 const RUNS = Number(process.env['RUNS'] ?? 4000);
 
 it(
-  `is read, or refused with a clear error, however it was altered (${RUNS} times)`,
+  `is either read or rejected with a clear error after any corruption (${RUNS} times)`,
   async () => {
     console.log(`seed ${SEED}; again: SEED=${SEED} RUNS=${RUNS} npx vitest run --project unit bolt/fuzz`);
     const random = createChance(SEED).stream('alterations');
@@ -27,7 +27,7 @@ it(
       outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
     }
     console.log([...outcomes].map(([outcome, count]) => `${outcome} ${count}`).join(', '));
-    // An alteration that no read notices, or that every one does, would say little of the paths between.
+    // Require every outcome to occur, to show that the corruptions exercise different code paths.
     for (const outcome of ['read', 'corrupt', 'truncated', 'not-a-database']) {
       expect(outcomes.get(outcome), outcome).toBeGreaterThan(RUNS / 1000);
     }
@@ -35,7 +35,7 @@ it(
   20_000 + RUNS * 5,
 );
 
-/** Three levels of pages, some of them long. */
+/** Builds a three-level tree that includes overflow pages. */
 async function branched(): Promise<Buffer> {
   const pairs = Array.from({ length: 400 }, (_, index): [Buffer, Buffer] => [
     Buffer.from(`key ${String(index).padStart(10, '0')}`),
@@ -52,7 +52,7 @@ async function branched(): Promise<Buffer> {
   ).bytes;
 }
 
-/** Through every door, and counts: what an altered file says must not make the reader read it over and over. */
+/** Calls every reader method and counts the reads, because a corrupt file must not cause excessive re-reading. */
 async function readAll(bytes: Buffer, random: RandomStream): Promise<'read'> {
   const file = createMemoryFile(bytes);
   const database = await openBolt(file);

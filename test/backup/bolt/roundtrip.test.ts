@@ -30,7 +30,7 @@ const content: fc.Arbitrary<Content> = fc
   .chain((names) => fc.tuple(...names.map((name) => fc.tuple(fc.constant(name), bucketPairs))))
   .map((buckets) => new Map(buckets));
 
-describe('what the bulk writer writes the reader reads', () => {
+describe('the reader reads the bulk writer’s output', () => {
   it('for any buckets, keys, values and page sizes', async () => {
     await fc.assert(
       fc.asyncProperty(content, fc.constantFrom(1024, 4096, 65_536), async (wanted, pageSizeBytes) => {
@@ -44,8 +44,8 @@ describe('what the bulk writer writes the reader reads', () => {
     );
   });
 
-  it('with two children at least in every branch page, without which bbolt cannot delete', async () => {
-    // Pages of 1 KiB with a record each: around the counts at which a second branch page and a level more begin.
+  it('with at least two children per branch page, which bbolt requires for deletes', async () => {
+    // With one record per 1 KiB page, these counts lie near the points where the tree gains a branch page or a level.
     for (const count of [2, 26, 27, 28, 29, 30, 31, 53, 54, 55, 56, 700, 727, 728, 729, 730, 755, 756]) {
       const { bytes } = await writeDatabase(new Map([['key', numbered(count, 800)]]), 1024);
       const bucket = await (await openBytes(bytes)).root.bucket(Buffer.from('key'));
@@ -58,7 +58,7 @@ describe('what the bulk writer writes the reader reads', () => {
     }
   });
 
-  it('and what it takes over from another database, page by page where they are full', async () => {
+  it('including full pages that were copied from another database', async () => {
     await fc.assert(
       fc.asyncProperty(bucketPairs, bucketPairs, async (pairs, more) => {
         const [first] = pairs.map(([key]) => Buffer.concat([Buffer.of(0), key]));
@@ -85,7 +85,7 @@ describe('what the bulk writer writes the reader reads', () => {
     );
   });
 
-  it('from any key on, and each by its name, and the last', async () => {
+  it('by range scan, key lookup and last-key lookup', async () => {
     const pairs = numbered(5000, 50);
     const database = await openBolt(await writeDatabase(new Map([['key', pairs]])));
     const bucket = (await database.root.bucket(Buffer.from('key'))) ?? expect.fail('the bucket is missing');
@@ -113,7 +113,7 @@ describe('what the bulk writer writes the reader reads', () => {
     expect(await database.root.bucket(Buffer.from('nothing'))).toBeNull();
   });
 
-  it('in the newest transaction whose meta page is whole', async () => {
+  it('in the newest transaction whose meta page is intact', async () => {
     const { bytes } = await writeDatabase(new Map([['key', numbered(3, 10)]]));
     for (const broken of [0, 4096]) {
       const altered = Buffer.from(bytes);
@@ -127,7 +127,7 @@ describe('what the bulk writer writes the reader reads', () => {
   });
 });
 
-describe('the reader refuses', () => {
+describe('the reader rejects', () => {
   it.for([
     ['an empty file', Buffer.alloc(0), 'not-a-database'],
     ['a short file', Buffer.alloc(40, 1), 'not-a-database'],
@@ -136,7 +136,7 @@ describe('the reader refuses', () => {
     await expect(openBytes(bytes)).rejects.toMatchObject({ code });
   });
 
-  it('a file that was cut off', async () => {
+  it('a truncated file', async () => {
     const { bytes } = await writeDatabase(new Map([['key', numbered(300, 100)]]));
     const cut = bytes.subarray(0, bytes.length - 4096);
     await expect(openBytes(cut)).rejects.toMatchObject({ code: 'truncated' });
@@ -144,7 +144,7 @@ describe('the reader refuses', () => {
 });
 
 describe('the bulk writer', () => {
-  it('asserts the order of keys, and that a bucket is new', () => {
+  it('asserts that keys are sorted and bucket names are unique', () => {
     const writer = new BoltWriter(createMemoryFile(), 4096);
     expect(() => writer.append(Buffer.of(1), Buffer.of())).toThrow('bucket');
     writer.begin(Buffer.from('key'));

@@ -19,8 +19,8 @@ const RUNS = Number(process.env['RUNS'] ?? 4000);
 const again = `SEED=${SEED} RUNS=${RUNS} npx vitest run --project unit segment-fuzz`;
 
 /*
- * Frames with a correct hash may still have impossible content, as from a writer with a defect. So the hashes here are
- * computed after the alteration, to reach everything that is checked after them.
+ * A buggy writer can produce frames that have a correct hash but invalid content. These tests compute the hashes after
+ * corrupting the data, in order to exercise the checks that follow hash verification.
  */
 
 test(
@@ -107,11 +107,11 @@ function alteredFrames(base: readonly Part[], random: RandomStream): readonly Pa
   const at = random.integer(0, frames.length - 1);
   const frame = frames[at] ?? expect.fail('a segment has frames');
   switch (random.integer(0, 7)) {
-    case 0: // frames that are there twice, or not at all, or in another order
+    case 0: // duplicated, missing or reordered frames
       return random.chance(0.5) ? frames.toSpliced(at, 0, random.pick(frames)) : frames.toSpliced(at, 1);
     case 1:
       return random.shuffle(frames);
-    case 2: // under another kind
+    case 2: // a frame of the wrong kind
       return frames.with(at, { ...frame, kind: random.pick(['header', 'batch', 'proof', 'end']) });
     default: {
       const payload =
@@ -141,7 +141,7 @@ function alteredBytes(base: Buffer, random: RandomStream): Buffer {
 
 const VALUES = [null, true, '', 'x', '-1', '18446744073709551616', '1e3', 0, -1, 1.5, 2, 1e300, [], {}, [{}]];
 
-/** Changes, removes or adds a member; sometimes the result is no JSON. */
+/** Changes, removes or adds a property. The result is sometimes invalid JSON. */
 function alteredJson({ payload }: { payload: Buffer }, random: RandomStream): Buffer {
   if (random.chance(0.2)) return alteredBytes(payload, random);
   const json = JSON.parse(payload.toString()) as Record<string, unknown>;
@@ -178,7 +178,7 @@ const DOCUMENTS: readonly { readonly schema: z.ZodType; readonly document: objec
   },
 ];
 
-/** With a correct hash, unless the document was truncated or filled. */
+/** Corrupts a document but keeps its hash valid, unless the corruption truncates or overwrites the bytes. */
 function alteredDocument(base: object, random: RandomStream): Buffer {
   const whole = encodeDocument(base);
   if (random.chance(0.1)) return whole;

@@ -15,17 +15,17 @@ const NOON_MS = Date.UTC(2026, 11, 18, 12);
 /** Minutes after noon. */
 const at = (minutes: number): number => NOON_MS + minutes * 60_000;
 
-/** Revisions from 1 on, by minutes after noon. */
+/** Builds a log that starts at revision 1, with timestamps given in minutes after noon. */
 const logOf = (...minutes: readonly number[]) =>
   minutes.map((minute, index) => ({ revision: BigInt(index + 1), atMs: at(minute) }));
 
-/** The revision of a time, or all that are possible. */
+/** Returns the revision at a given time, or all candidates if the time is ambiguous. */
 function found(log: ReturnType<typeof logOf>, minute: number, nowMinute = 600) {
   const { revision, candidates } = revisionByTime(log, at(minute), at(nowMinute));
   return candidates.length === 0 ? revision : candidates.map((each) => each.revision);
 }
 
-describe('the revision of a time', () => {
+describe('the revision at a given time', () => {
   test('is the last one that was archived by then', () => {
     const log = logOf(0, 1, 1, 5, 90);
     expect([-1, 1, 60, 100].map((minute) => found(log, minute))).toEqual([null, 3n, 4n, 5n]);
@@ -50,9 +50,9 @@ describe('the revision of a time', () => {
     expect(found(logOf(0, 61, 62), 1, 3)).toEqual([1n, 3n]);
   });
 
-  test('is ambiguous if the clock showed that time twice, and nothing says when it was right', () => {
+  test('is ambiguous if the clock showed that time twice, and either reading could be right', () => {
     expect(found(logOf(0, 10, 20, 30, 40, 5, 15, 25, 35, 45), 22)).toEqual([3n, 7n]);
-    // After that the clock is years behind.
+    // The clock is years behind for the last two revisions.
     const behind = logOf(0, 10, 20, 30, -1e6, -1e6 + 1);
     expect([22, 50].map((minute) => found(behind, minute))).toEqual([
       [3n, 6n],
@@ -64,7 +64,7 @@ describe('the revision of a time', () => {
     expect(found(logOf(0, 1, 0.99, 2), 0.995)).toBe(3n);
   });
 
-  test('is never wrong without being ambiguous, however long a clock was an hour ahead or behind', () => {
+  test('is either correct or reported as ambiguous, however long a clock was an hour ahead or behind', () => {
     const random = createChance(1).stream('clock');
     const between = (from: number, to: number): number => from + random.next() * (to - from);
     let certain = 0;
@@ -92,7 +92,7 @@ describe('the revision of a time', () => {
   });
 });
 
-/** A full backup of revision 11, then a log with one segment for each of these minutes. */
+/** Creates a full backup at revision 11 and a log with one segment for each of the given minutes. */
 async function archiveOf(minutes: readonly number[]): Promise<Archive> {
   const place = await sampleArchive(createMemoryArchiveStore({ grows: false }));
   const member = createFakeMember();
@@ -115,7 +115,7 @@ const planned = async (archive: Archive, target: RestoreTarget) =>
 const time = (minute: number): RestoreTarget => ({ kind: 'time', atMs: at(minute) });
 
 describe('restore --to', () => {
-  test('finds the last write for a later time, also if the clock was an hour ahead before', async () => {
+  test('finds the last write for a later time, even if the clock was an hour ahead before', async () => {
     const minutes = Array.from({ length: 200 }, (_, index) =>
       index >= 100 && index < 103 ? 160 : index + 1,
     );
@@ -140,7 +140,7 @@ describe('restore --to', () => {
     }
   });
 
-  test('finds the revision of a time in a long log, or all that are possible', {
+  test('finds the revision at a given time in a long log, or all candidates', {
     timeout: 120_000,
   }, async () => {
     const random = createChance(3).stream('clock');

@@ -29,7 +29,7 @@ let store: MemoryArchiveStore;
 let archive: Archive;
 let fulls: readonly Full[] = [];
 
-/** Two full backups, and a log in four segments that begins after the first. */
+/** Creates two full backups and a four-segment log that starts at the first backup. */
 beforeEach(async () => {
   store = createMemoryArchiveStore({ grows: false });
   const place: { archive: Archive; epoch: Epoch } = await sampleArchive(store);
@@ -65,7 +65,7 @@ function flip(key: string): void {
 }
 
 describe('a full backup with a damaged full.json', () => {
-  const said = (name: string) => `${fullKey(1, name)} is not what was written: it does not end with its hash`;
+  const errorFor = (name: string) => `${fullKey(1, name)} is damaged: its trailing hash does not match`;
 
   test('leaves everything else usable', async () => {
     flip(fullKey(1, nameOf(1)));
@@ -73,16 +73,16 @@ describe('a full backup with a damaged full.json', () => {
     expect(epochs).toMatchObject([
       {
         fulls: [{ name: nameOf(0) }],
-        damaged: [{ name: nameOf(1), problem: said(nameOf(1)) }],
+        damaged: [{ name: nameOf(1), problem: errorFor(nameOf(1)) }],
         restorable: [{ from: '11', to: '15' }],
       },
     ]);
     const plan = await planRestore(archive, { kind: 'head' }, { nowMs: 3000, signal: never });
     expect(plan).toMatchObject({ revision: 15n, fulls: [{ name: nameOf(0) }] });
-    expect(plan.skipped).toEqual([{ full: nameOf(1), why: said(nameOf(1)) }]);
-    await expect(findFull(archive, nameOf(1), never)).rejects.toThrow(said(nameOf(1)));
+    expect(plan.skipped).toEqual([{ full: nameOf(1), why: errorFor(nameOf(1)) }]);
+    await expect(findFull(archive, nameOf(1), never)).rejects.toThrow(errorFor(nameOf(1)));
     expect(await findFull(archive, nameOf(0), never)).toMatchObject({ name: nameOf(0) });
-    expect(await problems()).toEqual([{ object: fullKey(1, nameOf(1)), problem: said(nameOf(1)) }]);
+    expect(await problems()).toEqual([{ object: fullKey(1, nameOf(1)), problem: errorFor(nameOf(1)) }]);
   });
 
   test('is not reported as skipped if a later one is used', async () => {
@@ -95,22 +95,25 @@ describe('a full backup with a damaged full.json', () => {
   test('is named in the error if there is nothing else to restore from', async () => {
     for (const { name } of fulls) flip(fullKey(1, name));
     const plan = planRestore(archive, { kind: 'revision', revision: 12n }, { nowMs: 3000, signal: never });
-    await expect(plan).rejects.toThrow(`no full backup can be used: ${said(nameOf(0))}; ${said(nameOf(1))}`);
+    await expect(plan).rejects.toThrow(
+      `no full backup can be used: ${errorFor(nameOf(0))}; ${errorFor(nameOf(1))}`,
+    );
   });
 
   test('prevents every removal', async () => {
     flip(fullKey(1, nameOf(0)));
     const policy = { keepFulls: 1, keepMs: 0 };
     await expect(planRemovals(archive, policy, 1e12, never)).rejects.toMatchObject({
-      message: said(nameOf(0)),
-      hint: expect.stringContaining(`remove ${fullKey(1, nameOf(0))} and the data beside it`),
+      message: errorFor(nameOf(0)),
+      hint: expect.stringContaining(
+        `${fullKey(1, nameOf(0))} from a copy of the archive, or delete its directory`,
+      ),
     });
   });
 });
 
 describe('an epoch with a damaged epoch.json', () => {
-  const said = (number: number) =>
-    `${epochKey(number)} is not what was written: it does not end with its hash`;
+  const errorFor = (number: number) => `${epochKey(number)} is damaged: its trailing hash does not match`;
   const begin = async (epoch: number) => {
     const parent = { epoch: 1, forkRevision: '15', logEnd: null };
     await beginEpoch(archive, { epoch, clusterId: 'abc', parent, atMs: 3 }, never);
@@ -118,23 +121,23 @@ describe('an epoch with a damaged epoch.json', () => {
   const planned = async (epoch: number | null) =>
     await planRestore(archive, { kind: 'head' }, { epoch, nowMs: 3000, signal: never });
 
-  test('is not replaced by an older epoch, unless that is named', async () => {
+  test('is not replaced by an older epoch, unless the user selects that epoch', async () => {
     await begin(2);
     flip(epochKey(2));
     for (const epoch of [null, 2]) {
       await expect(planned(epoch)).rejects.toMatchObject({
         code: 'unreachable',
-        message: said(2),
-        hint: 'Name another epoch with --epoch; there are: 1.',
+        message: errorFor(2),
+        hint: 'Select another epoch with --epoch. Available epochs: 1.',
       });
     }
     expect(await planned(1)).toMatchObject({ revision: 21n });
-    expect(await problems()).toMatchObject([{ object: epochKey(2), problem: said(2) }]);
+    expect(await problems()).toMatchObject([{ object: epochKey(2), problem: errorFor(2) }]);
   });
 
-  test('leaves a later epoch usable that has full backups', async () => {
+  test('does not affect a later epoch that has its own full backups', async () => {
     await begin(2);
-    const place = { archive, epoch: (await loadEpoch(archive, 2, never)) ?? expect.fail('it was begun') };
+    const place = { archive, epoch: (await loadEpoch(archive, 2, never)) ?? expect.fail('no epoch 2') };
     const member = createFakeMember();
     member.write(30);
     const client = member.connect('http://m0');
@@ -144,7 +147,7 @@ describe('an epoch with a damaged epoch.json', () => {
     expect(await planned(null)).toMatchObject({ revision: 31n });
     expect(await surveyArchive(archive, never)).toMatchObject({
       epochs: [{ document: { epoch: 2 } }],
-      damaged: [{ object: epochKey(1), problem: said(1) }],
+      damaged: [{ object: epochKey(1), problem: errorFor(1) }],
     });
   });
 });
@@ -157,8 +160,8 @@ describe('a lost or damaged document is reconstructed from other objects', () =>
   const revision = { kind: 'revision', revision: 13n } as const;
   const reopened = async () => await openArchive(store, { archiveId: 'a1', owner: 'etcd' }, never);
   const losses = [
-    ['lost', (key: string) => void store.objects.delete(key), /^[a-z0-9/.]+ is not there; /],
-    ['damaged', flip, / does not end with its hash; /],
+    ['lost', (key: string) => void store.objects.delete(key), /^[a-z0-9/.]+ is missing; /],
+    ['damaged', flip, / trailing hash does not match; /],
   ] as const;
   const documents = [ARCHIVE_KEY, epochKey(1)];
   const cases = losses.flatMap(([what, lose, why]) =>
@@ -170,7 +173,7 @@ describe('a lost or damaged document is reconstructed from other objects', () =>
     lose(key);
     archive = await reopened();
     expect(await head()).toEqual(before);
-    // With the first full backup and the log.
+    // This restore uses the first full backup and the log.
     expect(await planRestore(archive, revision, { nowMs: 3000, signal: never })).toMatchObject({
       revision: 13n,
     });
@@ -178,7 +181,7 @@ describe('a lost or damaged document is reconstructed from other objects', () =>
     await expect(openArchive(store, { archiveId: 'a1', owner: 'other' }, never)).rejects.toMatchObject({
       code: 'other-owner',
     });
-    // As the next leader does.
+    // Open the epoch as the next active scheduler would.
     const isLost = !store.objects.has(key);
     await beginEpoch(archive, { epoch: 1, clusterId: 'abc', parent: null, atMs: 99 }, never);
     if (isLost) expect(store.objects.get(key)).toEqual(content);
@@ -212,11 +215,11 @@ describe('a verification reports missing objects', () => {
   test('in the middle of a log', async () => {
     expect(await problems()).toEqual([]);
     store.objects.delete(segmentKey(1, 2));
-    const after = 'what segment 3 and later ones have cannot be restored';
-    expect(await problems()).toEqual([{ object: segmentKey(1, 2), problem: `is not there: ${after}` }]);
+    const after = 'the log cannot be restored from segment 3 onward';
+    expect(await problems()).toEqual([{ object: segmentKey(1, 2), problem: `is missing, so ${after}` }]);
     store.objects.delete(segmentKey(1, 3));
     expect(await problems()).toMatchObject([
-      { problem: expect.stringMatching('^and all up to segment 3 are') },
+      { problem: expect.stringMatching('^and all segments up to 3 are') },
     ]);
   });
 
@@ -225,13 +228,13 @@ describe('a verification reports missing objects', () => {
     expect(await problems()).toEqual([]);
   });
 
-  test('such as the epoch.json of an epoch that an earlier release wrote, without which nobody sees it', async () => {
+  test('such as an epoch.json from an older release, which cannot be reconstructed', async () => {
     const [full] = fulls;
     const document = encodeDocument({ ...full?.document, lineage: undefined });
     forgetAllBut((key) => [ARCHIVE_KEY, fullDataKey(1, nameOf(0))].includes(key));
     store.objects.set(fullKey(1, nameOf(0)), document);
     expect(await problems()).toMatchObject([
-      { object: epochKey(1), problem: expect.stringMatching('^is not there') },
+      { object: epochKey(1), problem: expect.stringMatching('^is missing') },
     ]);
     await expect(
       planRestore(archive, { kind: 'head' }, { nowMs: 3000, signal: never }),

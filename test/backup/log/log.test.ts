@@ -37,13 +37,13 @@ const proof: Proof = {
   atMs: 3,
 };
 
-/** Every byte of a log is altered, so some thousand logs are read. */
+/** Corrupting each byte of a log in turn means reading several thousand logs. */
 const TEST_MS_MAX = 90_000;
 vi.setConfig({ testTimeout: TEST_MS_MAX });
 
 describe.for([
-  ['with objects that grow', true],
-  ['with whole objects only', false],
+  ['with append support', true],
+  ['without append support', false],
 ] as const)('a log in a store %s', ([, grows]) => {
   test('returns what was written, over several segments, writers and gaps', async () => {
     const store = createMemoryArchiveStore({ grows });
@@ -58,7 +58,7 @@ describe.for([
     expect(second.position.lastRevision).toBe(200n);
     await write(second, 201n, 210n);
     await second.writeGap({ reason: 'compacted', from: '211', to: '250' });
-    // Also if nothing is written after it.
+    // The gap is reported even if no revision follows it.
     expect((await contentOf(place)).gaps).toEqual([{ reason: 'compacted', from: '211', to: '250' }]);
     await write(second, 251n, 260n);
     expect(second.position.lastRevision).toBe(260n);
@@ -111,7 +111,7 @@ describe.for([
     expect(open).toBe(0);
   });
 
-  test('a reader reports missing segments, or reads all, if old segments are removed meanwhile', async () => {
+  test('a reader reports missing segments, or reads the entire log, during concurrent pruning', async () => {
     const written = createMemoryArchiveStore({ grows });
     const place = await sampleArchive(written);
     const log = await sampleWriter(place, 1, { segmentBytesMax: 900 });
@@ -138,7 +138,7 @@ describe.for([
           const first = revisions[0]?.revision ?? 0n;
           if (first <= (from ?? 1n)) ways.whole += 1;
           else {
-            // The reader began after the removal.
+            // The reader started after the segments were removed.
             const header = await headerOf(archive, place.epoch, firstLeft, never);
             expect(String(first)).toBe(header?.firstRevision);
             ways.later += 1;
@@ -171,7 +171,7 @@ describe.for([
     expect(again.position.lastRevision).toBe(12n);
   });
 
-  test('a writer of an older generation is fenced, also after a fenced writer has appended', async () => {
+  test('a writer of an older generation is fenced, even after a fenced writer has appended', async () => {
     const place = await sampleArchive(createMemoryArchiveStore({ grows }));
     const old = await sampleWriter(place, 1, { segmentBytesMax: 1e9 });
     await write(old, 1n, 10n);
@@ -195,7 +195,7 @@ describe.for([
         return await store.put(...args);
       },
       head: async (...args) => {
-        if (isAway) throw new ArchiveStoreError('unavailable', 'as the test wants it');
+        if (isAway) throw new ArchiveStoreError('unavailable', 'injected failure');
         return await store.head(...args);
       },
       growing: growing && {
@@ -282,7 +282,7 @@ describe.for([
     expect(store.objects).toEqual(objects);
   });
 
-  test('nothing that was acknowledged is lost or altered, whatever fails and whoever is paused', async () => {
+  test('nothing that was acknowledged is lost or altered, despite random failures and pauses', async () => {
     const runs = 40;
     const firstSeed = 1;
     for (let seed = firstSeed; seed < firstSeed + runs; seed += 1) {
@@ -295,7 +295,7 @@ describe.for([
   });
 });
 
-/** Writers of rising generations with a store that fails. Older ones keep trying to write. */
+/** Runs writers of increasing generations against a flaky store. The older writers keep trying to write. */
 async function randomWriters(chance: Chance, grows: boolean): Promise<void> {
   const random = chance.stream('log');
   const roll = (below: number): number => Math.floor(random.next() * below);

@@ -19,7 +19,7 @@ const MADE = {
   peerUrls: 'http://a:2380',
 };
 
-/** Restores an archive of one full backup on a machine where the program of etcd ends as `run` says. */
+/** Restores an archive with one full backup, using `run` to simulate etcd's restore tool. */
 async function restoreWith(
   run: (spec: ProcessSpec, killed: Promise<void>) => Promise<ProcessExit>,
   signal = never,
@@ -50,7 +50,7 @@ async function restoreWith(
   }
 }
 
-test('a data directory is made from a snapshot by the program of etcd', async () => {
+test('a data directory is created from a snapshot by etcd’s restore tool', async () => {
   const commands: string[] = [];
   const report = await restoreWith(async ({ command, args, cwd }) => {
     commands.push([cwd, command, ...args].join(' '));
@@ -66,9 +66,9 @@ test('a data directory is made from a snapshot by the program of etcd', async ()
 
 test.for([
   ['Error: data-dir exists', 'not-run', /snapshot restore failed: Error: data-dir exists$/],
-  ['write x: no space left on device', 'no-room', /disk of \/volume is full/],
-  ['', 'not-run', /it ended with code 1$/],
-] as const)('if it fails with "%s", the error is %s', async ([line, code, message]) => {
+  ['write x: no space left on device', 'no-room', /disk that holds \/volume is full/],
+  ['', 'not-run', /the process exited with code 1$/],
+] as const)('if the tool fails with "%s", the error is %s', async ([line, code, message]) => {
   const failed = restoreWith(async ({ onLine }) => {
     for (const each of ['begins', line, ' ']) onLine?.(each, each === 'begins' ? 'stdout' : 'stderr');
     return { code: 1, signal: null };
@@ -76,7 +76,7 @@ test.for([
   await expect(failed).rejects.toMatchObject({ code, message: expect.stringMatching(message) });
 });
 
-test('an abort kills it, and waits for its end', async () => {
+test('an abort kills the tool and waits for it to exit', async () => {
   const abort = new AbortController();
   let hasEnded = false;
   const aborted = restoreWith(async (_, killed) => {

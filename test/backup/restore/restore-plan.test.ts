@@ -29,7 +29,7 @@ async function full(place: Place, at: number, atMs: number): Promise<Full> {
   return await takeFull({ ...shared, reason: 'test' }, never);
 }
 
-/** A batch for each revision, the n-th after 1,000 + 10 n ms, in many segments. */
+/** Writes one batch per revision across many segments. Revision n has the timestamp 1000 + 10 * n ms. */
 async function write(place: Place, from: number, to: number, generation = 1): Promise<void> {
   const log = await sampleWriter(place, generation, { segmentBytesMax: 5000 });
   if (log.position.lastRevision === 0n) await log.writeGap({ reason: 'begin', from: '1', to: `${from - 1}` });
@@ -54,8 +54,8 @@ async function ranges({ archive }: Place, epoch: number | null = null): Promise<
 }
 
 describe.for([
-  ['with objects that grow', true],
-  ['with whole objects only', false],
+  ['with append support', true],
+  ['without append support', false],
 ] as const)('an archive %s', ([, grows]) => {
   let store: ArchiveStore;
   let place: Place;
@@ -64,7 +64,7 @@ describe.for([
     place = await sampleArchive(store);
   });
 
-  test('gives every revision from its oldest full on, beginning with the newest one before it', async () => {
+  test('can restore every revision since the oldest full backup, preferring the nearest backup', async () => {
     await full(place, 10, 50);
     await write(place, 11, 60);
     await full(place, 30, 60_000);
@@ -75,7 +75,7 @@ describe.for([
     expect(await ranges(place)).toEqual(['10@50-60@1600 of 2']);
   });
 
-  test('never restores a time with a full that was begun later: users and roles may have changed in between', async () => {
+  test('never restores to a time from a later full backup, because users and roles may have changed', async () => {
     await full(place, 10, 50);
     await write(place, 11, 60);
     await full(place, 60, 60_000);
@@ -84,7 +84,7 @@ describe.for([
     expect(await planned(place, revision(60))).toMatchObject({ fulls: [60n, 10n] });
   });
 
-  test('gives the last revision that had come by a time, wherever its segments begin', async () => {
+  test('finds the last revision received by a given time, regardless of segment boundaries', async () => {
     await full(place, 10, 50);
     await write(place, 11, 40);
     await write(place, 41, 60, 2);
@@ -104,7 +104,7 @@ describe.for([
     await expect(planned(place, time(NOW_MS + 1))).rejects.toMatchObject({ code: 'bad-target' });
   });
 
-  test('gives the last revision that had come by a time, also of what waited together for its store', async () => {
+  test('finds the last revision received by a given time, even within a delayed batch', async () => {
     await full(place, 10, 50);
     await write(place, 11, 20);
     const queue = sampleQueue();
@@ -113,9 +113,9 @@ describe.for([
       queue.addRevisions({ atMs, leases: [], revisions: sampleRevisions(BigInt(at), BigInt(at + 1)) });
     }
     const waited = await queue.peek(never);
-    if (waited?.kind !== 'batch') throw new Error('it is one batch');
+    if (waited?.kind !== 'batch') throw new Error('expected a single batch');
     const log = await sampleWriter(place, 2);
-    // Of what waits some may be written already.
+    // Part of the queued batch may already have been written.
     await log.write({ ...waited.batch, revisions: waited.batch.revisions.slice(0, 3) });
     await log.write(waited.batch);
     await log.close();
@@ -127,7 +127,7 @@ describe.for([
     expect(await ranges(place)).toEqual(['10@50-60@591000 of 1']);
   });
 
-  test('goes on over no gap that was found after a later one', async () => {
+  test('never restores across a gap that was recorded out of order', async () => {
     await full(place, 10, 50);
     const log = await sampleWriter(place, 1);
     await log.writeGap({ reason: 'begin', from: '1', to: '10' });
@@ -142,14 +142,14 @@ describe.for([
     await expect(planned(place, revision(25))).rejects.toMatchObject({ code: 'unreachable' });
   });
 
-  test('says what lies in a gap or outside, and what can be had', async () => {
+  test('explains why a revision is unreachable and lists the restorable ranges', async () => {
     await full(place, 10, 50);
     const log = await sampleWriter(place, 1);
     await log.writeGap({ reason: 'begin', from: '1', to: '10' });
     await add(log, 11, 20);
     await log.writeGap({ reason: 'compacted', from: '21', to: '29' });
     await add(log, 30, 35);
-    // Revision 35 lacks a part.
+    // Revision 35 is incomplete.
     await log.writeGap({ reason: 'lost', from: '35', to: '35' });
     await add(log, 36, 50);
     await log.close();
@@ -163,11 +163,11 @@ describe.for([
     expect(await planned(place, revision(25))).toMatchObject({ fulls: [25n] });
     expect(await planned(place, HEAD)).toMatchObject({ revision: 50n, fulls: [40n] });
     for (const [at, why] of [
-      [9, 'in a gap of the log, and in no full backup'],
-      [21, 'in a gap of the log'],
-      [32, 'no full backup is there from which the log goes on to it'],
-      [35, 'in a gap of the log'],
-      [39, 'no full backup is there from which the log goes on to it'],
+      [9, 'in a log gap and matches no full backup'],
+      [21, 'in a log gap'],
+      [32, 'no full backup is followed by a gap-free log up to that revision'],
+      [35, 'in a log gap'],
+      [39, 'no full backup is followed by a gap-free log up to that revision'],
       [51, 'the archive ends at revision 50'],
     ] as const) {
       await expect(planned(place, revision(at)), `${at}`).rejects.toMatchObject({
@@ -178,7 +178,7 @@ describe.for([
     }
   });
 
-  test('follows an epoch to what it came from, up to where it parted', async () => {
+  test('includes an epoch’s ancestors up to their fork points', async () => {
     await full(place, 10, 50);
     await write(place, 11, 60);
     const fork = async (epoch: number, parent: number, at: number, logEnd: 'now' | null = 'now') => {
@@ -190,9 +190,9 @@ describe.for([
     };
     let second = place.epoch;
     second = await fork(2, 1, 50);
-    // Nothing of its own yet.
+    // The new epoch has no data of its own yet.
     expect(await planned(place, HEAD)).toMatchObject({ revision: 50n, fulls: [10n] });
-    // What an old writer adds later, and a full of it, are not its past.
+    // Revisions and full backups that an old writer adds after the fork are not part of the new epoch's history.
     await write(place, 61, 70, 7);
     await full(place, 65, 1650);
     const log = await sampleWriter({ ...place, epoch: second }, 2);
@@ -215,7 +215,7 @@ describe.for([
     }
     expect(read).toEqual(Array.from({ length: 70 }, (_, index) => BigInt(index + 11)));
     expect(Math.min(...times)).toBe(5051);
-    // One that parted from there before the second did, and a third whose parent's log was not used at all.
+    // Test an epoch that forks before its parent's fork point, and an epoch that does not use its parent's log.
     const third = await fork(3, 2, 40);
     expect(await planned(place, HEAD, 3)).toMatchObject({ revision: 40n, fulls: [10n] });
     await full({ ...place, epoch: third }, 90, 9000);
@@ -224,12 +224,12 @@ describe.for([
     expect(await planned(place, HEAD, 4)).toMatchObject({ revision: 40n });
     await expect(planned(place, HEAD, 9)).rejects.toMatchObject({
       code: 'bad-target',
-      hint: 'It has: 1, 2, 3, 4.',
+      hint: 'Available epochs: 1, 2, 3, 4.',
     });
   });
 });
 
-test('an archive with nothing in it says so', async () => {
+test('an empty archive is reported as empty', async () => {
   const place = await sampleArchive(createMemoryArchiveStore({ grows: true }));
   await expect(planned(place, HEAD)).rejects.toMatchObject({
     code: 'unreachable',
@@ -238,7 +238,7 @@ test('an archive with nothing in it says so', async () => {
   expect(await ranges(place)).toEqual([]);
 });
 
-test('a target is read as it was meant, or not at all', () => {
+test('a target is either parsed exactly or rejected', () => {
   for (const text of ['head', 'latest', 'HEAD']) expect(parseTarget(text)).toEqual({ kind: 'head' });
   expect(parseTarget('007')).toEqual({ kind: 'revision', revision: 7n });
   const atMs = Date.UTC(2026, 1, 28, 10, 0, 0);
@@ -248,16 +248,16 @@ test('a target is read as it was meant, or not at all', () => {
   ]) {
     expect(parseTarget(text), text).toEqual({ kind: 'time', atMs });
   }
-  expect(() => parseTarget('2026-02-28T10:00')).toThrow('does not say in which time zone');
+  expect(() => parseTarget('2026-02-28T10:00')).toThrow('has no time zone');
   for (const text of ['', '0', '-1', '1.5', '99999999999999999999', '9223372036854775808', 'now']) {
-    expect(() => parseTarget(text), text).toThrow('is nothing to restore to');
+    expect(() => parseTarget(text), text).toThrow('is not a valid restore target');
   }
   for (const text of ['2026-02-30T10:00Z', '2026-02-28T25:00Z', '2026-02-28', '2026-02-28T10:00CET']) {
-    expect(() => parseTarget(text), text).toThrow('is nothing to restore to');
+    expect(() => parseTarget(text), text).toThrow('is not a valid restore target');
   }
 });
 
-test('a range is told with its times', () => {
+test('a range is formatted with its times', () => {
   expect(rangeText({ from: 1n, to: 1n, fromMs: null, toMs: null, fulls: 1 })).toBe('1');
   expect(rangeText({ from: 1n, to: 2n, fromMs: 0, toMs: null, fulls: 1 })).toBe(
     '1 (1970-01-01T00:00:00.000Z) to 2',

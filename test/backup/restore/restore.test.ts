@@ -36,7 +36,7 @@ const RECORDED = await backendOf(SNAPSHOT);
 const BASE = RECORDED.revision;
 const HEAD = BASE + 40n;
 
-/** A snapshot of what the recorded etcd and the sample revisions after it come to. */
+/** Builds the expected snapshot by applying the sample revisions to the recorded etcd snapshot. */
 async function snapshotAt(revision: bigint): Promise<Buffer> {
   const file = createMemoryFile();
   const batches = [{ revisions: sampleRevisions(BASE + 1n, revision), leases: [] }];
@@ -67,7 +67,7 @@ async function full(place: Place, snapshot: Buffer): Promise<Full> {
   return await takeFull(shared, never);
 }
 
-/** An archive whose log goes on from the recorded etcd, with proofs behind some revisions. */
+/** Creates an archive whose log continues the recorded etcd snapshot and contains the given hashes. */
 async function archived(proofs: readonly Proof[], to = HEAD): Promise<Place> {
   const place = await sampleArchive(createMemoryArchiveStore({ grows: true }));
   await full(place, SNAPSHOT);
@@ -75,7 +75,7 @@ async function archived(proofs: readonly Proof[], to = HEAD): Promise<Place> {
   await log.writeGap({ reason: 'begin', from: '1', to: String(BASE) });
   for (let at = BASE + 1n; at <= to; at += 1n) {
     await log.write({ atMs: Number(at), leases: [], revisions: sampleRevisions(at, at) });
-    // A proof comes a little later than its revision.
+    // A hash is logged slightly after the revision that it covers.
     for (const proof of proofs.filter(({ revision }) => BigInt(revision) + 2n === at))
       await log.writeProof(proof);
   }
@@ -102,7 +102,7 @@ async function restored(
     expect(others).toEqual([]);
     return { report, bytes: file?.bytes ?? expect.fail('there is no result') };
   } catch (error) {
-    expect(work.left(), 'what is left of a restore that failed').toEqual([]);
+    expect(work.left(), 'files left by a failed restore').toEqual([]);
     throw error;
   }
 }
@@ -115,7 +115,7 @@ async function alter({ archive }: Place, key: string, at: number): Promise<void>
   await store.put(key, bytes, { ifAbsent: false, signal: never });
 }
 
-test('any revision is what a full and the log come to, proven by every hash that was told up to it', async () => {
+test('any revision can be restored from a full backup and the log, and matches all recorded hashes', async () => {
   const proofs = [await proofAt(BASE + 10n), await proofAt(BASE + 20n), await proofAt(BASE + 30n)];
   const early = { ...(await proofAt(BASE + 15n)), compactRevision: '0' };
   const place = await archived([...proofs, early]);
@@ -146,35 +146,35 @@ test('any revision is what a full and the log come to, proven by every hash that
   });
 });
 
-test('of many hashes no more are compared than are asked for, evenly, and the newest always', async () => {
+test('a limit on hash comparisons selects evenly spaced hashes, including the newest', async () => {
   const proofs = await Promise.all([5n, 10n, 15n, 20n, 25n, 30n].map((after) => proofAt(BASE + after)));
   const place = await archived(proofs);
   const { report } = await restored(place, { kind: 'head' }, { proofsMax: 2 });
   expect(report.proofs).toMatchObject({ agreeing: 2, leftOut: 4, newestAgreeing: String(BASE + 30n) });
 });
 
-test('hashes that an etcd told of what the full has are compared too', async () => {
-  const told = Object.entries(recordedHashes('3.5.30')).flatMap(([revision, recorded]) =>
+test('hashes of revisions within the full backup are compared too', async () => {
+  const reported = Object.entries(recordedHashes('3.5.30')).flatMap(([revision, recorded]) =>
     recorded === null || revision === '0' || BigInt(revision) <= RECORDED.compactRevision
       ? []
       : [{ revision, ...recorded, etcdVersion: '3.5.30', memberId: 'f', atMs: 1 }],
   );
-  expect(told.length).toBeGreaterThan(1);
+  expect(reported.length).toBeGreaterThan(1);
   const place = await sampleArchive(createMemoryArchiveStore({ grows: true }));
   const log = await sampleWriter(place, 1, { segmentBytesMax: 6000 });
   await log.writeGap({ reason: 'begin', from: '1', to: '1' });
   for (let at = 2n; at <= BASE + 5n; at += 1n) {
     await log.write({ atMs: 1, leases: [], revisions: sampleRevisions(at, at) });
-    for (const proof of told.filter(({ revision }) => BigInt(revision) + 2n === at))
+    for (const proof of reported.filter(({ revision }) => BigInt(revision) + 2n === at))
       await log.writeProof(proof);
   }
   await log.close();
   await full(place, SNAPSHOT);
   const { report } = await restored(place);
-  expect(report.proofs).toMatchObject({ agreeing: told.length, disagreeing: [], notComparable: [] });
+  expect(report.proofs).toMatchObject({ agreeing: reported.length, disagreeing: [], notComparable: [] });
 });
 
-test('raised, it has the same, goes on far ahead, and is proven all the same', async () => {
+test('a restore with a revision bump has the same data and still passes verification', async () => {
   const place = await archived([await proofAt(BASE + 10n)]);
   const { report, bytes } = await restored(place, { kind: 'head' }, { raiseBy: 1_000_000n });
   expect(report).toMatchObject({
@@ -186,7 +186,7 @@ test('raised, it has the same, goes on far ahead, and is proven all the same', a
   expect([backend.revision, backend.compactRevision]).toEqual([HEAD + 1_000_000n, HEAD + 1_000_000n]);
 });
 
-test('a result that a hash disproves is refused with what is known of the version, or taken on demand', async () => {
+test('a hash mismatch fails the restore and lists known etcd bugs, unless mismatches are accepted', async () => {
   const place = await archived([
     await proofAt(BASE + 10n),
     await proofAt(BASE + 20n, { hash: 1, etcdVersion: '3.4.23' }),
@@ -194,7 +194,7 @@ test('a result that a hash disproves is refused with what is known of the versio
   await expect(restored(place)).rejects.toMatchObject({
     code: 'disproved',
     message: expect.stringMatching(/etcd 3\.4\.23 reported the hash 1 .* may lose a delete event .*#18089/),
-    hint: expect.stringContaining(`Up to revision ${BASE + 10n} it is proven`),
+    hint: expect.stringContaining(`Restore to revision ${BASE + 10n}, the latest verified revision`),
   });
   await restored(place, { kind: 'revision', revision: BASE + 19n });
   const { report, bytes } = await restored(place, { kind: 'head' }, { acceptsMismatch: true });
@@ -208,7 +208,7 @@ test('a result that a hash disproves is refused with what is known of the versio
   });
 });
 
-test('a full that is damaged, or disproved, gives way to the one before it', async () => {
+test('a restore falls back to the previous full backup after damage or a hash mismatch', async () => {
   const place = await archived([await proofAt(HEAD - 4n)]);
   const newer = await full(place, await snapshotAt(BASE + 20n));
   expect((await restored(place)).report.full).toMatchObject({ name: newer.name });
@@ -221,10 +221,10 @@ test('a full that is damaged, or disproved, gives way to the one before it', asy
       passedOver: [{ full: newer.name, why: expect.stringContaining(key) }],
     });
     expect(bytes.equals(await snapshotAt(HEAD))).toBe(true);
-    expect((await verified(place)).problems).toEqual([expect.stringContaining(`full ${newer.name}`)]);
+    expect((await verified(place)).problems).toEqual([expect.stringContaining(`full backup ${newer.name}`)]);
     await alter(place, key, at);
   }
-  // A member whose data were not those of the cluster.
+  // Simulate a member whose data has diverged from the cluster.
   const wrong = createMemoryFile();
   const revisions = sampleRevisions(BASE + 1n, BASE + 30n).map(({ revision, events }) => ({
     revision,
@@ -240,7 +240,7 @@ test('a full that is damaged, or disproved, gives way to the one before it', asy
   });
 });
 
-test('a full is made of another and the log, and is as good as one of a member', async () => {
+test('a full backup built from an older backup and the log is equivalent to a member’s snapshot', async () => {
   const place = await archived([await proofAt(BASE + 20n)]);
   const [base] = await listFulls(place.archive, place.epoch, never);
   const work = createMemoryWorkDirectory();
@@ -254,10 +254,10 @@ test('a full is made of another and the log, and is as good as one of a member',
     authRevision: base?.document.authRevision,
     madeFrom: base?.name,
   });
-  // There is nothing more to make it of.
+  // The log has no new revisions, so no further backup is created.
   expect(await synthesizeFull(shared)).toEqual({ full: made.full, report: null });
-  // Alone it brings all that both brought; and the log goes on from it.
-  await dropFull(place.archive, base ?? expect.fail('there is no full'), never);
+  // The synthesized backup must be restorable without its source, and the log must continue from it.
+  await dropFull(place.archive, base ?? expect.fail('no full backup'), never);
   const log = await sampleWriter(place, 2);
   for (let at = HEAD + 1n; at <= HEAD + 5n; at += 1n) {
     await log.write({ atMs: Number(at), leases: [], revisions: sampleRevisions(at, at) });
@@ -274,14 +274,14 @@ test('a full is made of another and the log, and is as good as one of a member',
   });
 });
 
-test('no full is made that a hash disproves', async () => {
+test('no full backup is synthesized if a hash does not match', async () => {
   const place = await archived([{ ...(await proofAt(BASE + 20n)), hash: 1 }]);
   const shared = { archive: place.archive, work: createMemoryWorkDirectory(), epoch: null, clock };
   await expect(synthesizeFull({ ...shared, signal: never })).rejects.toMatchObject({ code: 'disproved' });
   expect(await listFulls(place.archive, place.epoch, never)).toHaveLength(1);
 });
 
-test('a log that is damaged ends what can be restored, and says where', async () => {
+test('a restore from a damaged log reports the last readable revision', async () => {
   const place = await archived([]);
   await alter(place, segmentKey(1, 3), -200);
   await expect(restored(place)).rejects.toMatchObject({
@@ -297,7 +297,7 @@ test('a log that is damaged ends what can be restored, and says where', async ()
   expect(bytes.equals(await snapshotAt(last))).toBe(true);
 });
 
-test('every full is restored to its log’s end and compared, where all of an archive is verified', async () => {
+test('verifying an archive test-restores every full backup to the end of its log', async () => {
   const place = await archived([await proofAt(BASE + 10n), await proofAt(BASE + 20n, { hash: 1 })]);
   const newer = await full(place, await snapshotAt(BASE + 15n));
   const damaged = await full(place, await snapshotAt(BASE + 16n));
@@ -320,7 +320,7 @@ test('every full is restored to its log’s end and compared, where all of an ar
   ]);
 });
 
-test('an epoch without a full of its own is verified with that of the one it came from', async () => {
+test('an epoch without a full backup is verified using its parent’s backup', async () => {
   const place = await archived([]);
   const { position } = await findLogEnd(place.archive, place.epoch, never);
   const logEnd = { ...position, lastRevision: String(position.lastRevision) };
@@ -343,7 +343,7 @@ async function verified({ archive }: Place) {
   return result;
 }
 
-test('an archive that is sound verifies, one without a full does not', async () => {
+test('verification passes for an intact archive and fails without a full backup', async () => {
   const proof = await proofAt(BASE + 10n);
   expect(await verified(await archived([proof]))).toEqual({
     revision: String(HEAD),

@@ -5,7 +5,7 @@ async function* partsOf(...texts: readonly string[]): AsyncGenerator<Uint8Array>
   for (const text of texts) yield Buffer.from(text);
 }
 
-test('reads as many bytes as wanted, whatever parts the content comes in', async () => {
+test('reads the requested number of bytes, regardless of chunk boundaries', async () => {
   const reader = new ContentReader(partsOf('ab', '', 'cde', 'f'));
   const taken: string[] = [];
   for (const wanted of [1, 3, 0, 5, 1]) taken.push(Buffer.from(await reader.read(wanted)).toString());

@@ -26,7 +26,7 @@ function bytesOf(random: RandomStream, sizeBytes: number): Buffer {
   return bytes;
 }
 
-/** The bytes that a reader gets, and the error, `null` if there is none. */
+/** Returns the bytes that were read, along with the error if the read failed. */
 async function readBack(
   store: ArchiveStore,
   name: string,
@@ -44,7 +44,7 @@ async function readBack(
 }
 const isBeginning = (part: Buffer, whole: Buffer): boolean => part.equals(whole.subarray(0, part.byteLength));
 
-test('sizes and ranges are those of the content', async () => {
+test('sizes and ranges refer to the plaintext', async () => {
   const random = createChance(1).stream('sizes');
   const { inner, store } = setUp();
   const sizes = [
@@ -105,7 +105,7 @@ test('ranges read only their own frames, and neighbouring ranges read a frame on
   expect(readBytes).toBe(HEADER_BYTES + 8 * (MIB + TAG_BYTES));
 });
 
-test('hides the content, also that two objects have the same', async () => {
+test('hides the content and whether two objects are identical', async () => {
   const { inner, store } = setUp();
   const text = Buffer.from('the quick brown fox jumps over the lazy dog');
   await store.put('a', text, put);
@@ -118,7 +118,7 @@ test('hides the content, also that two objects have the same', async () => {
   expect(new Set(bodies).size).toBe(3);
 });
 
-describe('an object that was stored whole', () => {
+describe('a non-appendable object', () => {
   test('is rejected if any byte is altered, or if it is shorter or longer', async () => {
     const { inner, store } = setUp();
     const bytes = Buffer.from('{ "format": "etcd-mesos archive" }');
@@ -144,7 +144,7 @@ describe('an object that was stored whole', () => {
     expect((await readBack(store, 'a')).bytes.equals(bytes)).toBe(true);
   });
 
-  test('is read up to the first frame that is not in its place', async () => {
+  test('is read up to the first misplaced frame', async () => {
     const random = createChance(3).stream('frames');
     const { inner, store } = setUp();
     const bytes = bytesOf(random, 4 * MIB + 77);
@@ -163,7 +163,7 @@ describe('an object that was stored whole', () => {
       'one twice': [frame(0), frame(1), frame(1), frame(2), frame(3), frame(4)],
       'the last left out': [frame(0), frame(1), frame(2), frame(3)],
       'the last one alone': [frame(4)],
-      'none at all': [],
+      'no key for an encrypted archive': [],
       'one of its twin': [frame(0), frame(1, twin), frame(2), frame(3), frame(4)],
     };
     for (const [name, frames] of Object.entries(cases)) {
@@ -200,7 +200,7 @@ describe('an object that was stored whole', () => {
   });
 });
 
-describe('an object that grows', () => {
+describe('an appendable object', () => {
   const grow = async () => {
     const { inner, store } = setUp();
     const random = createChance(4).stream('growing');
@@ -211,7 +211,7 @@ describe('an object that grows', () => {
     return { inner, store, object, frames, bytes: Buffer.concat(parts) };
   };
 
-  test('ends before a torn frame, and has the size of what is read', async () => {
+  test('ends before a torn frame, and reports the readable size', async () => {
     const { inner, store, frames, bytes } = await grow();
     const sealed = Buffer.from(inner.objects.get('log') ?? '');
     let [sealedBytes, plainBytes] = [HEADER_BYTES, 0];
@@ -295,12 +295,12 @@ test('a segment that does not look encrypted any more counts as damaged', async 
   }
   const whole = new Map(inner.objects);
   const names = [...whole.keys()].filter((key) => key.includes('/log/'));
-  // In the magic, and in the id of the key.
+  // Corrupt one byte in the magic and one in the key ID.
   for (const at of [3, 26]) {
     for (const [index, name] of names.entries()) {
       inner.objects.clear();
       for (const [key, bytes] of whole) inner.objects.set(key, Buffer.from(bytes));
-      const bytes = inner.objects.get(name) ?? expect.fail('it is there');
+      const bytes = inner.objects.get(name) ?? expect.fail('the object is missing');
       bytes[at] = (bytes[at] ?? 0) ^ 1;
       const isLast = index === names.length - 1;
       const { position, tornTail } = await findLogEnd(place.archive, place.epoch, never);
@@ -315,11 +315,11 @@ test('a segment that does not look encrypted any more counts as damaged', async 
   }
 });
 
-describe('a key that is not the archive’s', () => {
+describe('a key mismatch', () => {
   const archive = { archiveId: 'a1', owner: 'etcd', atMs: 1 };
   const unknown = { archiveId: null, owner: null };
 
-  test('another one is recognized by its id', async () => {
+  test('a wrong key is detected by its ID', async () => {
     const { inner, store } = setUp();
     await createArchive(store, archive, never);
     const other = keyOf('f'.repeat(64));
@@ -327,14 +327,14 @@ describe('a key that is not the archive’s', () => {
     const opened = openArchive(sealedStore(inner, other), unknown, never);
     await expect(opened).rejects.toMatchObject({
       code: 'wrong-key',
-      message: `archive.json in memory is encrypted with key ${sampleKey.id}, given was key ${other.id}`,
+      message: `archive.json in memory is encrypted with key ${sampleKey.id}, not with key ${other.id}`,
     });
     await expect(createArchive(sealedStore(inner, other), archive, never)).rejects.toMatchObject({
       code: 'wrong-key',
     });
   });
 
-  test('none at all', async () => {
+  test('no key for an encrypted archive', async () => {
     const { inner, store } = setUp();
     await createArchive(store, archive, never);
     await expect(openArchive(inner, unknown, never)).rejects.toMatchObject({
@@ -352,7 +352,7 @@ describe('a key that is not the archive’s', () => {
     }
   });
 
-  test('a text that is no key', () => {
+  test('a malformed key', () => {
     for (const text of ['', 'a'.repeat(63), 'a'.repeat(65), `${'a'.repeat(63)}g`]) {
       expect(archiveKeyOf(text)).toBeNull();
     }

@@ -25,7 +25,7 @@ import { never, sampleRevisions, sampleWriter } from '../sample-log.ts';
 const DAY_MS = 86_400_000;
 const put = { ifAbsent: true, signal: never };
 
-/** Puts a full of so many bytes, as a member with this revision would have given it on that day. */
+/** Stores a fake full backup with the given revision and date. */
 async function putFull(
   archive: Archive,
   epoch: Epoch,
@@ -61,7 +61,7 @@ async function putFull(
   return name;
 }
 
-/** Sixty days of one cluster: ten revisions and a full a day, a segment for each revision. */
+/** Builds a 60-day archive with ten revisions and one full backup per day, and one segment per revision. */
 async function sixtyDays({ upgradeOnDay = 60 } = {}) {
   const store = createMemoryArchiveStore({ grows: false });
   const archive = await createArchive(store, { archiveId: 'a1', owner: 'etcd', atMs: 0 }, never);
@@ -78,7 +78,7 @@ async function sixtyDays({ upgradeOnDay = 60 } = {}) {
   return { store, archive, epoch, fulls };
 }
 
-describe('what is kept of sixty days', () => {
+describe('pruning a 60-day archive', () => {
   const pruned = async (policy: RetentionPolicy) => {
     const place = await sixtyDays();
     const plan = await planRemovals(place.archive, policy, 60 * DAY_MS, never);
@@ -88,7 +88,7 @@ describe('what is kept of sixty days', () => {
     return { ...place, plan, left: left.map(({ name }) => place.fulls.indexOf(name)), runs };
   };
 
-  test('the newest fulls, and the log from the oldest of them', async () => {
+  test('keeps the newest full backups and the log that follows them', async () => {
     const { plan, left, runs, archive, epoch } = await pruned({ keepFulls: 5, keepMs: 0 });
     expect(left).toEqual([55, 56, 57, 58, 59]);
     expect(plan).toMatchObject({ fullsKept: 5, held: null, epochs: [], leftovers: [] });
@@ -100,14 +100,14 @@ describe('what is kept of sixty days', () => {
     expect(epochs[0]?.log).toMatchObject({ base: '549', lastRevision: '600' });
   });
 
-  test('every moment of the last days: also the full before them', async () => {
+  test('keeps the retention window and the last full backup before the window', async () => {
     const { left, runs } = await pruned({ keepFulls: 1, keepMs: 10.5 * DAY_MS });
     expect(left[0]).toBe(49);
     expect(left).toHaveLength(11);
     expect(runs).toEqual([{ after: 489n, last: 600n }]);
   });
 
-  test('every moment of the last days, also if a clock was a year ahead or behind when a full was taken', async () => {
+  test('keeps the retention window even if a full backup’s timestamp is off by a year', async () => {
     const place = await sixtyDays();
     await putFull(place.archive, place.epoch, 301n, 30 + 365);
     await putFull(place.archive, place.epoch, 555n, 55 - 365 * 2 + 1000);
@@ -124,7 +124,7 @@ describe('what is kept of sixty days', () => {
     ]);
   });
 
-  test('nothing less while the clock is ahead for a moment', async () => {
+  test('deletes nothing extra while the clock is briefly ahead', async () => {
     const { archive } = await sixtyDays();
     const policy = { keepFulls: 1, keepMs: 50.5 * DAY_MS };
     const virtual = createVirtualClock({ startMs: 60 * DAY_MS });
@@ -136,41 +136,41 @@ describe('what is kept of sixty days', () => {
     expect(await virtual.during(retain(archive, policy, options))).toBe(0);
   });
 
-  test('always one, and the end of the log', async () => {
+  test('always keeps one full backup and the end of the log', async () => {
     const { left, runs, plan } = await pruned({ keepFulls: 1, keepMs: 0 });
     expect(left).toEqual([59]);
-    // Whoever takes the log over looks at its newest segments: these stay.
+    // The newest segments are kept because the next writer needs to read them.
     expect(plan.logs).toEqual([{ epoch: 1, first: 1, last: 584 }]);
     expect(runs).toEqual([{ after: 583n, last: 600n }]);
   });
 
-  test('all, where the policy asks for more than there is', async () => {
+  test('keeps everything if the policy covers the entire archive', async () => {
     const { plan } = await pruned({ keepFulls: 60, keepMs: 0 });
     expect([...removalsOf(plan)]).toEqual([]);
     const young = await pruned({ keepFulls: 1, keepMs: 60 * DAY_MS });
     expect([...removalsOf(young.plan)]).toEqual([]);
   });
 
-  test('nothing goes for a second time', async () => {
+  test('deletes nothing on a second run', async () => {
     const { archive } = await pruned({ keepFulls: 5, keepMs: 0 });
     const options = { clock: { ...clock, wallMs: () => 60 * DAY_MS }, signal: never };
     expect(await retain(archive, { keepFulls: 5, keepMs: 0 }, options)).toBe(0);
   });
 });
 
-describe('the way back from an upgrade of etcd', () => {
+describe('the backup for rolling back an etcd upgrade', () => {
   const policy = { keepFulls: 3, keepMs: 0 };
   const nowMs = 60 * DAY_MS;
   const indexes = ({ left, fulls }: { left: readonly { name: string }[]; fulls: readonly string[] }) =>
     left.map(({ name }) => fulls.indexOf(name));
 
-  test('is the newest full of before: it stays by itself, however old', async () => {
+  test('is the newest pre-upgrade full backup and is kept regardless of age', async () => {
     const { archive, epoch, fulls } = await sixtyDays({ upgradeOnDay: 30 });
     const plan = await planRemovals(archive, policy, nowMs, never);
     expect(plan).toMatchObject({ wayBack: fulls[29], fullsKept: 4 });
     await removePlanned(archive, plan, { signal: never });
     expect(indexes({ left: await listFulls(archive, epoch, never), fulls })).toEqual([29, 57, 58, 59]);
-    // The log does not stay for it.
+    // The log that follows the rollback backup is not kept.
     const { runs } = await findAncestry(archive, null, never);
     expect(runs).toEqual([{ after: 569n, last: 600n }]);
     const back = await planRestore(
@@ -182,7 +182,7 @@ describe('the way back from an upgrade of etcd', () => {
     expect([...removalsOf(await planRemovals(archive, policy, nowMs, never))]).toEqual([]);
   });
 
-  test('is no answer for a time after it whose log is gone', async () => {
+  test('is not used to restore to a later time whose log was pruned', async () => {
     const { archive } = await sixtyDays({ upgradeOnDay: 30 });
     await removePlanned(archive, await planRemovals(archive, policy, nowMs, never), { signal: never });
     const ask = async (day: number) =>
@@ -191,7 +191,7 @@ describe('the way back from an upgrade of etcd', () => {
     expect(await ask(58.5)).toMatchObject({ revision: 590n });
   });
 
-  test('gives way to that of the next upgrade, and counts as any other while the policy keeps it', async () => {
+  test('is replaced at the next upgrade, and is treated as a normal backup while the policy keeps it', async () => {
     const young = await planRemovals((await sixtyDays({ upgradeOnDay: 58 })).archive, policy, nowMs, never);
     expect(young).toMatchObject({ wayBack: null, fullsKept: 3 });
     const { archive, epoch, fulls } = await sixtyDays({ upgradeOnDay: 30 });
@@ -201,10 +201,10 @@ describe('the way back from an upgrade of etcd', () => {
   });
 });
 
-describe('a full that cannot be restored from', () => {
+describe('an unusable full backup', () => {
   const policy = { keepFulls: 2, keepMs: 0 };
 
-  test('does not count: its data is gone, or cut', async () => {
+  test('is not counted if its data is missing or truncated', async () => {
     const { store, archive, fulls } = await sixtyDays();
     store.objects.delete(fullDataKey(1, fulls[59] ?? ''));
     store.objects.set(fullDataKey(1, fulls[58] ?? ''), Buffer.alloc(39));
@@ -213,7 +213,7 @@ describe('a full that cannot be restored from', () => {
     expect(names).toEqual([...Array.from({ length: 56 }, (_, day) => day), 58, 59]);
   });
 
-  test('holds everything, where there is none from which the log goes on to its end', async () => {
+  test('blocks pruning if no other backup can restore the latest revision', async () => {
     const { archive, epoch } = await sixtyDays();
     const log = await sampleWriter({ archive, epoch }, 2);
     await log.writeGap({ reason: 'lost', from: '601', to: '650' });
@@ -221,13 +221,13 @@ describe('a full that cannot be restored from', () => {
       if (to > 650n) await log.write({ atMs: 1, leases: [], revisions: sampleRevisions(651n, to) });
       const plan = await planRemovals(archive, policy, 60 * DAY_MS, never);
       expect([...removalsOf(plan)]).toEqual([]);
-      expect(plan.held).toContain('goes on to its end');
+      expect(plan.held).toContain('can restore its latest revision');
     }
     await putFull(archive, epoch, 650n, 60);
     expect((await planRemovals(archive, policy, 60 * DAY_MS, never)).fulls).toHaveLength(59);
   });
 
-  test('is removed a day after it was begun, when it was never complete', async () => {
+  test('is removed a day after it started if it never completed', async () => {
     const { store, archive } = await sixtyDays();
     const leftover = (day: number): string => fullDataKey(1, fullName(day * DAY_MS, 2));
     for (const day of [10, 58.9, 59.5]) await store.put(leftover(day), Buffer.alloc(7), put);
@@ -236,7 +236,7 @@ describe('a full that cannot be restored from', () => {
   });
 });
 
-/** Epochs that part from each other, fulls at random, gaps, and what an old writer added after his epoch had ended. */
+/** Builds a random archive with forked epochs, full backups, gaps and late appends by stale writers. */
 async function randomArchive(random: RandomStream) {
   const store = createMemoryArchiveStore({ grows: random.chance(0.5) });
   const archive = await createArchive(store, { archiveId: 'a1', owner: 'etcd', atMs: 0 }, never);
@@ -286,7 +286,7 @@ interface Position {
   lastRevision: string;
 }
 
-/** What can be restored of each epoch that is there, with the name of the full that it begins with. */
+/** Returns the restorable revisions of each existing epoch, keyed by the full backup that they start from. */
 async function restorable(archive: Archive): Promise<ReadonlyMap<string, bigint>> {
   const found = new Map<string, bigint>();
   for (let number = 1; number <= 4; number += 1) {
@@ -301,7 +301,7 @@ async function restorable(archive: Archive): Promise<ReadonlyMap<string, bigint>
   return found;
 }
 
-/** Reads what a restore of the newest epoch to its head reads, from its oldest full on. */
+/** Reads all data needed to restore the latest revision from the oldest full backup. */
 async function assertReadable(archive: Archive, from: bigint): Promise<void> {
   const ancestry = await findAncestry(archive, null, never);
   let next = from + 1n;
@@ -324,7 +324,7 @@ function copyOf(store: MemoryArchiveStore): MemoryArchiveStore {
 }
 
 test.for(Array.from({ length: 20 }, (_, seed) => seed))(
-  'after any removal of archive %i all that is kept can be restored as before',
+  'retained data in random archive %i remains restorable after every deletion',
   { timeout: 120_000 },
   async (seed) => {
     const random = createChance(seed).stream('archive');
@@ -348,7 +348,7 @@ test.for(Array.from({ length: 20 }, (_, seed) => seed))(
         if (gone.has(full) || plan.epochs.includes(Number(epoch))) continue;
         const what = `${name} after ${stop} removals of ${keys.length}`;
         if (full !== plan.wayBack) expect(left.get(name), what).toBe(last);
-        // Of itself alone.
+        // Only the full backup itself must remain restorable.
         else expect(left.has(name), what).toBe(true);
       }
       const ancestry = await findAncestry(place, null, never);
@@ -357,7 +357,7 @@ test.for(Array.from({ length: 20 }, (_, seed) => seed))(
       }
       const oldest = ancestry.fulls.find(({ name }) => name !== plan.wayBack);
       if (oldest !== undefined) await assertReadable(place, revisionOf(oldest));
-      // Whoever begins anew, after a crash, ends at the same.
+      // Pruning again after a crash must reach the same final state.
       await retain(place, policy, { clock: { ...clock, wallMs: () => nowMs }, signal: never });
       const whole = copyOf(store);
       for (const key of keys) await whole.remove(key, never);
@@ -366,7 +366,7 @@ test.for(Array.from({ length: 20 }, (_, seed) => seed))(
   },
 );
 
-test('a store that hangs is not waited for without an end, whatever it was asked for', async () => {
+test('every kind of request to a hung store times out', async () => {
   const { store, archive } = await sixtyDays();
   const policy = { keepFulls: 58, keepMs: 0 };
   const keysBefore = store.objects.size;
@@ -386,11 +386,11 @@ test('a store that hangs is not waited for without an end, whatever it was asked
     isOver = result === 'done';
     if (!isOver) expect(result).toMatchObject({ code: 'unavailable' });
   }
-  // What one of them began the next has ended.
+  // Each attempt continued the work of the previous attempt.
   expect(store.objects.size).toBeLessThan(keysBefore);
 });
 
-/** A store that does nothing and never answers where it `hangs`; where it looks for one object it can be given up. */
+/** A store whose calls never complete when `hangs` returns `true`. Only a hung `head` call can be aborted. */
 function hangingStore(store: MemoryArchiveStore, hangs: () => boolean): ArchiveStore {
   const maybe = async (heeded?: AbortSignal): Promise<void> =>
     await new Promise((resolve, reject) => {
@@ -424,6 +424,6 @@ function hangingStore(store: MemoryArchiveStore, hangs: () => boolean): ArchiveS
   };
 }
 
-test('no policy keeps nothing', () => {
-  expect(() => whatToKeep([], { keepFulls: 0, keepMs: 0 }, 0)).toThrow('something is kept');
+test('a policy that keeps nothing is rejected', () => {
+  expect(() => whatToKeep([], { keepFulls: 0, keepMs: 0 }, 0)).toThrow('invalid retention policy');
 });
