@@ -2,24 +2,24 @@ import * as z from 'zod';
 import { jsonOf } from '../base/body.ts';
 
 /**
- * The software that a member runs. The record stores it as one string: `<id> <JSON>` with everything that a new
- * launch needs, or only `<id>` in records of earlier releases.
+ * Identifies the software that a member runs. The cluster record stores it as the string `<id> <JSON>`, where the JSON
+ * has the details needed to relaunch the member. Earlier releases stored only `<id>`.
  */
 export interface ArtifactPin {
   /** `sha256:<hex>` of a tarball, or `checkout:<version>-<build>`. */
   readonly id: string;
-  /** The version of etcd in it, such as `3.5.30`; `null` if unknown. */
+  /** The etcd version in the artifact, such as `3.5.30`, or `null` if unknown. */
   readonly etcd: string | null;
-  /** `null` if unknown. */
+  /** Where agents get the artifact from, or `null` if unknown. */
   readonly source: ArtifactSource | null;
 }
 
 const sourceSchema = z.discriminatedUnion('from', [
-  /** Agents download it from this URI. */
+  /** Agents download the tarball from this URI. */
   z.strictObject({ from: z.literal('uri'), uri: z.string().min(1) }),
-  /** Agents download it from a scheduler. */
+  /** Agents download the tarball from a scheduler. */
   z.strictObject({ from: z.literal('scheduler') }),
-  /** Installed on the agents. The paths are absolute. */
+  /** The software is already installed on the agents, at these absolute paths. */
   z.strictObject({
     from: z.literal('checkout'),
     node: z.string().min(1),
@@ -31,7 +31,7 @@ export type ArtifactSource = z.infer<typeof sourceSchema>;
 
 const detailsSchema = z.object({ etcd: z.string().min(1).nullable(), source: sourceSchema });
 
-/** Never fails: if the JSON cannot be read, for example from a later release, only the ID is known. */
+/** Never throws. Returns only the ID if the JSON is unreadable, for example if a later release wrote it. */
 export function readPin(text: string): ArtifactPin {
   const at = text.indexOf(' ');
   if (at < 0) return { id: text, etcd: null, source: null };
@@ -51,7 +51,7 @@ export function sha256Of({ id }: ArtifactPin): string | null {
   return /^sha256:([0-9a-f]{64})$/.exec(id)?.[1] ?? null;
 }
 
-/** Whether both run the same software. The source of a tarball does not matter, but the etcd of a checkout does. */
+/** Whether two pins refer to the same software. Compares tarballs by checksum, and checkouts by all fields. */
 export function isSameArtifact(leftText: string, rightText: string): boolean {
   const [left, right] = [readPin(leftText), readPin(rightText)];
   if (left.id !== right.id) return false;
@@ -59,7 +59,6 @@ export function isSameArtifact(leftText: string, rightText: string): boolean {
   return writePin(left) === writePin(right);
 }
 
-/** A short description for people. */
 export function describeArtifact(text: string): string {
   const { id, etcd } = readPin(text);
   const name = id.startsWith('sha256:') ? id.slice(0, 'sha256:'.length + 12) : id;

@@ -1,29 +1,29 @@
-/** A defect of etcd that affects clusters of this framework. Security advisories are not listed here. */
+/** A known etcd bug that affects clusters run by this framework. Security advisories are not listed here. */
 export interface EtcdDefect {
   /** The number of the issue or pull request in etcd-io/etcd. */
   readonly issue: number;
-  /** A clause without a full stop. */
+  /** Describes the bug. The text is embedded in messages, so it has no trailing full stop. */
   readonly effect: string;
-  /** The affected patch releases by minor version of etcd 3. Minor versions that are not listed are not affected. */
+  /** The affected patch releases, keyed by minor version (5 for etcd 3.5). Unlisted versions are unaffected. */
   readonly affected: Readonly<Record<number, PatchRange>>;
   /**
-   * `refuse`: no cluster is created with such a version, and no member is updated to it. `compare`: nearly all
-   * versions are affected, so the scheduler compares the members' data instead of showing a warning.
+   * `refuse` blocks affected versions for new clusters and updates. `compare` makes the scheduler check the members'
+   * data for divergence. It replaces a warning for bugs that affect nearly all versions.
    */
   readonly answer: 'refuse' | 'warn' | 'compare';
-  /** A watch may omit or change events, so an archive may be incomplete. */
+  /** Set if the bug can make a watch drop or alter events, which could leave the archive incomplete. */
   readonly affectsWatches?: true;
 }
 
 export interface PatchRange {
   /** The first affected patch release. Default 0. */
   readonly from?: number;
-  /** The first patch release with the fix; missing if there is none. */
+  /** The first patch release with the fix. Absent if no fix has been released. */
   readonly fixedIn?: number;
 }
 
 /**
- * From the changelogs of etcd 3.4 to 3.7 and their issues. `docs/reference/etcd-versions.md` is generated from this
+ * Compiled from the changelogs and issues of etcd 3.4 to 3.7. `docs/reference/etcd-versions.md` is generated from this
  * table.
  */
 export const ETCD_DEFECTS: readonly EtcdDefect[] = [
@@ -41,7 +41,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 18667,
-    effect: 'a transaction that writes, and reads at a compacted revision, makes the members’ data differ',
+    effect: 'the members’ data diverges if a write transaction also reads at a compacted revision',
     affected: { 4: {}, 5: {}, 6: {} },
     answer: 'compare',
   },
@@ -72,7 +72,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 14382,
-    effect: 'a member may fail to restart after a power failure if its alarms were listed before',
+    effect: 'a member may fail to restart after a power failure that follows an alarm list request',
     affected: { 5: { fixedIn: 5 } },
     answer: 'warn',
   },
@@ -84,13 +84,13 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 14370,
-    effect: 'a cluster of one may lose an acknowledged write in a crash',
+    effect: 'a single-member cluster may lose an acknowledged write in a crash',
     affected: { 4: { fixedIn: 21 }, 5: { fixedIn: 5 } },
     answer: 'warn',
   },
   {
     issue: 15548,
-    effect: 'a member may refuse to start if an old address of its cluster belongs to another cluster now',
+    effect: 'a member may refuse to start if a former peer address now belongs to another cluster',
     affected: { 4: { fixedIn: 28 }, 5: { fixedIn: 10 } },
     answer: 'warn',
   },
@@ -162,7 +162,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 20793,
-    effect: 'an upgrade to 3.6 may fail on promoted members, or restore removed ones',
+    effect: 'an upgrade to 3.6 may fail on promoted members, or bring back removed members',
     affected: { 5: { fixedIn: 26 } },
     answer: 'warn',
   },
@@ -174,7 +174,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 21694,
-    effect: 'an update of a learner’s peer URLs makes it a voter',
+    effect: 'updating a learner’s peer URLs turns it into a voter',
     affected: { 4: {}, 5: { fixedIn: 31 }, 6: { fixedIn: 12 } },
     answer: 'warn',
   },

@@ -9,37 +9,37 @@ export interface EtcdVersion {
   readonly text: string;
 }
 
-/** Whether a version of etcd can be used. */
+/** Whether an etcd version can be used. */
 export interface VersionVerdict {
-  /** Why it never runs; `null` if it is supported. */
+  /** The reason why this version cannot be run at all, or `null` if it is supported. */
   readonly unsupported: string | null;
   /**
-   * Why no cluster is created with this version and no member is updated to it, with the version to use instead.
-   * `null` if there is no reason. An existing cluster continues to run it.
+   * Explains why this version is rejected for new clusters and updates, and suggests an alternative. `null` if the
+   * version is acceptable. Clusters that already run a rejected version keep running.
    */
   readonly refusal: string | null;
-  /** For people. The status of every member with this version shows them. */
+  /** Human-readable warnings, shown in the status of every member that runs this version. */
   readonly warnings: readonly string[];
 }
 
 const OLDEST_MINOR = 4;
 const NEWEST_MINOR = 6;
 
-/** The etcd program cannot be used. */
+/** The etcd binary cannot be used. */
 export class EtcdBinaryError extends CodedError<'not-found' | 'unparsable' | 'refused' | 'not-run'> {}
 
-/** Parses the output of `etcd --version`. Throws an {@link EtcdBinaryError} `unparsable`. */
+/** Parses the output of `etcd --version`. Throws an {@link EtcdBinaryError} with code `unparsable` on failure. */
 export function parseEtcdVersion(output: string): EtcdVersion {
   const match = /etcd Version:\s*(\d+\.\d+\.\d+\S*)/.exec(output);
   const version = match === null ? null : readEtcdVersion(match[1] ?? '');
   if (version !== null) return version;
   const shown = JSON.stringify(output.trim().slice(0, 200));
-  throw new EtcdBinaryError('unparsable', `the etcd program with --version printed ${shown}`, {
-    hint: 'Use the path of an etcd 3.4, 3.5 or 3.6.',
+  throw new EtcdBinaryError('unparsable', `unexpected output from etcd --version: ${shown}`, {
+    hint: 'Specify the path to an etcd 3.4, 3.5 or 3.6 binary.',
   });
 }
 
-/** Parses the version that a member reports; `null` if it is not a version. */
+/** Parses the version string that a member reports. Returns `null` if the string is invalid. */
 export function readEtcdVersion(text: string | null): EtcdVersion | null {
   const match = text === null ? null : /^(\d+)\.(\d+)\.(\d+)/.exec(text);
   if (text === null || match === null) return null;
@@ -55,7 +55,7 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
     const warning = `etcd ${version.text} is newer than the versions that this release was tested with (up to 3.${NEWEST_MINOR})`;
     return { unsupported: null, refusal: null, warnings: [warning] };
   }
-  const defects = ETCD_DEFECTS.filter((defect) => has(defect, version));
+  const defects = ETCD_DEFECTS.filter((defect) => affects(defect, version));
   const fatal = defects.filter(({ answer }) => answer === 'refuse');
   return {
     unsupported: null,
@@ -66,22 +66,22 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
   };
 }
 
-/** See {@link VersionVerdict.refusal}; `null` also for an unknown version. */
+/** Returns the {@link VersionVerdict.refusal} for a version, or `null` if the version is unknown. */
 export function refusalOf(version: string | null): string | null {
   const parsed = readEtcdVersion(version);
   return parsed === null ? null : judgeVersion(parsed).refusal;
 }
 
-/** Descriptions of the defects with `affectsWatches`; none for an unknown version. */
+/** Describes the known watch bugs in an etcd version. Returns an empty list if the version is unknown. */
 export function watchDefectsOf(version: string): readonly string[] {
   const parsed = readEtcdVersion(version);
   if (parsed === null) return [];
-  return ETCD_DEFECTS.filter((defect) => defect.affectsWatches === true && has(defect, parsed)).map(
+  return ETCD_DEFECTS.filter((defect) => defect.affectsWatches === true && affects(defect, parsed)).map(
     describeDefect,
   );
 }
 
-function has(defect: EtcdDefect, version: EtcdVersion): boolean {
+function affects(defect: EtcdDefect, version: EtcdVersion): boolean {
   const range = defect.affected[version.minor];
   if (range === undefined) return false;
   return version.patch >= (range.from ?? 0) && version.patch < (range.fixedIn ?? Number.POSITIVE_INFINITY);
@@ -98,6 +98,6 @@ function fixOf({ affected }: EtcdDefect, { minor }: EtcdVersion): string {
 
 function describeRefusal({ minor, text }: EtcdVersion, defects: readonly EtcdDefect[]): string {
   const fixedIn = Math.max(...defects.map(({ affected }) => affected[minor]?.fixedIn ?? 0));
-  const instead = `use 3.${minor}.${fixedIn} or a later 3.${minor}`;
+  const instead = `use 3.${minor}.${fixedIn} or a later 3.${minor} release`;
   return `etcd ${text} has a serious defect: ${defects.map(describeDefect).join('; ')}; ${instead}`;
 }

@@ -6,47 +6,43 @@ import { slotName } from './identifiers.ts';
 export const LAUNCH_VARIABLE = 'ETCD_MESOS_LAUNCH';
 
 /**
- * The version of the protocol between schedulers and supervisors in this build: statuses, orders and receipts. A
- * scheduler also understands the previous version, and a supervisor uses it unless the scheduler requests a newer
+ * The version of the scheduler-supervisor protocol, which covers statuses, orders and receipts. Schedulers also
+ * understand the previous version. Supervisors respond in the previous version unless the scheduler requests a newer
  * one.
  */
 export const PROTOCOL_VERSION = 2;
 export const PREVIOUS_PROTOCOL_VERSION = 1;
 /**
- * The version of the launch. It is separate, because new schedulers also launch old supervisors: members keep the
- * version that they were launched with until they are updated. Raise it only if old supervisors cannot read a launch.
+ * The version of the {@link Launch} format. It is separate from the protocol version because a new scheduler must be
+ * able to relaunch members that still run an old supervisor. Bump it only for changes that old supervisors cannot
+ * parse.
  */
 export const LAUNCH_VERSION = 1;
 
-/** The settings of etcd that operators can change. They are the same for all members of a cluster. */
+/** The etcd settings that operators can change. They are the same for all members of a cluster. */
 export const etcdOptions = z.strictObject({
-  /**
-   * Milliseconds between heartbeats of the leader: about the longest round-trip time between two members. Default
-   * 100.
-   */
+  /** The leader's heartbeat interval. It should be about the longest round-trip time between members. */
   heartbeatIntervalMs: z.number().int().min(10).max(5000).default(100),
-  /** Milliseconds without a heartbeat before an election; 5 to 50 times the heartbeat interval. Default 1000. */
+  /** The time without a heartbeat before an election starts. Use 5 to 50 times the heartbeat interval. */
   electionTimeoutMs: z.number().int().min(50).max(50_000).default(1000),
-  /** Size of the database at which etcd raises the NOSPACE alarm, bytes. Default 2 GiB, the default of etcd. */
+  /** The database size at which etcd raises the NOSPACE alarm. Defaults to 2 GiB, as in etcd. */
   quotaBytes: z
     .number()
     .int()
     .min(16 * 1024 * 1024)
     .max(64 * 1024 ** 3)
     .default(2 * 1024 ** 3),
-  /** Applied entries between two snapshots of the raft log. Default 10000, the default of etcd 3.6. */
+  /** The number of applied entries between raft snapshots. Defaults to 10000, as in etcd 3.6. */
   snapshotCount: z.number().int().min(10).max(1_000_000).default(10_000),
 });
 export type EtcdOptions = z.infer<typeof etcdOptions>;
 
 /**
- * The scheme of a member's URLs, as it is stored in seats and launches. `http` is the default and is never stored,
- * because earlier releases reject unknown fields. Before anything stores `https` in a record, the record needs a new
- * schema version.
+ * The stored form of a member's URL scheme. The default, `http`, is never stored because earlier releases reject
+ * unknown fields. Bump the schema version of the cluster record before storing `https` in it.
  */
 export const storedScheme = z.literal('https').optional();
 
-/** The address of a server. */
 export interface Endpoint {
   /** Default `http`. */
   readonly scheme?: 'http' | 'https' | undefined;
@@ -60,7 +56,7 @@ export function urlOf({ scheme = 'http', host, port }: Endpoint): string {
 
 const port = z.number().int().min(1).max(65535);
 
-/** The input of a supervisor. It contains no secrets: everyone who can read the master's state can read it. */
+/** The configuration of a supervisor. It must not contain secrets, because the master's state exposes it. */
 export const launchSchema = z.strictObject({
   protocol: z.literal(LAUNCH_VERSION),
   framework: z.string().min(1),
@@ -71,29 +67,29 @@ export const launchSchema = z.strictObject({
   seat: z.string().min(1),
   /** The Mesos task ID, which is different for each run of the member. */
   task: z.string().min(1),
-  /** Ed25519 public key of the schedulers, base64 of its SPKI DER form. */
+  /** The schedulers' Ed25519 public key, as base64-encoded SPKI DER. */
   schedulerKey: z.string().min(1),
   volume: z.strictObject({
     /** Relative to the sandbox, which is the supervisor's working directory. */
     path: z.string().min(1),
-    /** The persistence ID in Mesos. The supervisor writes it to the volume at first, and later compares it. */
+    /** The Mesos persistence ID. The supervisor writes it to a new volume and verifies it on later starts. */
     id: z.string().min(1),
   }),
-  /** The volume for etcd's log, like {@link volume}. Without it, the log is on the same volume as the database. */
+  /** A separate volume for etcd's write-ahead log. If absent, the log is stored with the database. */
   wal: z.strictObject({ path: z.string().min(1), id: z.string().min(1) }).optional(),
-  /** `sandbox`: there is no volume. The data is in the sandbox, and is lost when the task ends. */
+  /** Set if the member has no volume. Its data is then kept in the sandbox and lost when the task terminates. */
   storage: z.literal('sandbox').optional(),
-  /** The IP address or host name of the agent for peers and clients. */
+  /** The agent's IP address or host name, which peers and clients connect to. */
   host: z.string().min(1),
   scheme: storedScheme,
   ports: z.strictObject({ peer: port, client: port, supervisor: port }),
-  /** The path of the etcd program, or a name to find in PATH. */
+  /** The path to the etcd binary, or a name to look up in PATH. */
   etcdBinary: z.string().min(1),
   etcd: etcdOptions,
 });
 export type Launch = z.infer<typeof launchSchema>;
 
-/** The address of a member, from a seat or a launch. */
+/** The address fields that `Seat` and `Launch` have in common. */
 type Located<Port extends keyof Launch['ports']> = Omit<Endpoint, 'port'> & {
   readonly ports: Readonly<Record<Port, number>>;
 };

@@ -3,9 +3,9 @@ import { etcdId, logPosition, slotName, uint64Text } from './identifiers.ts';
 import { PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './launch.ts';
 
 /*
- * The status of a supervisor and its etcd: `GET /v1/status?protocol=<n>`, in the highest version that both sides
- * understand. Readers ignore unknown fields, so new versions only add fields. If an enumeration gets a new value,
- * {@link inProtocol} has to translate it for older readers.
+ * The response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. It uses the highest
+ * protocol version that both sides support. New versions may only add fields, which older readers ignore. If you add an
+ * enum value, {@link inProtocol} must translate it for older readers.
  */
 
 const position = z.object(logPosition.shape);
@@ -22,14 +22,14 @@ export type EtcdMember = z.infer<typeof etcdMemberSchema>;
 
 /** The state of the supervisor's own etcd, read over loopback. */
 const probeSchema = z.object({
-  /** Milliseconds between reading the state and sending the status. */
+  /** The age of this probe result when the status was sent. */
   ageMs: z.number().min(0),
   version: z.string(),
-  /** The cluster version of etcd, such as `3.5.0`; `null` if the supervisor could not read it. */
+  /** The etcd cluster version, such as `3.5.0`, or `null` if the supervisor could not read it. */
   clusterVersion: z.string().nullable().default(null),
   clusterId: etcdId,
   memberId: etcdId,
-  /** `null` if the member knows no leader. */
+  /** `null` if the member does not know of a leader. */
   leaderId: etcdId.nullable(),
   isLearner: z.boolean(),
   raftTerm: uint64Text,
@@ -38,41 +38,40 @@ const probeSchema = z.object({
   revision: uint64Text,
   dbSizeBytes: z.number(),
   dbSizeInUseBytes: z.number(),
-  /** The `errors` in etcd's Status answer, and alarms such as `NOSPACE` and `CORRUPT`. */
+  /** The `errors` in etcd's Status response, and alarms such as `NOSPACE` and `CORRUPT`. */
   errors: z.array(z.string()),
   alarms: z.array(z.object({ memberId: etcdId, alarm: z.string() })),
   /** The oldest minor version that can read the member's files, such as `3.5.0`; `null` before etcd 3.6. */
   storageVersion: z.string().nullable().default(null),
-  /** The minor version that etcd has prepared the cluster to downgrade to, such as `3.5.0`; `null` if there is none. */
+  /** The target version of the downgrade in progress, such as `3.5.0`, or `null` if there is none. */
   downgradeTo: z.string().nullable().default(null),
   /**
-   * The members, read after a linearizable read on the same connection, so the list contains all committed changes.
-   * `null` if this read got no answer in time (there is no quorum), or the member is a learner.
+   * The up-to-date member list. A preceding linearizable read on the same connection ensures that the list includes all
+   * committed changes. `null` if the read timed out (no quorum) or the member is a learner.
    */
   confirmedMembers: z.array(etcdMemberSchema).readonly().nullable(),
-  /** The members as this member knows them, which may be outdated. */
+  /** This member's local copy of the member list, which may be stale. */
   localMembers: z.array(etcdMemberSchema).readonly(),
 });
 export type Probe = z.infer<typeof probeSchema>;
 
 export const SUPERVISOR_PHASES = [
-  /** There is no data directory of the current epoch. Waits for orders. */
+  /** No data directory exists for the current epoch. The supervisor is waiting for orders. */
   'idle',
   /** An empty data directory is ready. */
   'prepared',
-  /** There is data, but etcd is not started. Waits for an order. */
+  /** Data exists, but etcd is not running. The supervisor is waiting for an order. */
   'stopped',
-  /** The etcd process runs. */
   'running',
-  /** etcd has ended, and the supervisor will restart it (L0). */
+  /** etcd has exited, and the supervisor will restart it after a delay. */
   'backing-off',
-  /** etcd has ended because the cluster removed this member. It is never started again (S4). */
+  /** etcd exited because the member was removed from the cluster. It is never restarted (invariant S4). */
   'removed',
   /** The supervisor cannot continue; `problem` contains the reason. */
   'failed',
 ] as const;
 
-/** The hash of a member's data. Two are comparable if their revision and their compact revision are the same. */
+/** A HashKV result. Two hashes are comparable only if both their revisions and compact revisions match. */
 export const kvHashSchema = z.object({
   revision: uint64Text,
   hash: z.number().int().min(0),
@@ -80,7 +79,7 @@ export const kvHashSchema = z.object({
 });
 export type KvHashAt = z.infer<typeof kvHashSchema>;
 
-/** The results of the newest orders about the database, since the supervisor started. */
+/** The results of the latest database maintenance orders since the supervisor started. */
 const spaceSchema = z.object({
   /** The run ID of the last defragmentation. */
   defragmented: z.string().nullable(),
@@ -89,7 +88,7 @@ const spaceSchema = z.object({
   hash: kvHashSchema.nullable(),
 });
 export type SpaceDone = z.infer<typeof spaceSchema>;
-/** The results before the first order. */
+/** The initial value, before any maintenance order has run. */
 export const NOTHING_DONE: SpaceDone = { defragmented: null, compacted: null, hash: null };
 
 export const memberStatusSchema = z.object({
@@ -100,23 +99,23 @@ export const memberStatusSchema = z.object({
   slot: slotName,
   seat: z.string(),
   task: z.string(),
-  /** Increases with every relevant change. `GET /v1/status?after=<sequence>&waitMs=<n>` waits for the next one. */
+  /** Increases with every relevant change. Long-poll with `GET /v1/status?after=<sequence>&waitMs=<n>`. */
   sequence: z.number().int().min(0),
   phase: z.enum(SUPERVISOR_PHASES),
   problem: z.string().nullable(),
-  /** Why the member can no longer use this volume (L2); `null` if it can. */
+  /** The problem that makes this volume unusable and requires replacing the member, or `null` if none. */
   dataProblem: z
     .enum(['data-missing', 'data-foreign', 'data-rolled-back', 'volume-missing', 'corrupt'])
     .nullable(),
-  /** The highest (epoch, generation) of the accepted orders; zeros before the first order. */
+  /** The highest (epoch, generation) pair in any accepted order. Both are 0 before the first order. */
   fence: z.object({ epoch: z.number().int().min(0), generation: z.number().int().min(0) }),
-  /** The cluster member that the data on the volume belongs to; `null` if the volume is empty. */
+  /** Identifies the member that owns the data on the volume. `null` if the volume is empty. */
   identity: z
     .object({
       epoch: z.number().int().min(1),
       attempt: z.number().int().min(1),
       token: z.string(),
-      /** etcd was started with this data, so it may contain acknowledged writes. */
+      /** Whether etcd has been started on this data. If so, the data may contain acknowledged writes. */
       started: z.boolean(),
       clusterId: etcdId.nullable(),
       memberId: etcdId.nullable(),
@@ -129,40 +128,37 @@ export const memberStatusSchema = z.object({
       version: z.string(),
       pid: z.number().int(),
       restarts: z.number().int().min(0),
-      /** Whether peers can reach it. `false` also if it does not run, or if the supervisor does not report this. */
+      /** Whether peers can reach etcd. `false` if etcd is not running or the supervisor omits this field. */
       servesPeers: z.boolean().default(false),
       lastExit: z
         .object({ code: z.number().nullable(), signal: z.string().nullable(), line: z.string() })
         .nullable(),
     })
     .nullable(),
-  /** `null` if etcd does not answer, or refuses the request. */
+  /** `null` if etcd does not respond or rejects the request. */
   probe: probeSchema.nullable(),
-  /** Known defects of the running etcd version, for people. */
+  /** Human-readable descriptions of known defects in the running etcd version. */
   warnings: z.array(z.string()),
-  /** Since version 2. The version of the etcd program in the task; `null` if the supervisor does not report it. */
+  /** The version of the task's etcd binary, or `null` if not reported. Added in protocol version 2. */
   program: z.string().nullable().default(null),
-  /**
-   * Since version 2. Why a healthy etcd may not answer: it is rewriting its database. `null` if there is no such
-   * reason.
-   */
+  /** Set while etcd is defragmenting and may therefore not respond. Added in protocol version 2. */
   busy: z.enum(['defragmenting']).nullable().default(null),
   /**
-   * Since version 2. etcd works, but requires a user because its authentication is enabled. Depending on the version,
-   * it refuses changes, or even requests for its status. `null` if it requires no user.
+   * Set if etcd is running but requires credentials because authentication is enabled. Depending on its version, etcd
+   * then rejects changes or even status requests. Added in protocol version 2.
    */
   needsUser: z
     .object({
-      /** Whether there was a quorum a moment ago; `false` also if this is unknown, as for a learner. */
+      /** Whether the cluster had a quorum at the last check. `false` if unknown, for example on a learner. */
       quorum: z.boolean(),
     })
     .nullable()
     .default(null),
-  /** Since version 2. etcd refuses to start, because its data differs from the data of its peers. */
+  /** Whether etcd refuses to start because its data has diverged from its peers. Added in protocol version 2. */
   differs: z.boolean().default(false),
-  /** Ports of this member on which another program listens. Missing if there are none. */
+  /** The member's ports that another process is already listening on. Absent if there are none. */
   portsTaken: z.array(z.number().int()).readonly().optional(),
-  /** Since version 2. */
+  /** Added in protocol version 2. */
   space: spaceSchema.default(NOTHING_DONE),
 });
 export type MemberStatus = z.infer<typeof memberStatusSchema>;
@@ -170,11 +166,11 @@ export type SupervisorPhase = MemberStatus['phase'];
 export type LogPosition = z.infer<typeof position>;
 
 /**
- * The status for a reader that understands the protocol up to this version. A scheduler of the previous release may
- * take over a cluster with supervisors of this release, but it rejects newer statuses.
+ * Converts a status to a protocol version that the reader supports. This lets a scheduler from the previous release,
+ * which rejects newer status formats, take over supervisors from this release.
  */
-export function inProtocol(status: MemberStatus, understood: number): unknown {
-  if (understood >= PROTOCOL_VERSION) return status;
+export function inProtocol(status: MemberStatus, readerVersion: number): unknown {
+  if (readerVersion >= PROTOCOL_VERSION) return status;
   const { busy: _, needsUser: __, differs: ___, space: ____, program: _____, ...known } = status;
   return { ...known, protocol: PREVIOUS_PROTOCOL_VERSION };
 }

@@ -2,29 +2,29 @@ import { CodedError } from '../base/errors.ts';
 import type { MemberStatus } from './member-status.ts';
 import type { Receipt, SignedOrder } from './orders.ts';
 
-/** The longest `waitMs` of a status request. Longer ones are rejected as `malformed`. */
+/** The maximum `waitMs` of a status request. Larger values are rejected as `malformed`. */
 export const STATUS_WAIT_MS_MAX = 30_000;
 
 /**
- * The interface between the scheduler and the supervisors. Both calls reject with a {@link MembersError}. The caller
- * limits their time with `signal`. If it is already aborted, no request is sent.
+ * The scheduler's client for supervisors. On failure, both methods reject with a {@link MembersError}. Callers use
+ * `signal` to set a timeout. No request is sent if the signal is already aborted.
  */
 export interface Members {
   /**
-   * The status of the supervisor. With `wait`, the supervisor answers when its sequence is not `after`, or after
-   * `waitMs` (0 … {@link STATUS_WAIT_MS_MAX}).
+   * Fetches a supervisor's status. If `wait` is set, the request long-polls until the status sequence number differs
+   * from `after`, or until `waitMs` (0 to {@link STATUS_WAIT_MS_MAX}) has elapsed.
    */
   status(
     url: string,
     wait: { after: number; waitMs: number } | null,
     signal: AbortSignal,
   ): Promise<MemberStatus>;
-  /** Sends one order. After a rejection, the order may have been carried out nevertheless. */
+  /** Sends one order. Even if the promise rejects, the supervisor may have executed the order. */
   order(url: string, order: SignedOrder, signal: AbortSignal): Promise<Receipt>;
 }
 
 /**
- * Why there is no answer from a supervisor. `unreachable`: there is no connection, or it broke. `malformed`: the
- * answer is not from a supervisor of a known version, or the supervisor rejects the request as malformed.
+ * A request to a supervisor failed. `unreachable` means that the connection failed or was lost. `malformed` means that
+ * the response is not in a known protocol version, or that the supervisor could not parse the request.
  */
 export class MembersError extends CodedError<'unreachable' | 'malformed' | 'aborted'> {}

@@ -3,38 +3,39 @@ import { etcdId, logPosition, uint64Text } from './identifiers.ts';
 import { kvHashSchema } from './member-status.ts';
 
 /*
- * Schedulers change members only with orders. `POST /v1/orders` accepts a {@link SignedOrder} and answers with a
- * {@link Receipt}.
+ * The scheduler controls members only through orders, which are signed requests to their supervisors. `POST /v1/orders`
+ * accepts a {@link SignedOrder} and responds with a {@link Receipt}.
  */
 
 const url = z.string().regex(/^https?:\/\//, 'must be a URL');
 /**
- * The voters for which the scheduler decided that the change is safe (S1). If a quorum confirms other voters, the
- * supervisor rejects the change. The scheduler's list may be outdated, or come from a member that has not applied the
- * last change.
+ * The voters that the scheduler assumed when it judged the change to be safe (invariant S1). The supervisor rejects
+ * the change if a quorum confirms a different set of voters. This guards against a stale member list, such as one read
+ * from a member that has not applied the last change.
  */
 const voters = z.array(etcdId).max(32).readonly();
 
-/** The longest time for a defragmentation, milliseconds: about 10 GiB on a slow disk. */
+/** The maximum defragmentation timeout, which is enough for about 10 GiB on a slow disk. */
 export const DEFRAGMENT_MS_MAX = 600_000;
-/** The longest time for reading all keys to measure their sizes, milliseconds. */
+/** The maximum timeout for scanning all keys to measure their sizes. */
 const MEASURE_MS_MAX = 30_000;
 
 const kinds = [
-  /** Only raise the accepted epoch and generation. A new leader sends this to every supervisor first. */
+  /** Fence off older schedulers by raising the accepted (epoch, generation). A new scheduler sends this first. */
   z.strictObject({ kind: z.literal('fence'), args: z.strictObject({}) }),
   /**
-   * Create an empty data directory for this epoch and attempt. It can be repeated until etcd is started; after that
-   * it is refused (S5). It replaces an older attempt that never formed a cluster.
+   * Create an empty data directory for this epoch and attempt, replacing any earlier attempt that never formed a
+   * cluster. The order can be repeated, but is rejected once etcd has been started (invariant S5).
    */
   z.strictObject({ kind: z.literal('prepare'), args: z.strictObject({ token: z.string().min(1) }) }),
-  /** Start etcd. Done when the process runs; the status shows when it is ready. */
+  /** Start etcd. The order completes once the process is running. Poll the status to see when etcd is ready. */
   z.strictObject({
     kind: z.literal('start'),
     args: z.strictObject({
       /**
-       * `bootstrap`: first start, together with the other members of `initialCluster`. `join`: first start, after the
-       * cluster has added the member. `resume`: start with the existing data; refused if there is none (S5).
+       * `bootstrap` forms a new cluster with the other members of `initialCluster`. `join` starts a member that was
+       * just added to an existing cluster. `resume` starts from existing data and is rejected if there is none
+       * (invariant S5).
        */
       mode: z.enum(['bootstrap', 'join', 'resume']),
       token: z.string().min(1),
@@ -43,33 +44,33 @@ const kinds = [
       clusterId: etcdId.nullable(),
       memberId: etcdId.nullable(),
       /**
-       * The highest log position that the member has ever reported. If the log ends before it, etcd is not started
-       * (S4).
+       * The highest raft log position that the member has ever reported. The supervisor does not start etcd if the log
+       * on disk is behind this position (invariant S4).
        */
       floor: logPosition.nullable(),
       /**
-       * Start once without comparing the data with the peers, because one different peer prevents all other members
-       * from starting. Only with `resume`, and only for supervisors that report `differs`.
+       * Skip the initial corruption check once, because a single diverged peer would keep all other members from
+       * starting. This flag is valid only in `resume` mode, and only if the supervisor reports `differs`.
        */
       unchecked: z.literal(true).optional(),
     }),
   }),
-  /** Stop etcd with SIGTERM, and with SIGKILL after `graceMs`. It stays stopped until a start order. */
+  /** Stop etcd with SIGTERM, then SIGKILL after `graceMs`. etcd stays stopped until the next `start` order. */
   z.strictObject({
     kind: z.literal('stop'),
     args: z.strictObject({ graceMs: z.number().int().min(0).max(600_000) }),
   }),
-  /** Add a learner with this peer URL. If a member with this URL is already listed, it is the result (S2). */
+  /** Add a learner with this peer URL. If such a member already exists, return its ID (invariant S2). */
   z.strictObject({ kind: z.literal('member-add'), args: z.strictObject({ peerUrl: url, voters }) }),
-  /** Remove a member. Done if it is not listed. */
+  /** Remove a member. Succeeds if the member has already been removed. */
   z.strictObject({ kind: z.literal('member-remove'), args: z.strictObject({ memberId: etcdId, voters }) }),
-  /** Promote a learner. Done if it is a voter. */
+  /** Promote a learner. Succeeds if the member is already a voter. */
   z.strictObject({ kind: z.literal('member-promote'), args: z.strictObject({ memberId: etcdId, voters }) }),
-  /** Transfer leadership to this voter, if this member is the leader. */
+  /** Transfer leadership to the given voter, if the local member is the leader. */
   z.strictObject({ kind: z.literal('move-leader'), args: z.strictObject({ memberId: etcdId }) }),
   /**
-   * Prepare the cluster for members of the previous minor version, such as `3.5`; `null` cancels this. Done if the
-   * cluster is already in this state. Only for supervisors whose status has a `program`.
+   * Enable a cluster downgrade to the previous minor version, such as `3.5`, or cancel the downgrade if `to` is `null`.
+   * The order is idempotent. Only supervisors that report `program` in their status support this order.
    */
   z.strictObject({
     kind: z.literal('downgrade'),
@@ -81,9 +82,8 @@ const kinds = [
     }),
   }),
   /**
-   * Rewrite the member's database without its free space. Done when this is complete. Until then etcd may not answer,
-   * and the status is `busy`. The scheduler chooses `limitMs` by the size of the database. A run with the same ID is
-   * not repeated.
+   * Defragment the member's database and respond when finished. In the meantime, etcd may be unresponsive and the
+   * status reports `busy`. The scheduler derives `limitMs` from the database size. Each run ID is executed only once.
    */
   z.strictObject({
     kind: z.literal('defragment'),
@@ -92,19 +92,16 @@ const kinds = [
       limitMs: z.number().int().min(1_000).max(DEFRAGMENT_MS_MAX),
     }),
   }),
-  /** Delete old revisions up to this one, in all members. Done if it is already compacted. */
+  /** Compact the cluster's history up to this revision. Succeeds if the revision is already compacted. */
   z.strictObject({ kind: z.literal('compact'), args: z.strictObject({ revision: uint64Text }) }),
-  /** Disarm an alarm. Done if it is not active. */
+  /** Disarm an alarm. Succeeds if the alarm is already inactive. */
   z.strictObject({
     kind: z.literal('disarm'),
     args: z.strictObject({ memberId: etcdId, alarm: z.enum(['NOSPACE', 'CORRUPT']) }),
   }),
   /** Return the hash of this member's data at this revision. */
   z.strictObject({ kind: z.literal('hash-kv'), args: z.strictObject({ revision: uint64Text }) }),
-  /**
-   * Return the prefixes with the most data of this member, without old revisions. Reads all keys and values, for at
-   * most `limitMs`.
-   */
+  /** Scan all current keys and values for at most `limitMs`, and return the largest key prefixes. */
   z.strictObject({
     kind: z.literal('measure-space'),
     args: z.strictObject({ limitMs: z.number().int().min(100).max(MEASURE_MS_MAX) }),
@@ -114,16 +111,13 @@ const kinds = [
 const envelope = z.object({
   id: z.string().min(1).max(200),
   cluster: z.string().min(1),
-  /** The task that the order is for. A later task at the same address rejects it. */
+  /** The ID of the target task. A different task that reuses the same address rejects the order. */
   task: z.string().min(1),
   epoch: z.number().int().min(1),
   attempt: z.number().int().min(1),
-  /**
-   * The scheduler's generation. Supervisors reject a lower (epoch, generation) than the highest that they have
-   * accepted.
-   */
+  /** A fencing token. Supervisors reject an order if they have already accepted a higher (epoch, generation). */
   generation: z.number().int().min(1),
-  /** Increases within a generation. Supervisors reject a counter that was used with another ID. */
+  /** Increases within a generation. Supervisors reject an order that reuses another order's counter. */
   counter: z.number().int().min(1),
 });
 
@@ -138,12 +132,12 @@ const CLUSTER_CHANGES: ReadonlySet<OrderKind> = new Set<OrderKind>([
   'move-leader',
 ]);
 
-/** Whether an order changes the cluster, and not only one member. Only one such order is carried out at a time (S2). */
+/** Whether an order changes membership or leadership. Only one such order runs at a time (invariant S2). */
 export function isClusterChange({ kind }: Pick<OrderBody, 'kind'>): boolean {
   return CLUSTER_CHANGES.has(kind);
 }
 
-/** Supervisors with protocol version 1 reject these as malformed. */
+/** The order kinds added in protocol version 2. Version 1 supervisors reject them as malformed. */
 const SINCE_2: ReadonlySet<OrderKind> = new Set<OrderKind>([
   'downgrade',
   'defragment',
@@ -153,7 +147,7 @@ const SINCE_2: ReadonlySet<OrderKind> = new Set<OrderKind>([
   'measure-space',
 ]);
 
-/** The protocol version that a supervisor needs for such an order. */
+/** Returns the minimum protocol version that supports this kind of order. */
 export function protocolOf(kind: OrderKind): number {
   return SINCE_2.has(kind) ? 2 : 1;
 }
@@ -164,7 +158,7 @@ export type Order = z.infer<typeof orderSchema>;
 export const signedOrderSchema = z.strictObject({
   /** The order as JSON. The signature covers exactly these bytes. */
   order: z.string().max(64 * 1024),
-  /** Ed25519, base64. */
+  /** A base64-encoded Ed25519 signature. */
   signature: z.string().max(200),
 });
 export type SignedOrder = z.infer<typeof signedOrderSchema>;
@@ -193,28 +187,28 @@ const ORDER_PROBLEMS = [
   'membership-changed',
   'learner-not-ready',
   'too-many-learners',
-  /** `hash-kv`: the revision is compacted or does not exist yet. */
+  /** The revision in a `hash-kv` order has been compacted or does not exist yet. */
   'revision-unavailable',
   'etcd-error',
   'timeout',
 ] as const;
 export type OrderProblem = (typeof ORDER_PROBLEMS)[number];
 
-/** The prefixes with the most data. */
+/** A report of the key prefixes that hold the most data. */
 export const prefixReportSchema = z.object({
   kind: z.literal('measure-space'),
   /** `keys` and `bytes` count only current values, not old revisions. */
   keys: z.number().int().min(0),
   bytes: z.number().min(0),
-  /** `false` if the time was too short: then the report covers the keys up to `lastKey`. */
+  /** `false` if the scan timed out, in which case the report covers only the keys up to `lastKey`. */
   complete: z.boolean(),
   lastKey: z.string().nullable(),
-  /** The largest ones by bytes, with one, two and three path segments, so one may contain another. */
+  /** The largest prefixes by size. Prefixes are one to three path segments deep, so they can overlap. */
   prefixes: z.array(z.object({ prefix: z.string(), keys: z.number().int(), bytes: z.number() })).max(64),
 });
 export type PrefixReport = z.infer<typeof prefixReportSchema>;
 
-/** The result of an order that reads something. */
+/** The data returned by a read-only order. */
 const findingSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('hash-kv'), ...kvHashSchema.shape }),
   prefixReportSchema,
@@ -225,11 +219,10 @@ export const receiptSchema = z.object({
   id: z.string(),
   outcome: z.enum(['done', 'refused', 'failed']),
   problem: z.enum(ORDER_PROBLEMS).nullable(),
-  /** For people. */
   message: z.string(),
-  /** `member-add`: the new member's id. */
+  /** The ID of the member that a `member-add` order added. */
   memberId: etcdId.nullable(),
-  /** Since version 2. `null` for orders without a result, and for an unknown kind of result. */
+  /** `null` if the order returns no data or the kind of data is unknown. Added in protocol version 2. */
   finding: findingSchema.nullable().default(null).catch(null),
 });
 export type Receipt = z.infer<typeof receiptSchema>;

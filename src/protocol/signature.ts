@@ -11,24 +11,25 @@ import { CodedError } from '../base/errors.ts';
 import { type Order, orderSchema, type SignedOrder } from './orders.ts';
 
 /**
- * The key for signing orders. Only schedulers have it. A launch contains only the public key, because many people can
- * read a task's environment. The Ed25519 signature covers the UTF-8 bytes of {@link SignedOrder.order} as they are
- * sent, so the receiver does not have to serialize the order again.
+ * The key for signing orders. Only schedulers hold the private key. Tasks receive only the public key, because a task's
+ * environment is widely readable. The Ed25519 signature covers the exact UTF-8 bytes of {@link SignedOrder.order}, so
+ * the receiver does not have to re-serialize the order.
  */
 export interface OrderKey {
   readonly privateKey: KeyObject;
-  /** Base64 of the SPKI DER form, as in a launch's `schedulerKey`. */
+  /** Base64-encoded SPKI DER, the same format as `Launch.schedulerKey`. */
   readonly publicKey: string;
 }
 
-/** Creates a key. `pem` is the content of its file (PKCS #8), which only its owner may read. */
+/** Generates a key. `pem` is the PKCS #8 private key, which must be stored in a file only its owner can read. */
 export function createOrderKey(): { readonly key: OrderKey; readonly pem: string } {
   const { privateKey } = generateKeyPairSync('ed25519');
   return { key: keyOf(privateKey), pem: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString() };
 }
 
 const RESTORE_KEY =
-  'Restore the file from a copy: running members accept only orders with its key. For a new cluster, remove the file, and a new key is created.';
+  'Restore the key file from a backup, because running members accept only orders signed with that key. ' +
+  'For a new cluster, delete the file to generate a new key.';
 
 /** Parses a key file. Throws an {@link OrderKeyError} if it is not an unencrypted Ed25519 private key in PEM. */
 export function parseOrderKey(pem: string): OrderKey {
@@ -36,7 +37,7 @@ export function parseOrderKey(pem: string): OrderKey {
   try {
     privateKey = createPrivateKey({ key: pem, format: 'pem' });
   } catch (cause) {
-    throw new OrderKeyError('malformed', 'the order key is not a private key in PEM', {
+    throw new OrderKeyError('malformed', 'the order key is not a private key in PEM format', {
       cause,
       hint: RESTORE_KEY,
     });
@@ -51,13 +52,13 @@ export function parseOrderKey(pem: string): OrderKey {
   return keyOf(privateKey);
 }
 
-/** Parses the public key of a launch. Throws an {@link OrderKeyError}. */
+/** Parses `Launch.schedulerKey`. Throws an {@link OrderKeyError} if the key is invalid. */
 export function parsePublicOrderKey(publicKey: string): KeyObject {
   try {
     const key = createPublicKey({ key: Buffer.from(publicKey, 'base64'), format: 'der', type: 'spki' });
     if (key.asymmetricKeyType === 'ed25519') return key;
   } catch (cause) {
-    throw new OrderKeyError('malformed', 'the schedulers’ public key is not base64 of an SPKI DER key', {
+    throw new OrderKeyError('malformed', 'the schedulers’ public key is not base64-encoded SPKI DER', {
       cause,
     });
   }
@@ -70,12 +71,12 @@ export function signOrder(order: Order, key: OrderKey): SignedOrder {
   return { order: text, signature: sign(null, Buffer.from(text, 'utf8'), key.privateKey).toString('base64') };
 }
 
-/** An order with a valid signature, or its problem. */
+/** Either a verified order or the reason why the order was rejected. */
 export type OpenedOrder =
   | { readonly order: Order }
   | { readonly problem: 'bad-signature' | 'malformed'; readonly message: string };
 
-/** Verifies the signature, then parses the order. Never throws. @param publicKey from {@link parsePublicOrderKey} */
+/** Verifies the signature with a key from {@link parsePublicOrderKey}, then parses the order. Never throws. */
 export function openOrder(signed: SignedOrder, publicKey: KeyObject): OpenedOrder {
   const signature = Buffer.from(signed.signature, 'base64');
   if (!verify(null, Buffer.from(signed.order, 'utf8'), publicKey, signature)) {
@@ -92,7 +93,7 @@ export function openOrder(signed: SignedOrder, publicKey: KeyObject): OpenedOrde
   return { problem: 'malformed', message: `the order is malformed: ${z.prettifyError(parsed.error)}` };
 }
 
-/** The key for orders cannot be used. */
+/** The order signing key is invalid. */
 export class OrderKeyError extends CodedError<'malformed'> {}
 
 function keyOf(privateKey: KeyObject): OrderKey {

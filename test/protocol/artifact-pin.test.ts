@@ -29,14 +29,14 @@ test('a pin is the same after writing and reading', () => {
   expect(sha256Of(tarball('x'))).toBe(SUM);
 });
 
-test('only the ID is known of pins from earlier and later releases', () => {
+test('pins from earlier and later releases yield only their ID', () => {
   for (const text of [`sha256:${SUM}`, `sha256:${SUM} {"source":{"from":"elsewhere"}}`, `sha256:${SUM} {`]) {
     expect(readPin(text)).toEqual({ id: `sha256:${SUM}`, etcd: null, source: null });
   }
   expect(writePin(readPin('checkout:1.0.0-abc'))).toBe('checkout:1.0.0-abc');
 });
 
-test('tarballs are compared by checksum, checkouts also by their etcd', () => {
+test('tarballs are compared by checksum, and checkouts also by their etcd binary', () => {
   expect(isSameArtifact(writePin(tarball('a')), writePin(tarball('b')))).toBe(true);
   expect(isSameArtifact(writePin(tarball('a')), `sha256:${SUM}`)).toBe(true);
   expect(isSameArtifact(writePin(tarball('a')), tarballId('cd'.repeat(32)))).toBe(false);

@@ -6,7 +6,7 @@ test('docs/reference/etcd-versions.md is up to date', async () => {
 });
 
 const ANSWERS: Readonly<Record<EtcdDefect['answer'], string>> = {
-  refuse: 'does not create or update clusters with it; shows a warning if a cluster runs it',
+  refuse: 'does not create or update clusters with this version; shows a warning if a cluster runs it',
   warn: 'shows a warning if a cluster runs it',
   compare: '[compares the members’ data](../troubleshoot.md#members-have-different-data)',
 };
@@ -21,7 +21,7 @@ function renderDefects(): string {
     '',
     'Generated from `src/protocol/etcd-defects.ts` by `npm run docs`. It lists defects that affect what etcd-mesos does with',
     'etcd: replacing members, updates, backups, watches. Security advisories are not listed: follow',
-    '[those of etcd](https://github.com/etcd-io/etcd/security/advisories), and use the newest patch release.',
+    '[etcd’s advisories](https://github.com/etcd-io/etcd/security/advisories), and use the newest patch release.',
     '',
     '| versions | what happens | what etcd-mesos does |',
     '| --- | --- | --- |',

@@ -16,7 +16,7 @@ test.for([
 test.for(['', 'etcd: command not found', 'etcd Version: three', '{"version":"3.5.0"}'])(
   'other output is rejected, and shown in the message: %j',
   (output) => {
-    expect(() => parseEtcdVersion(output)).toThrow(/printed "/);
+    expect(() => parseEtcdVersion(output)).toThrow(/unexpected output from etcd --version: "/);
   },
 );
 
@@ -33,13 +33,13 @@ test.for([
   ['3.6.0', 20340, '3.6.4'],
   ['3.6.3', 20340, '3.6.4'],
 ] as const)(
-  'no cluster is created with etcd %s: the message names the defect and another version',
+  'no cluster is created with etcd %s: the message describes the defect and suggests another version',
   ([text, issue, instead]) => {
     const { unsupported, refusal, warnings } = judgeVersion(version(text));
     expect(unsupported).toBeNull();
     expect(refusal).toContain(`etcd-io/etcd#${issue}`);
     expect(refusal).toContain(`use ${instead} or a later`);
-    // Existing clusters continue to run it.
+    // Existing clusters keep running this version, with a warning.
     expect(warnings.join('\n')).toContain(`etcd-io/etcd#${issue}); fixed in ${instead}`);
   },
 );

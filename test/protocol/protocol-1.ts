@@ -1,8 +1,8 @@
 import * as z from 'zod';
 
 /**
- * The schemas of protocol version 1, as strict as in the release that used it. Do not change them as long as
- * schedulers or supervisors of that release may communicate with this one.
+ * A frozen copy of the protocol version 1 schemas, with their original strictness. Do not change them while this
+ * release must interoperate with version 1 schedulers or supervisors.
  */
 export const statusOf1 = z.object({
   protocol: z.literal(1),

@@ -27,7 +27,7 @@ test('a signed order can be opened with the public key', () => {
   expect(openOrder(signOrder(order, key), parsePublicOrderKey(key.publicKey))).toEqual({ order });
 });
 
-test('a changed order, another key, or a missing signature is a bad signature', () => {
+test('verification fails for a modified order, a wrong key or a missing signature', () => {
   const { key } = createOrderKey();
   const publicKey = parsePublicOrderKey(key.publicKey);
   const signed = signOrder(order, key);

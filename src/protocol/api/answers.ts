@@ -1,18 +1,17 @@
 import * as z from 'zod';
 import { prefixReportSchema } from '../orders.ts';
 
-/** The header with the name of the operator, for the log. It is not verified. */
+/** The HTTP header that carries the operator's name for logging. The name is not authenticated. */
 export const OPERATOR_HEADER = 'x-etcd-mesos-operator';
 
-/** The answer to commands for members: `POST /v1/pod/<slot>/<verb>` and `POST /v1/leader/move`. */
+/** The response to `POST /v1/pod/<slot>/<verb>` and `POST /v1/leader/move`. */
 export const commandReceiptSchema = z.object({
-  /** `already`: it was requested before, or there is nothing to do. */
+  /** `already` means that the request is a duplicate or that there is nothing to do. */
   outcome: z.enum(['done', 'already']),
-  /** For people. */
   message: z.string(),
   /**
-   * The ID of the disruption for this command. The command is complete when the view no longer shows it. `null` if
-   * none is needed.
+   * The ID of the disruption (such as a planned restart) that this command started, or `null` if none was needed. The
+   * command is complete once `/v1/view` no longer shows this ID.
    */
   disruption: z.string().nullable(),
 });
@@ -23,30 +22,30 @@ const podInstanceSchema = z.object({
 });
 export type PodInstance = z.infer<typeof podInstanceSchema>;
 
-/** `GET /v1/pod/status`. */
+/** The response to `GET /v1/pod/status`. */
 export const podStatusSchema = z.object({
   service: z.string(),
   pods: z.array(z.object({ name: z.string(), instances: z.array(podInstanceSchema) })),
 });
 
-/** `POST /v1/backup`, and `GET /v1/backup/requests/<id>`. */
+/** The response to `POST /v1/backup` and `GET /v1/backup/requests/<id>`. */
 export const backupAnswerSchema = z.discriminatedUnion('outcome', [
-  /** It is in the archive and was verified. */
+  /** The backup is stored in the archive and has been verified. */
   z.object({
     outcome: z.literal('taken'),
     name: z.string(),
-    /** Decimal text. If the schema of etcd's database is unknown, the backup may contain newer revisions. */
+    /** A decimal string. If etcd's database schema was not recognized, the backup may contain later revisions. */
     revision: z.string(),
     sizeBytes: z.number().min(0),
-    /** Milliseconds since 1970. */
+    /** Unix time in milliseconds. */
     startedAtMs: z.number(),
   }),
-  /** It is not complete yet: request the result with `id` later. */
+  /** The backup is still in progress. Use `id` to poll for the result. */
   z.object({ outcome: z.literal('under-way'), id: z.string(), message: z.string() }),
 ]);
 export type BackupAnswer = z.infer<typeof backupAnswerSchema>;
 
-/** `GET /v1/space`. */
+/** The response to `GET /v1/space`. */
 export const spaceAnswerSchema = z.object({
   members: z.array(
     z.object({
@@ -66,10 +65,10 @@ export const spaceAnswerSchema = z.object({
 });
 export type SpaceAnswer = z.infer<typeof spaceAnswerSchema>;
 
-/** `GET /v1/alarms`. */
+/** The response to `GET /v1/alarms`. */
 export const alarmsAnswerSchema = z.array(
   z.object({ memberId: z.string(), alarm: z.string(), slot: z.string().nullable() }),
 );
 
-/** The activity log has this text after a member was defragmented; the command line waits for it. */
+/** The activity log message for a completed defragmentation. The CLI matches this exact text. */
 export const DEFRAGMENTED = 'defragment its database';

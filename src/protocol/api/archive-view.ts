@@ -8,22 +8,22 @@ import { wallMs } from '../identifiers.ts';
  */
 export const ARCHIVE_STATES = ['waiting', 'starting', 'following', 'no-member', 'away', 'refused'] as const;
 
-/** The state of the archive. Revisions are decimal text. */
+/** The state of the archive. Revisions are decimal strings. */
 export const archiveViewSchema = z.object({
-  /** The location, for people, without credentials. */
+  /** The human-readable archive location, without credentials. */
   place: z.string(),
-  /** `null` until the archive was opened. */
+  /** `null` until the archive has been opened. */
   id: z.string().nullable(),
   state: z.enum(ARCHIVE_STATES),
-  /** The reason for the state, for people; `null` if there is no problem. */
+  /** A human-readable description of the current problem, or `null` if there is none. */
   problem: z.string().nullable(),
   /** All revisions up to this one are durable in the archive. */
   archivedRevision: z.string(),
   /** The last revision that was received from a member. */
   seenRevision: z.string(),
-  /** How long the oldest revision that is not in the archive has waited; 0 if there is none. */
+  /** The age of the oldest revision that has not been archived yet, or 0 if the archive is up to date. */
   lagMs: z.number().min(0),
-  /** The buffered data in memory and on the local disk. */
+  /** The number of bytes buffered in memory (`waitingBytes`) and on local disk (`spooledBytes`). */
   waitingBytes: z.number().min(0),
   spooledBytes: z.number().min(0),
   lastFull: z
@@ -32,7 +32,7 @@ export const archiveViewSchema = z.object({
       revision: z.string(),
       startedAtMs: wallMs,
       sizeBytes: z.number().min(0),
-      /** When it was last read completely and verified; `null` if never. */
+      /** When the backup was last read in full and verified, or `null` if it has never been verified. */
       verifiedAtMs: wallMs.nullable(),
     })
     .nullable(),
@@ -42,7 +42,7 @@ export const archiveViewSchema = z.object({
   nextFullAtMs: wallMs.nullable(),
   /** The newest hash that a member has returned for its data. */
   lastProof: z.object({ revision: z.string(), atMs: wallMs }).nullable(),
-  /** The last test in which the archive was restored and compared with the hashes. */
+  /** The result of the last test restore, which checks the restored data against the recorded hashes. */
   lastVerification: z
     .object({
       atMs: wallMs,
@@ -52,12 +52,12 @@ export const archiveViewSchema = z.object({
       problems: z.array(z.string()),
     })
     .nullable(),
-  /** The newest gaps that the running archiver has found. */
+  /** The most recent gaps in the revision log that the running archiver has found. */
   gaps: z.array(z.object({ reason: z.string(), from: z.string(), to: z.string() })),
 });
 export type PublishedArchive = z.infer<typeof archiveViewSchema>;
 
-/** The gaps after the first full backup, which contains everything before it. */
+/** Returns all gaps except the initial one, whose revisions are covered by the first full backup. */
 export function gapsWithin({ gaps }: PublishedArchive): PublishedArchive['gaps'] {
   return gaps.filter(({ reason }) => reason !== 'begin');
 }

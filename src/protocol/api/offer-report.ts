@@ -1,17 +1,17 @@
 import * as z from 'zod';
 import { wallMs } from '../identifiers.ts';
 
-/** One requirement of a seat, compared with an offer. */
+/** The result of checking an offer against one resource or placement requirement. */
 const offerRequirementSchema = z.object({
   /** `cpus`, `mem`, `disk`, `ports`, `region`, `maintenance`, or a placement constraint such as `hostname UNIQUE`. */
   requirement: z.string(),
   ok: z.boolean(),
-  /** A number for an amount, otherwise text. */
+  /** A number for resource quantities, and a string for all other requirements. */
   needed: z.union([z.number(), z.string()]),
   offered: z.union([z.number(), z.string()]),
-  /** The missing amount, or 0; `null` if there is no amount. */
+  /** The shortfall (0 if the offer has enough), or `null` if the requirement is not a quantity. */
   missing: z.number().nullable(),
-  /** `MB`, or empty. */
+  /** Either `MB` or an empty string. */
   unit: z.string(),
 });
 export type OfferRequirement = z.infer<typeof offerRequirementSchema>;
@@ -32,12 +32,12 @@ export type OfferExplanation = z.infer<typeof offerExplanationSchema>;
 export const OFFER_EXPLANATIONS_MAX = 200;
 export const OFFER_EXPLANATION_AGE_MS = 3_600_000;
 
-/** All offers that were considered for a slot during its current or last search for a seat. */
+/** Summarizes the offers that were evaluated during the most recent attempt to place a member. */
 const offerSummarySchema = z.object({
   slot: z.string(),
   sinceMs: wallMs,
   lastMs: wallMs,
-  /** The number of considered offers, and of suitable ones. */
+  /** `looked` counts the offers that were evaluated, and `fitted` counts the suitable offers. */
   looked: z.number().int().min(0),
   fitted: z.number().int().min(0),
   /** The requirements that were not met, the most frequent first. */
@@ -52,7 +52,7 @@ export interface OfferReport {
   readonly explanations: readonly OfferExplanation[];
 }
 
-/** `GET /v1/debug/offers`. */
+/** The response to `GET /v1/debug/offers`. */
 export const debugOffersSchema = z.object({
   summary: z.array(
     offerSummarySchema

@@ -4,8 +4,8 @@ import { SUPERVISOR_PHASES } from '../member-status.ts';
 import { archiveViewSchema } from './archive-view.ts';
 
 /*
- * The published view: everything that the HTTP API and the command line show about a cluster, in one JSON value
- * (`GET /v1/view`). It contains no secrets. Readers ignore unknown fields.
+ * The published view (`GET /v1/view`) is a JSON document with everything that the HTTP API and the CLI show about a
+ * cluster. It contains no secrets. Readers ignore unknown fields.
  */
 
 const port = z.number().int().min(0).max(65535);
@@ -20,73 +20,70 @@ export const CLUSTER_HEALTH_STATES = [
   'unknown',
 ] as const;
 
-/** The current seat of a slot. Most fields are `null` if there is none. */
+/** The state of one member. Most fields are `null` until the member has been placed on an agent. */
 const memberViewSchema = z.object({
   slot: z.string(),
-  /** `null` while the slot waits for an offer. */
+  /** The seat ID, or `null` while the member is waiting for an offer. */
   seat: z.string().nullable(),
-  /** The newest task on the seat. */
+  /** The ID of the member's most recent task. */
   task: z.string().nullable(),
   agentId: z.string().nullable(),
   hostname: z.string().nullable(),
   zone: z.string().nullable(),
-  /** The address for peers and clients. */
+  /** The address that peers and clients connect to. */
   host: z.string().nullable(),
   ports: z.object({ peer: port, client: port, supervisor: port }).nullable(),
-  /** The member ID of etcd, hexadecimal. */
+  /** The etcd member ID in hexadecimal. */
   memberId: z.string().nullable(),
   role: z.enum(MEMBER_ROLES),
-  /** `null` until the supervisor has answered. */
+  /** `null` until the supervisor has responded. */
   phase: z.enum(SUPERVISOR_PHASES).nullable(),
-  /** Such as `TASK_RUNNING`; `null` until the master has reported the task. */
+  /** The task state, such as `TASK_RUNNING`, or `null` until the master has reported the task. */
   mesosState: z.string().nullable(),
-  /**
-   * The task that publishes the client port in DNS; `null` if there is none, for example while the member is not
-   * ready.
-   */
+  /** The task that publishes the client port in DNS, or `null` if none exists (e.g. the member is not ready). */
   nameTask: z.object({ task: z.string(), mesosState: z.string().nullable() }).nullable().default(null),
-  /** The operator who has paused the member, and when; `null` if it is not paused. */
+  /** Who paused the member and when, or `null` if it is not paused. */
   paused: z.object({ by: z.string(), atMs: wallMs }).nullable().default(null),
   etcdVersion: z.string().nullable(),
   leader: z.boolean(),
-  /** etcd has answered within the last seconds and knows a leader, or has shown in another way that there is one. */
+  /** Whether etcd responded in the last few seconds and indicated that the cluster has a leader. */
   healthy: z.boolean(),
-  /** Decimal text, because JSON numbers cannot hold 64 bits. `null` while etcd does not answer. */
+  /** A decimal string, because JSON numbers cannot hold 64 bits. `null` while etcd is not responding. */
   revision: z.string().nullable(),
   raftTerm: z.string().nullable(),
   raftIndex: z.string().nullable(),
   dbSizeBytes: z.number().nullable(),
-  /** The database without its free space. */
+  /** The database size excluding free pages. */
   dbSizeInUseBytes: z.number().nullable().default(null),
-  /** The size at which etcd rejects writes; `null` without a seat. */
+  /** The database size at which etcd rejects writes, or `null` if the member has not been placed yet. */
   quotaBytes: z.number().nullable().default(null),
-  /** Active alarms of all members, as far as this member knows. */
+  /** The cluster's active alarms, as reported by this member. */
   alarms: z.array(z.object({ memberId: z.string(), alarm: z.string() })).default([]),
-  /** Why a healthy etcd may not answer at the moment. */
+  /** The operation, such as defragmentation, that may currently keep a healthy etcd from responding. */
   busy: z.string().nullable().default(null),
   problem: z.string().nullable(),
-  /** How often the supervisor has restarted etcd in this task. */
+  /** The number of times the supervisor has restarted etcd in this task. */
   restarts: z.number().int().min(0),
-  /** Known defects of the running etcd version, for people. */
+  /** Human-readable descriptions of known defects in the running etcd version. */
   warnings: z.array(z.string()),
 });
 export type PublishedMember = z.infer<typeof memberViewSchema>;
 
-/** Why a necessary step is not possible. `code` stays the same in later releases. */
+/** The reason why the scheduler cannot make progress. `code` is stable across releases. */
 const blockedViewSchema = z.object({
   code: z.string(),
   slot: z.string().nullable(),
   message: z.string(),
 });
 
-/** A risk that only an operator can remove. `code` stays the same in later releases. */
+/** A warning that requires operator action. `code` is stable across releases. */
 const viewWarningSchema = z.object({ code: z.string(), message: z.string() });
 export type ViewWarning = z.infer<typeof viewWarningSchema>;
 
 /** The result of the last comparison of the members' data. */
 const comparedDataSchema = z.object({
   atMs: wallMs,
-  /** The revision at which they were compared. */
+  /** The revision at which the members' hashes were compared. */
   revision: z.string(),
   /** Slots whose data differs from the majority, or all slots if there is no majority. */
   differing: z.array(z.string()),
@@ -97,7 +94,7 @@ export function isArchiveWarning({ code }: ViewWarning): boolean {
   return code === 'no-archive' || code.startsWith('archive-');
 }
 
-/** A line of the activity log, which is `story` in the view. */
+/** An activity log line. The view publishes these lines in its `story` field. */
 const activityLineSchema = z.object({
   /** Increases by one with every line, so that readers know which lines are new. */
   sequence: z.number().int().min(0),
@@ -107,37 +104,37 @@ const activityLineSchema = z.object({
   reason: z.string(),
 });
 export type ActivityLine = z.infer<typeof activityLineSchema>;
-/** A line before the log adds the time and the number. */
+/** An activity log line that has not been assigned a timestamp and sequence number yet. */
 export type Activity = Omit<ActivityLine, 'sequence' | 'atMs'>;
-/** The number of lines in the view. */
+/** The maximum number of activity log lines in the view. */
 export const ACTIVITY_LINES_MAX = 100;
 
 const count = z.number().int().min(0);
 
-/** Counted since the scheduler process started. Used for the metrics and for `/stats` of 2015. */
+/** Counters since the scheduler process started. They feed the metrics and the legacy `/stats` endpoint. */
 const schedulerCountersSchema = z.object({
-  /** Passes, and those that failed. */
+  /** The number of scheduler loop iterations, and how many of them failed. */
   passes: count,
   passFailures: count,
-  /** The total time of all passes, milliseconds. */
+  /** The total duration of all passes, in milliseconds. */
   passMsSum: z.number().min(0),
   recordSaves: count,
   /** Subscriptions that a master has accepted. */
   subscriptions: count,
   offersReceived: count,
   offersDeclined: count,
-  /** How often an offer did not meet a requirement, by requirement. */
+  /** The number of rejected offers, keyed by the unmet requirement. */
   offersRejected: z.record(z.string(), count),
   /** Failed offer operations (reserve, create, launch …). */
   operationsFailed: count,
   launches: count,
   /** Status updates by task state, such as `TASK_RUNNING`. */
   taskUpdates: z.record(z.string(), count),
-  /** Tasks of members that ended, or were reported to have ended, without being stopped. */
+  /** Member tasks that were reported as terminated although the scheduler had not stopped them. */
   tasksFailed: count,
-  /** Orders to supervisors by result: `done`, `refused`, `failed`, `unanswered`. */
+  /** The number of orders sent to supervisors, keyed by outcome: `done`, `refused`, `failed`, `unanswered`. */
   orders: z.record(z.string(), count),
-  /** How often the health changed to `quorum-lost`. */
+  /** The number of times the cluster health changed to `quorum-lost`. */
   quorumLosses: count,
   /** Completed membership changes. */
   intentsClosed: count,
@@ -157,7 +154,7 @@ export type PlanStatus = (typeof PLAN_STATUSES)[number];
 const planStatus = z.enum(PLAN_STATUSES);
 const planStrategy = z.enum(['serial', 'parallel', 'serial-canary']);
 
-/** A plan in the format of DC/OS services. The IDs are UUIDs that depend only on the names. */
+/** A plan in the DC/OS SDK format. Phase and step IDs are UUIDs derived from their names. */
 export const publishedPlanSchema = z.object({
   name: z.string(),
   status: planStatus,
@@ -172,7 +169,7 @@ export const publishedPlanSchema = z.object({
     }),
   ),
   errors: z.array(z.string()),
-  /** The operator who has paused it, and when; missing if it is not paused. */
+  /** Who paused the plan and when. Absent if the plan is not paused. */
   paused: z.object({ by: z.string(), atMs: wallMs }).optional(),
 });
 export type PublishedPlan = z.infer<typeof publishedPlanSchema>;
@@ -183,27 +180,27 @@ export const publishedViewSchema = z.object({
   build: z.string(),
   /** The active scheduler, which created the view. */
   scheduler: z.object({
-    /** The base URL of its API. */
+    /** The base URL of the scheduler API. */
     url: z.string(),
-    /** It was elected, so there may be standbys. */
+    /** Whether the scheduler became active through an election, in which case standbys may exist. */
     elected: z.boolean(),
-    /** How often this process has become the leader. */
+    /** The number of times this process has become the active scheduler. */
     terms: count,
   }),
   framework: z.object({
     name: z.string(),
-    /** `null` until a master has assigned one. */
+    /** `null` until a master has assigned a framework ID. */
     id: z.string().nullable(),
     generation: z.number().int().min(0),
   }),
-  /** The ID that the scheduler created for the cluster; `null` before there is a record. */
+  /** The ID that the scheduler generated for the cluster, or `null` until the cluster record exists. */
   cluster: z.string().nullable(),
   /** The target number of members. */
   size: z.number().int().min(1),
-  /** The size was changed, and the number of members is still different; `null` if not. */
+  /** The resize in progress, or `null` if there is none. */
   scaling: z
     .object({
-      /** The number of slots that may have a member until then. */
+      /** The size before the resize. Slots numbered below this value may still have a member. */
       from: z.number().int().min(1),
       by: z.string(),
       atMs: wallMs,
@@ -215,7 +212,7 @@ export const publishedViewSchema = z.object({
       number: z.number().int().min(1),
       attempt: z.number().int().min(1),
       phase: z.enum(['adopting', 'preparing', 'go', 'formed']),
-      /** The cluster ID of etcd, hexadecimal; `null` until the cluster has formed. */
+      /** The etcd cluster ID in hexadecimal, or `null` until the cluster has formed. */
       clusterId: z.string().nullable(),
     })
     .nullable(),
@@ -227,11 +224,11 @@ export const publishedViewSchema = z.object({
     leader: z.string().nullable(),
   }),
   members: z.array(memberViewSchema),
-  /** URLs. Empty until the cluster has formed. */
+  /** The client and peer URLs. Both lists are empty until the cluster has formed. */
   endpoints: z.object({ client: z.array(z.string()), peer: z.array(z.string()) }),
-  /** The current membership change. */
+  /** The membership change in progress. */
   intent: z.object({ slot: z.string(), reason: z.string(), step: z.string() }).nullable(),
-  /** The current planned interruption of a healthy member. */
+  /** The planned interruption of a healthy member (such as a restart) that is in progress. */
   disruption: z
     .object({
       id: z.string(),
@@ -245,7 +242,7 @@ export const publishedViewSchema = z.object({
     })
     .nullable()
     .default(null),
-  /** Current operations on etcd's database; `null` if there are none. */
+  /** The database maintenance in progress, or `null` if there is none. */
   space: z
     .object({
       /** The remaining members to defragment. */
@@ -258,16 +255,16 @@ export const publishedViewSchema = z.object({
           slots: z.array(z.string()),
         })
         .nullable(),
-      /** The automatic reaction to a NOSPACE alarm. `fruitless`: an operator has to free space. */
+      /** The automatic recovery from a NOSPACE alarm. In stage `fruitless`, an operator must free space. */
       relief: z.object({ sinceMs: wallMs, stage: z.string(), compactTo: z.string().nullable() }).nullable(),
-      /** An alarm that an operator has requested to disarm. */
+      /** An operator's pending request to disarm an alarm. */
       disarm: z.object({ alarm: z.string(), by: z.string() }).nullable(),
     })
     .nullable()
     .default(null),
-  /** `null` if none is configured. */
+  /** `null` if no archive is configured. */
   archive: archiveViewSchema.nullable().default(null),
-  /** `null` if the members' data was not compared yet. */
+  /** `null` if the members' data has not been compared yet. */
   comparison: comparedDataSchema.nullable().default(null),
   blocked: z.array(blockedViewSchema),
   warnings: z.array(viewWarningSchema),
@@ -277,7 +274,6 @@ export const publishedViewSchema = z.object({
     .object({
       /** An operator has confirmed that the data may be destroyed. */
       confirmed: z.boolean(),
-      /** The uninstall is complete. */
       done: z.boolean(),
       /** Reservations that could not be released, and why. */
       skipped: z.array(z.string()),
@@ -288,11 +284,11 @@ export const publishedViewSchema = z.object({
     master: z.string().nullable(),
     subscribed: z.boolean(),
     frameworkId: z.string().nullable(),
-    /** How long the members keep running without a scheduler. Then Mesos kills all of them. */
+    /** How long Mesos waits for a disconnected scheduler before it kills all members. */
     failoverTimeoutMs: z.number().min(0),
     suppressed: z.boolean(),
     offersHeld: z.number().int().min(0),
-    /** Why there is no subscription, for people; `null` if there is one. */
+    /** A human-readable reason why the scheduler is not subscribed, or `null` if it is subscribed. */
     problem: z.string().nullable(),
   }),
   story: z.array(activityLineSchema),

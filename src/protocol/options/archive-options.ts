@@ -18,11 +18,10 @@ const DAY_MS = 24 * HOUR_MS;
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 
-/** A directory or a bucket. */
+/** An archive location, which is either a directory or an S3 bucket. */
 export const placeKind: OptionKind<string> = {
   name: 'place',
-  accepts:
-    'a directory, absolute or relative to the working directory, or an S3 bucket with a prefix, as s3://bucket/prefix',
+  accepts: 'an absolute or relative directory path, or an S3 location such as s3://bucket/prefix',
   parse: (text) => {
     const trimmed = text.trim();
     if (/^s3:/i.test(trimmed))
@@ -30,13 +29,13 @@ export const placeKind: OptionKind<string> = {
     if (/^\w+:\/\//.test(trimmed)) return null;
     const isElsewhere = /^[\w.-]+:\//.test(trimmed);
     return isElsewhere
-      ? { problem: 'it is on another machine: mount it and use the local path' }
+      ? { problem: 'remote paths are not supported: mount the directory and use the local path' }
       : pathKind.parse(trimmed);
   },
   format: (value) => value,
 };
 
-/** The URL of an S3 server; `null` if the text is not one. The default scheme is https, but http for this machine. */
+/** Parses an S3 endpoint, or returns `null` if it is invalid. The scheme defaults to https (http for loopback). */
 export function s3EndpointOf(text: string): string | null {
   const url = parseHttpAddress(text, HTTPS_PORT);
   if (url === null || baseOf(url) !== url.origin) return null;
@@ -48,7 +47,7 @@ const HTTPS_PORT = 443;
 const endpointKind: OptionKind<string> = {
   name: 'URL',
   accepts:
-    'the address of a server without a path, as https://s3.example.com:9000; without a scheme it is https',
+    'a server address without a path, such as https://s3.example.com:9000; the scheme defaults to https',
   parse: (text) => {
     const value = s3EndpointOf(text);
     return value === null ? null : { value };
@@ -56,12 +55,12 @@ const endpointKind: OptionKind<string> = {
   format: (value) => value,
 };
 
-/** A cron expression. The value is its text. */
+/** A cron expression, which is validated but kept as a string. */
 const scheduleKind: OptionKind<string> = {
   name: 'schedule',
   accepts:
-    'a cron expression of five fields (minute, hour, day of the month, month, day of the week), by UTC, ' +
-    `as 17 3 * * *, one of @hourly, @daily, @weekly and @monthly, or ${NO_SCHEDULE}`,
+    'a five-field cron expression in UTC (minute, hour, day of month, month, day of week), ' +
+    `such as "17 3 * * *", or one of @hourly, @daily, @weekly, @monthly and ${NO_SCHEDULE}`,
   parse: (text) => {
     const read = parseSchedule(text);
     return 'problem' in read ? read : { value: read.value === null ? NO_SCHEDULE : text.trim() };
@@ -69,7 +68,6 @@ const scheduleKind: OptionKind<string> = {
   format: (value) => value,
 };
 
-/** The scheduler's options about the archive. */
 export const ARCHIVE_OPTIONS = {
   archive: option({
     name: 'archive',
@@ -78,8 +76,8 @@ export const ARCHIVE_OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'no backups',
     about:
-      'Where backups are stored: a directory that all schedulers share, or S3 as s3://bucket/prefix. ' +
-      'Every cluster needs its own. See docs/backup.md.',
+      'Where backups are stored: a directory that all schedulers share, or s3://bucket/prefix. ' +
+      'Each cluster needs its own archive. See docs/backup.md.',
     changes: 'restart',
   }),
   archiveGivenUp: option({
@@ -87,8 +85,8 @@ export const ARCHIVE_OPTIONS = {
     kind: textKind(/^[A-Za-z0-9-]{1,100}$/, 'the ID of an archive, as the scheduler prints it'),
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'the scheduler accepts only the archive named in its state',
-    about: 'ID of an archive that is lost for good, so that the scheduler may create a new one.',
+    otherwise: 'the scheduler accepts only the archive recorded in its state',
+    about: 'ID of a permanently lost archive. Setting this allows the scheduler to create a new archive.',
     changes: 'restart',
   }),
   archiveS3Endpoint: option({
@@ -96,8 +94,8 @@ export const ARCHIVE_OPTIONS = {
     kind: endpointKind,
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'Amazon’s',
-    about: 'Address of an S3 server that is not Amazon’s.',
+    otherwise: 'Amazon S3',
+    about: 'Address of an S3-compatible server to use instead of Amazon S3.',
     changes: 'restart',
   }),
   archiveS3Region: option({
@@ -113,7 +111,7 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive-s3-path-style',
     kind: switchKind,
     initial: 'false',
-    about: 'Put the bucket name into the path instead of the host name, as most other S3 servers require.',
+    about: 'Put the bucket name in the path instead of the host name. Most non-Amazon S3 servers need this.',
     changes: 'restart',
   }),
   archiveS3CaFile: option({
@@ -122,7 +120,7 @@ export const ARCHIVE_OPTIONS = {
     initial: null,
     mayBeAbsent: true,
     otherwise: 'only the system’s CAs are trusted',
-    about: 'PEM file with CA certificates for the S3 server. They are trusted in addition to the system’s.',
+    about: 'PEM file with CA certificates for the S3 server. They are trusted in addition to the system CAs.',
     changes: 'restart',
   }),
   archiveKeyFile: option({
@@ -133,7 +131,7 @@ export const ARCHIVE_OPTIONS = {
     otherwise: 'the archive is not encrypted',
     about:
       'File with the key that encrypts the archive: 32 bytes as 64 hexadecimal digits. All ' +
-      'schedulers and every restore need it. Without it the archive is lost.',
+      'schedulers and every restore need this key. If the key is lost, the archive cannot be read.',
     changes: 'never',
   }),
   archiveSegmentIntervalMs: option({
@@ -142,23 +140,23 @@ export const ARCHIVE_OPTIONS = {
     initial: null,
     otherwise: '0 for a directory, 1s for S3',
     about:
-      'How long revisions are collected before they are written. This is what can be missing from ' +
-      'the archive if everything else is lost at once. 0 writes each one immediately, which only ' +
-      'works with a directory.',
+      'How long revisions are buffered before they are archived. Buffered revisions are lost if the ' +
+      'scheduler and all members are lost at once. Use 0 to write each revision immediately ' +
+      '(directory archives only).',
     changes: 'restart',
   }),
   archiveFullSchedule: option({
     name: 'archive-full-schedule',
     kind: scheduleKind,
     initial: '17 3 * * *',
-    about: 'When to take regular full backups. Others are taken when they are needed.',
+    about: 'Schedule for regular full backups. Additional full backups are taken as needed.',
     changes: 'restart',
   }),
   archiveFullAfterBytes: option({
     name: 'archive-full-after',
     kind: sizeKind('B', MIB, 1024 * GIB),
     initial: GIB,
-    about: 'Take a full backup after this much log, to limit the time of a restore.',
+    about: 'Take a full backup whenever the revision log has grown by this size, to keep restores fast.',
     changes: 'restart',
   }),
   archiveProofIntervalMs: option({
@@ -166,8 +164,8 @@ export const ARCHIVE_OPTIONS = {
     kind: durationKind(SECOND_MS, DAY_MS),
     initial: 5 * MINUTE_MS,
     about:
-      'How often a member is asked for the hash of its data, to verify restores. It should be ' +
-      'shorter than the time between two compactions.',
+      'How often to record a hash of a member’s data. The hashes are used to verify restores. ' +
+      'Keep this interval shorter than the compaction interval.',
     changes: 'restart',
   }),
   archiveVerifySchedule: option({
@@ -175,7 +173,7 @@ export const ARCHIVE_OPTIONS = {
     kind: scheduleKind,
     initial: '47 4 * * 0',
     about:
-      'When to test the archive: it is restored on the scheduler’s disk and compared with hashes ' +
+      'Schedule for test restores. The archive is restored to the scheduler’s disk and checked against hashes ' +
       'from the members.',
     changes: 'restart',
   }),
@@ -185,14 +183,14 @@ export const ARCHIVE_OPTIONS = {
     initial: GIB,
     about:
       'Maximum size of the buffer in --state-dir that is used while the archive is unavailable. ' +
-      'Beyond that, revisions are read from the members later, unless etcd has compacted them.',
+      'If the buffer fills up, further revisions are read from the members later, unless etcd has compacted them.',
     changes: 'restart',
   }),
   archiveKeepFulls: option({
     name: 'archive-keep-fulls',
     kind: integerKind(1, 10_000),
     initial: 7,
-    about: 'Number of full backups that are always kept, with the log since then.',
+    about: 'Minimum number of full backups to keep, along with the revision log that follows them.',
     changes: 'restart',
   }),
   archiveKeepMs: option({

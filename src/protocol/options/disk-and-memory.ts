@@ -2,34 +2,32 @@ import { formatSize } from './option-kinds.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 import type { SchedulerOptions } from './options.ts';
 
-/*
- * How much disk and memory a member needs for a database of a given size, and the default size of the database.
- */
+/* Calculates a member's disk and memory requirements, and the default database quota. */
 
-/** Disk for etcd's write-ahead log: it keeps five segments of 64 MiB and prepares the next one. The rest is reserve. */
+/** Disk space for etcd's write-ahead log: five 64 MiB files, one preallocated file, and some headroom. */
 const LOG_MB = 512;
-/** Disk for raft's own snapshots, beside the database. */
+/** Disk space for raft snapshots, which are stored next to the database. */
 const RAFT_SNAPSHOTS_MB = 64;
-/** Copies of the database that may be on the disk at once: the current one, one from the leader, a defragmented one. */
+/** The disk may hold three copies at once: the live database, a snapshot from the leader and a defragmented copy. */
 const DATABASE_COPIES = 3;
-/** The default of etcd. */
+/** Matches etcd's default quota. */
 const QUOTA_BYTES_DEFAULT = 2 * 1024 ** 3;
 const QUOTA_BYTES_MIN = 16 * 1024 ** 2;
 const MIB = 1024 ** 2;
 
-/** Memory of the supervisor (about 100 MiB) and of etcd without data (about the same). */
+/** The baseline memory use of the supervisor and an empty etcd, about 100 MiB each. */
 const PROCESSES_MB = 192;
-/** etcd keeps the index of all keys in memory. With small values it has about this fraction of the database's size. */
+/** With small values, etcd's in-memory key index takes about one eighth of the database size. */
 const INDEX_FRACTION = 8;
 
 type DiskOptions = Pick<SchedulerOptions, 'diskMb' | 'walDiskMb'>;
 
-/** Disk for everything else on the volume of the database. */
+/** The space that the data volume needs for files other than the database. */
 function besideDatabaseMb({ walDiskMb }: Pick<DiskOptions, 'walDiskMb'>): number {
   return walDiskMb === null ? LOG_MB : RAFT_SNAPSHOTS_MB;
 }
 
-/** The largest database that fits on disk and in memory, up to the default of etcd. */
+/** Returns the largest quota that the disk and memory allow, capped at etcd's default. */
 export function defaultQuotaBytes(options: DiskOptions & Pick<SchedulerOptions, 'memMb'>): number {
   const onDiskMb = Math.floor((options.diskMb - besideDatabaseMb(options)) / DATABASE_COPIES);
   const inMemoryMb = (options.memMb - PROCESSES_MB) * INDEX_FRACTION;
@@ -76,14 +74,14 @@ function memoryProblems({ memMb, quotaBytes }: SchedulerOptions): readonly Optio
       '--mem',
       `--mem is ${formatSize(memMb * MIB)}; a member with a database of ${formatSize(quotaBytes)} needs at least ` +
         `${neededMb}MiB: ${PROCESSES_MB}MiB for etcd and its supervisor, and an eighth of the database for its index`,
-      'Raise --mem or lower --quota-backend-bytes. Additional memory caches the database.',
+      'Raise --mem or lower --quota-backend-bytes. Any extra memory is used to cache the database.',
     ),
   ];
 }
 
 function sandboxProblems({ storage, diskType, walDiskMb }: SchedulerOptions): readonly OptionProblem[] {
   if (storage !== 'sandbox') return [];
-  const hint = 'Remove it, or set --storage persistent.';
+  const hint = 'Remove this option, or set --storage persistent.';
   const problems: OptionProblem[] = [];
   if (diskType === 'mount') {
     const message = '--disk-type is mount, but with --storage sandbox the data is on the agent’s own disk';

@@ -4,15 +4,15 @@ import { key, option, variable2019 } from './option-spec.ts';
 const SECOND_MS = 1000;
 
 /**
- * Options that are passed to etcd, and options for its database. One more for etcd also needs a field of `etcdOptions` in
- * `launch.ts`, an argument in `src/etcd/arguments.ts`, and a line in `schedulerConfigOf`.
+ * Options for tuning etcd and maintaining its database. To pass a new option to etcd, also add it to `etcdOptions` in
+ * `launch.ts`, to `src/etcd/arguments.ts` and to `schedulerConfigOf`.
  */
 export const ETCD_TUNING = {
   heartbeatIntervalMs: option({
     name: 'heartbeat-interval',
     kind: durationKind(10, 5 * SECOND_MS, 'ms'),
     initial: 100,
-    about: 'Time between heartbeats of the leader: about the longest round-trip time between two members.',
+    about: 'Interval between leader heartbeats. Set it to about the longest round-trip time between members.',
     changes: 'update',
     aliases: [
       variable2019('HEARTBEAT_INTERVAL', 'milliseconds'),
@@ -23,7 +23,8 @@ export const ETCD_TUNING = {
     name: 'election-timeout',
     kind: durationKind(50, 50 * SECOND_MS, 'ms'),
     initial: 1000,
-    about: 'Time without a heartbeat after which a member starts an election; at least 5 heartbeats.',
+    about:
+      'Time without a heartbeat before a member starts an election. Must be at least 5 heartbeat intervals.',
     changes: 'update',
     aliases: [variable2019('ELECTION_TIMEOUT', 'milliseconds'), key('etcd.election_timeout', 'milliseconds')],
   }),
@@ -39,7 +40,7 @@ export const ETCD_TUNING = {
     name: 'quota-backend-bytes',
     kind: sizeKind('B', 16 * 1024 ** 2, 64 * 1024 ** 3),
     initial: null,
-    otherwise: 'a third of --disk after the log, at most 2GiB, and at most 8 times --mem beyond 192MiB',
+    otherwise: 'the smallest of 2GiB, (--disk minus log space) / 3, and (--mem minus 192MiB) * 8',
     about: 'Database size at which etcd stops accepting writes (NOSPACE).',
     changes: 'update',
     aliases: [key('etcd.quota_backend_bytes')],
@@ -50,7 +51,7 @@ export const ETCD_TUNING = {
     initial: 0,
     about:
       'How long old revisions are kept before they are compacted; 0 keeps all. Leave it at 0 for ' +
-      'Kubernetes, which compacts by itself. Otherwise choose more than the longest time that a ' +
+      'Kubernetes, which compacts by itself. Otherwise, set it longer than any ' +
       'watching client may be disconnected.',
     changes: 'restart',
     aliases: [],

@@ -5,15 +5,15 @@ const SECOND_MS = 1000;
 const DAY_MS = 86_400_000;
 const WORD = /^[^\s]{1,200}$/;
 
-/** The scheduler's options for the Mesos masters: their addresses, and the credentials for them. */
+/** The options for connecting and authenticating to the Mesos masters. */
 export const MASTER_OPTIONS = {
   masterUrls: option({
     name: 'master',
     kind: mastersKind,
     initial: null,
     about:
-      'The Mesos masters. If one is not the leader, it redirects to the leader. With a `zk://` ' +
-      'address the leader is read from ZooKeeper: use the same address as the masters’ own `--zk`.',
+      'Addresses of the Mesos masters. The scheduler follows redirects to the leading master. To look ' +
+      'up the leading master in ZooKeeper, use the `zk://` address from the masters’ `--zk` flag.',
     changes: 'restart',
     aliases: [variable('MESOS_MASTER'), key('mesos.master')],
   }),
@@ -22,9 +22,8 @@ export const MASTER_OPTIONS = {
     kind: durationKind(0, DAY_MS),
     initial: 30 * SECOND_MS,
     about:
-      'How long to wait for a master that accepts the first subscription, and for ZooKeeper, before ' +
-      'the scheduler ends with exit code 3; 0 waits forever. Later the scheduler reconnects for as ' +
-      'long as it runs.',
+      'How long the scheduler waits at startup for a Mesos master and for ZooKeeper before it exits with ' +
+      'code 3. Use 0 to wait forever. After its first subscription, the scheduler retries indefinitely.',
     changes: 'restart',
   }),
   principal: option({
@@ -59,8 +58,8 @@ export const MASTER_OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'no service account',
     about:
-      'File with the credentials of a DC/OS service account, as DC/OS stores them in its secret. The ' +
-      'account is the principal. The environment variable of DC/OS can contain the JSON itself.',
+      'File with the JSON secret of a DC/OS service account. The account name is used as the ' +
+      'principal. DCOS_SERVICE_ACCOUNT_CREDENTIAL may contain either a path or the JSON itself.',
     changes: 'restart',
     aliases: [variable('DCOS_SERVICE_ACCOUNT_CREDENTIAL')],
   }),
@@ -71,8 +70,8 @@ export const MASTER_OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'only the system’s CAs are trusted',
     about:
-      'PEM file with CA certificates for masters and the login service that use HTTPS. They are ' +
-      'trusted in addition to the system’s.',
+      'PEM file with CA certificates for HTTPS connections to the masters and the login service. They are ' +
+      'trusted in addition to the system CAs.',
     changes: 'restart',
   }),
 } as const;

@@ -1,6 +1,6 @@
 import { ENVIRONMENT_PREFIX } from './options.ts';
 
-/** The most similar candidate, if the difference is small enough for a typing mistake; otherwise `null`. */
+/** Returns the closest candidate if `word` looks like a typo of it, and `null` otherwise. */
 export function nearest(word: string, candidates: readonly string[]): string | null {
   const bare = bareName(word);
   let best: string | null = null;
@@ -15,13 +15,13 @@ export function nearest(word: string, candidates: readonly string[]): string | n
   return least <= Math.max(1, Math.floor(bareName(best).length / 4)) ? best : null;
 }
 
-/** Makes `ETCD_MESOS_CLUSTER_SIZE` and `cluster-size` equal. */
+/** Normalizes a name so that `ETCD_MESOS_CLUSTER_SIZE` and `cluster-size` compare equal. */
 const bareName = (name: string): string =>
   (name.startsWith(ENVIRONMENT_PREFIX) ? name.slice(ENVIRONMENT_PREFIX.length) : name)
     .toLowerCase()
     .replaceAll('_', '-');
 
-/** The number of letters that are added, missing, different, or swapped with their neighbour. */
+/** Counts insertions, deletions, substitutions and transpositions of adjacent letters. */
 function editDistance(left: string, right: string): number {
   if (Math.abs(left.length - right.length) > 10 || left.length > 100) return 100;
   const rows = [Array.from({ length: right.length + 1 }, (_, column) => column)];

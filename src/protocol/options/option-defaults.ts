@@ -10,7 +10,7 @@ export function withDefaults(given: GivenOptions): SchedulerOptions {
     ...(given as SchedulerOptions),
     masterUrls: given.masterUrls ?? [],
     role: roleOf(given, folded),
-    // The principal of a service account is in its credentials.
+    // With a service account, the principal is read from the account's credentials instead.
     principal: given.principal ?? (given.serviceAccount === null ? `${folded}-principal` : null),
     stateDir,
     orderKeyFile: given.orderKeyFile ?? (given.zkState === null ? orderKeyFileIn(stateDir) : null),
@@ -26,7 +26,7 @@ export function withDefaults(given: GivenOptions): SchedulerOptions {
   };
 }
 
-/** The default file of the order key. With ZooKeeper, a copy of the key is stored there. */
+/** The default path of the order signing key. If the key is kept in ZooKeeper, this file holds a copy. */
 export function orderKeyFileIn(stateDir: string): string {
   return `${stateDir.replace(/\/+$/, '')}/order-key.pem`;
 }
@@ -44,7 +44,7 @@ function roleOf(given: GivenOptions, folded: string): string {
 /** Roles that do not belong to a group: the default role, and the role of public agents in DC/OS. */
 const NO_GROUP: ReadonlySet<string> = new Set(['*', 'slave_public']);
 
-/** The role of the Marathon group, if reservations should use it. DC/OS passes it to every task of Marathon. */
+/** Returns the Marathon group's role if reservations should use it. DC/OS passes this role to all Marathon tasks. */
 export function groupRoleOf({
   groupRole,
   enforceGroupRole,

@@ -3,18 +3,18 @@ import { findOption } from './option-names.ts';
 import { type Entry, type Findings, type Given, readGiven } from './option-reading.ts';
 import { optionSpec } from './options.ts';
 
-/** The parsed file and its name for messages. */
+/** A parsed options file. The file name is used in error messages. */
 export interface OptionFile {
   readonly name: string;
   readonly content: unknown;
 }
 
-/** Deeper objects are not read as names. */
+/** The maximum nesting depth that is flattened into dotted option names. */
 const DEPTH_MAX = 5;
-/** More keys than there are names of options. */
+/** A sanity limit, well above the number of known option names. */
 const KEYS_MAX = 1000;
 
-/** The keys are names of options. Keys of nested objects are joined by dots, such as `node.count` in DC/OS packages. */
+/** Reads options from a parsed file. Nested keys are joined with dots, as in the DC/OS option `node.count`. */
 export function readOptionFile(
   { name: fileName, content }: OptionFile,
   environment: Given['environment'],
@@ -33,7 +33,7 @@ export function readOptionFile(
   }
   const entries: Entry[] = [];
   for (const [name, value] of leaves) {
-    // Templates write an empty text if there is no value.
+    // Treat an empty string as unset, because templates render missing values that way.
     if (value === '') continue;
     const where = name === '' ? fileName : `${excerpt(name)} in ${fileName}`;
     const found = findOption('file', name);
@@ -44,7 +44,7 @@ export function readOptionFile(
         code: 'bad-value',
         where,
         message: `${where} must be ${name === '' ? 'a JSON object' : 'a string, a number, true or false'}, not ${excerpt(JSON.stringify(value))}`,
-        hint: 'The file is a JSON object with the names of options as keys, such as {"cluster-size": 3}.',
+        hint: 'The file is a JSON object with option names as keys, such as {"cluster-size": 3}.',
       });
       continue;
     }

@@ -1,10 +1,10 @@
 import { excerpt } from '../../base/printable-text.ts';
 import { type Entry, type Findings, type Given, readGiven, withoutValue } from './option-reading.ts';
 
-/** More arguments are a mistake. */
+/** A sanity limit on the number of command-line arguments. */
 const ARGUMENTS_MAX = 1000;
 
-/** Reads the options on the command line, except the file of `--config`. */
+/** Parses the command-line options. The `--config` file is read separately. */
 export function readFlags(
   argv: readonly string[],
   environment: Given['environment'],
@@ -22,12 +22,12 @@ export function readFlags(
   const entries: Entry[] = [];
   let config: string | null = null;
   for (const { name, text, spelled } of splitFlags(argv, findings)) {
-    // Templates of 2015 pass every flag, and write -name= for those without a value.
+    // The 2015 package templates pass every flag, and write `-name=` for unset flags.
     if (name.startsWith('-') && text === '') continue;
     if (isConfig(name)) {
       if (text === null) findings.problems.push(withoutValue(spelled, 'a path'));
       else if (config !== null && config !== text)
-        findings.warnings.push(`${spelled} is set twice: ${excerpt(config)} is not read`);
+        findings.warnings.push(`${spelled} is set twice: ${excerpt(config)} is ignored`);
       config = text;
       continue;
     }
@@ -43,7 +43,7 @@ interface Flag {
   readonly spelled: string;
 }
 
-/** Splits arguments into flags: `--name value`, `--name=value`, or `-name=value` as in 2015. Reports all others. */
+/** Parses `--name value`, `--name=value` and the legacy `-name=value`. Reports any other argument as a problem. */
 export function splitFlags(argv: readonly string[], findings: Findings): readonly Flag[] {
   const flags: Flag[] = [];
   for (let index = 0; index < argv.length; index += 1) {
@@ -65,7 +65,7 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
       text = next;
       index += 1;
     }
-    // The dash is kept, because some options of 2015 had another meaning.
+    // Keep the single dash in the name, because some legacy single-dash flags have different semantics.
     flags.push({ name: match[1] === '-' ? `-${name}` : name, text, spelled: `${match[1]}${name}` });
   }
   return flags;
@@ -73,6 +73,6 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
 
 export const isConfig = (name: string): boolean => name === 'config' || name === '-config';
 const isFlag = (word: string): boolean => /^--?[A-Za-z]/.test(word);
-/** Boolean flags of 2015. */
+/** Whether the flag is a boolean flag from the 2015 release. */
 const takesNoValue = (name: string): boolean =>
   ['logtostderr', 'alsologtostderr', 'single-instance-per-slave'].includes(name);

@@ -1,7 +1,7 @@
 import { defaultOf } from './option-spec.ts';
 import { OPTION_KEYS, optionSpec, variableOf } from './options.ts';
 
-/** The help for a terminal: all options with their variables, defaults and descriptions. */
+/** Renders the `--help` text, with the description, default and environment variable of every option. */
 export function optionHelp(columns = 100): string {
   const blocks = OPTION_KEYS.map(optionSpec).map((spec) => {
     const head = `  --${spec.name} <${spec.kind.name}>`;
@@ -10,12 +10,12 @@ export function optionHelp(columns = 100): string {
   });
   const config = [
     '  --config <path>',
-    'A JSON file with options. Flags win over environment variables, and these win over the file.',
+    'A JSON file with options. Flags override environment variables, which override the file.',
   ];
   return [config.join('\n        '), ...blocks].join('\n');
 }
 
-/** Splits a text into lines. */
+/** Word-wraps text to the given width. */
 export function wrap(text: string, columns: number): readonly string[] {
   const lines: string[] = [];
   for (const word of text.split(' ')) {

@@ -10,24 +10,21 @@ import {
 
 /** Parses and formats one kind of value. */
 export interface OptionKind<T> {
-  /** For the reference, such as `duration` or `integer`. */
+  /** The type name shown in the help, such as `duration` or `integer`. */
   readonly name: string;
-  /** The accepted values, as a text that follows "must be". */
+  /** Describes the valid values. Error messages insert this text after "must be". */
   readonly accepts: string;
   parse(text: string): ParsedValue<T>;
-  /**
-   * The text of a JSON value that is not a string, number or boolean. By default lists of strings are joined by
-   * commas.
-   */
+  /** Converts a non-scalar JSON value to a string for parsing. By default, string arrays are joined with commas. */
   fromJson?(value: unknown): string | null;
-  /** Whether the text is a secret, which must not be shown or be on a command line. Default: never. */
+  /** Whether the value is a secret, which must never be printed or passed as a flag. Defaults to false. */
   isSecret?(text: string): boolean;
-  /** The value of a flag without a value. Default: the flag needs one. */
+  /** The value to use if the flag has no argument. If unset, the flag requires an argument. */
   readonly whenAlone?: string;
   /** The inverse of {@link parse}. */
   format(value: T): string;
 }
-/** `null` if the text is not accepted. `problem` adds a reason. */
+/** A parse result. Invalid input yields a `problem`, or `null` if there is no specific explanation. */
 export type ParsedValue<T> = { readonly value: T } | { readonly problem: string } | null;
 
 export function textKind(pattern: RegExp, accepts: string): OptionKind<string> {
@@ -93,7 +90,7 @@ export const switchKind: OptionKind<'true' | 'false'> = {
 export function integerKind(min: number, max: number): OptionKind<number> {
   return {
     name: 'integer',
-    accepts: `a whole number from ${min} to ${max}`,
+    accepts: `an integer from ${min} to ${max}`,
     parse: (text) => inRange(/^\d{1,15}$/.test(text.trim()) ? Number(text) : null, min, max),
     format: String,
   };
@@ -120,19 +117,19 @@ export function decimalKind(min: number, max: number): OptionKind<number> {
   };
 }
 
-/** @param bare the unit of a number without a unit, as in the program that the option comes from */
+/** @param defaultUnit the unit of a bare number, chosen to match the program that the option comes from */
 export function durationKind(
   minMs: number,
   maxMs = DURATION_MS_MAX,
-  bare: keyof typeof BARE_UNITS = 's',
+  defaultUnit: keyof typeof BARE_UNITS = 's',
 ): OptionKind<number> {
   const range = `from ${formatDuration(minMs)} to ${formatDuration(maxMs)}`;
   return {
     name: 'duration',
-    accepts: `a duration ${range}, such as 1500ms, 90s, 20m or 4w; a number without a unit means ${BARE_UNITS[bare]}`,
+    accepts: `a duration ${range}, such as 1500ms, 90s, 20m or 4w; a number without a unit means ${BARE_UNITS[defaultUnit]}`,
     parse: (text) => {
       const isBare = /^\d+(\.\d+)?$/.test(text.trim());
-      return inRange(parseDurationMs(isBare ? `${text.trim()}${bare}` : text), minMs, maxMs);
+      return inRange(parseDurationMs(isBare ? `${text.trim()}${defaultUnit}` : text), minMs, maxMs);
     },
     format: formatDuration,
   };
@@ -146,8 +143,8 @@ const MASTER_PORT = 5050;
 const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
 /**
- * A size as an integer number of `unit`, which is also the default unit. As in Mesos, all units are powers of 1024,
- * so `MB` means `MiB`.
+ * A size, parsed to an integer count of `unit`. Bare numbers are also interpreted in `unit`. As in Mesos, all units are
+ * powers of 1024, so `MB` means `MiB`.
  */
 export function sizeKind(unit: 'B' | 'MiB', min: number, max: number): OptionKind<number> {
   const unitBytes = 1024 ** SIZE_UNITS.indexOf(unit);
@@ -167,7 +164,7 @@ export function sizeKind(unit: 'B' | 'MiB', min: number, max: number): OptionKin
   };
 }
 
-/** Uses the largest unit that needs no fraction: `2GiB`, `1536MiB`, `100B`. */
+/** Formats a size in the largest unit that divides it evenly, such as `2GiB`, `1536MiB` or `100B`. */
 export function formatSize(sizeBytes: number): string {
   let power = 0;
   let size = sizeBytes;
@@ -207,13 +204,13 @@ export const zooKeeperKind: OptionKind<string> = {
 export const mastersKind: OptionKind<readonly string[]> = {
   name: 'URLs',
   accepts:
-    `the address of a Mesos master, or of several with commas between them (at most ${MASTERS_MAX}), such as ` +
-    `10.0.0.1:5050 or https://example/mesos; or their ZooKeeper address, such as ` +
+    `a comma-separated list of up to ${MASTERS_MAX} Mesos master addresses, such as ` +
+    `10.0.0.1:5050 or https://example/mesos; or the masters’ ZooKeeper address, such as ` +
     `zk://10.0.0.1:2181,10.0.0.2:2181/mesos`,
   parse: (text) => {
     if (isZooKeeperUrl(text)) {
       const url = parseZooKeeperUrl(text);
-      // A comma in the path shows that ZooKeeper and masters were mixed in one list.
+      // A comma in the path suggests that the user mixed ZooKeeper and master addresses in one list.
       const isUsable = url !== null && url.path !== '/' && !url.path.includes(',');
       return isUsable ? { value: [formatZooKeeperUrl(url)] } : null;
     }
@@ -225,15 +222,15 @@ export const mastersKind: OptionKind<readonly string[]> = {
   format: (value) => value.join(','),
 };
 
-/** The possible URLs of one master; `null` if the text is not an address. */
+/** Returns the candidate URLs for one master, or `null` if the address is invalid. */
 function masterUrls(text: string): readonly string[] | null {
   const url = parseHttpAddress(text, MASTER_PORT);
   if (url === null) return null;
   const base = baseOf(url);
-  // Without a scheme, a text with a path is probably a file, or a ZooKeeper address without zk://.
+  // A value with a path but no scheme is probably a file name, or a ZooKeeper address missing its zk://.
   if (base !== url.origin && !text.includes('://')) return null;
   if (url.protocol === 'https:' || url.port !== '' || base !== url.origin) return [base];
-  // http:// without a port means port 80, or the port was forgotten.
+  // If an http:// URL has no port, try both 80 and the Mesos default, in case the user forgot the port.
   return hasPort(text) ? [`${base}:80`] : [base, `${base}:${MASTER_PORT}`];
 }
 

@@ -4,7 +4,7 @@ import { RETIRED, type RetiredName } from './retired-options.ts';
 
 export type Source = OptionAlias['in'];
 
-/** The option with this name, and its alias if the name is one; `null` if there is none. */
+/** Looks up an option by its name or an alias. Returns `null` if the name is unknown. */
 export function findOption(
   source: Source,
   name: string,
@@ -22,12 +22,12 @@ export function findOption(
   return null;
 }
 
-/** A name that older packages used for an option that no longer exists. */
+/** Looks up an option from an older package that is no longer supported. */
 export function findRetired(source: Source, name: string): RetiredName | null {
   return RETIRED.find((entry) => entry.in === source && entry.name === name) ?? null;
 }
 
-/** All names of options in this source. */
+/** Returns all option names and aliases that are valid in the given source. */
 export function namesOf(source: Source): readonly string[] {
   return OPTION_KEYS.map(optionSpec).flatMap((spec) => [
     source === 'environment' ? variableOf(spec.name) : spec.name,

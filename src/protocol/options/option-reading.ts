@@ -5,10 +5,10 @@ import { findOption, findRetired, namesOf, type Source } from './option-names.ts
 import { defaultOf, isRequired, type OptionAlias } from './option-spec.ts';
 import { type OptionKey, optionSpec } from './options.ts';
 
-/** Something wrong with one option, or a contradiction between several. */
+/** An invalid option, or a conflict between several options. */
 export interface OptionProblem {
   readonly code: 'unknown' | 'bad-value' | 'conflict' | 'missing' | 'contradiction';
-  /** The option as its user wrote it: `--disk`, `DISK_LIMIT`, `node.disk in scheduler.json`. */
+  /** The option as the user wrote it, such as `--disk`, `DISK_LIMIT` or `node.disk in scheduler.json`. */
   readonly where: string;
   readonly message: string;
   readonly hint: string;
@@ -24,7 +24,7 @@ export interface Findings {
   readonly warnings: string[];
 }
 
-/** One value from one source. */
+/** An option value parsed from a flag, an environment variable or the options file. */
 export interface Entry {
   readonly option: OptionKey;
   /** See {@link OptionProblem.where}. */
@@ -33,13 +33,13 @@ export interface Entry {
   readonly value: unknown;
   readonly weak: boolean;
   /**
-   * A wrong value of a variable that may belong to another program. It is only reported if the variable would be used.
-   * `null` if there is no such problem.
+   * A deferred parse error for an environment variable that may belong to another program. The error is reported only
+   * if nothing overrides the variable. `null` if the value is valid.
    */
   readonly problem: OptionProblem | null;
 }
 
-/** A name and its text, as they are in a source. */
+/** An option name and its raw, unparsed value. */
 export interface Given {
   readonly source: Source;
   readonly name: string;
@@ -47,14 +47,14 @@ export interface Given {
   readonly where: string;
   /** `null` for a flag without a value. */
   readonly text: string | null;
-  /** Used to replace `$PORT0` and similar texts. */
+  /** Used to expand port variables such as `$PORT0`. */
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
-/** Number of unknown names for which a similar name is suggested. If there are more, it is probably the wrong file. */
+/** Stop suggesting similar names after this many problems, because the user probably passed the wrong file. */
 const NEAREST_MAX = 20;
 
-/** Parses one value. Returns `null` if there is none to use; then a problem or warning was added. */
+/** Parses one value. If the value is unusable, adds a problem or warning to `findings` and returns `null`. */
 export function readGiven(given: Given, findings: Findings): Entry | null {
   const { source, name, where } = given;
   const found = findOption(source, name);
@@ -73,7 +73,7 @@ export function readGiven(given: Given, findings: Findings): Entry | null {
     findings.problems.push(secretInFlag(where));
     return null;
   }
-  // Variables from a Windows file may end with \r.
+  // Values from a file with Windows line endings may end with \r.
   const text = withPorts({ ...given, text: written.replace(/[\r\n]+$/, '') }, findings);
   if (text === null || isUnfitDefault(alias, where, text, findings)) return null;
   const parsed = kind.parse(rewrite(text, alias, where, findings));
@@ -85,7 +85,7 @@ export function readGiven(given: Given, findings: Findings): Entry | null {
   return null;
 }
 
-/** Replaces `$PORT0` and similar texts, because Marathon does not. Returns `null` if such a variable is not set. */
+/** Expands port variables such as `$PORT0`, which Marathon leaves unexpanded. Returns `null` if one is unset. */
 function withPorts(
   { text, where, environment }: Given & { readonly text: string },
   { warnings }: Findings,
@@ -128,7 +128,7 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
     return;
   }
   const near = problems.length < NEAREST_MAX ? nearest(name, namesOf(source)) : null;
-  // Platforms may set variables with our prefix, so only those with a similar name are errors.
+  // Platforms may set their own ETCD_MESOS_* variables, so only likely typos are treated as errors.
   if (source === 'environment' && near === null) {
     warnings.push(`${where} is not an option and has no effect`);
     return;
@@ -144,13 +144,13 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
   });
 }
 
-/** Translates a value that had another meaning in an old package. */
+/** Translates a value from an older package's format to the current format. */
 function rewrite(text: string, alias: OptionAlias | null, where: string, { warnings }: Findings): string {
   switch (alias?.reading) {
     case undefined:
       return text;
     case 'seconds':
-      // The image of 2015 sets 60*60*24*7.
+      // The 2015 Docker image sets the value to the literal expression `60*60*24*7`.
       return /^\d{1,6}(\*\d{1,6}){1,5}$/.test(text)
         ? `${text.split('*').reduce((product, factor) => product * Number(factor), 1)}s`
         : text;
@@ -167,14 +167,14 @@ function rewrite(text: string, alias: OptionAlias | null, where: string, { warni
     case 'auto-reseed-2015':
       if (text.trim().toLowerCase() !== 'true') return text;
       warnings.push(
-        `${where}=true is treated as "terminal", because its meaning of 2015 could lose acknowledged writes. ` +
-          'Use ETCD_MESOS_AUTO_RESEED or --auto-reseed instead',
+        `${where}=true is treated as "terminal", because the behaviour of the 2015 release could lose ` +
+          'acknowledged writes. Use ETCD_MESOS_AUTO_RESEED or --auto-reseed instead',
       );
       return 'terminal';
   }
 }
 
-/** Levels of log4j that have another name here. */
+/** Maps log4j level names to their etcd-mesos equivalents. */
 const LEVELS_OF_LOG4J: Readonly<Record<string, string>> = {
   OFF: 'silent',
   FATAL: 'error',
@@ -191,12 +191,12 @@ export function withoutValue(where: string, accepts: string): OptionProblem {
   };
 }
 
-/** Every user of the machine can read a command line. */
+/** Secrets are rejected in flags because every user on the machine can read the command line. */
 function secretInFlag(where: string): OptionProblem {
   return {
     code: 'bad-value',
     where,
-    message: `${where} is a secret; it must be the path of a file with the secret`,
+    message: `${where} contains the secret itself; it must be the path to a file with the secret`,
     hint: 'Write the secret to a file that only the scheduler can read, and use the path of this file.',
   };
 }
@@ -217,6 +217,6 @@ function badValue(option: OptionKey, where: string, text: string, problem: strin
     message: `${where} is "${excerpt(text)}"; ${problem === null ? 'it' : `${problem}. It`} must be ${spec.kind.accepts}`,
     hint: isRequired(spec)
       ? `Correct ${where}.`
-      : `Correct ${where}, or remove it for the default: ${defaultOf(spec)}.`,
+      : `Correct ${where}, or remove it to use the default: ${defaultOf(spec)}.`,
   };
 }

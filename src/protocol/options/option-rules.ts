@@ -6,7 +6,7 @@ import { groupRoleOf, isS3 } from './option-defaults.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
 
-/** Options that are missing, and options that contradict each other. */
+/** Checks for missing and conflicting options. */
 export function problemsBetween(given: GivenOptions, options: SchedulerOptions): readonly OptionProblem[] {
   return [
     ...masterProblems(given),
@@ -28,10 +28,10 @@ function masterProblems({ masterUrls }: GivenOptions): readonly OptionProblem[] 
     {
       code: 'missing',
       where: '--master',
-      message: '--master is missing: it names the Mesos masters',
+      message: '--master is missing: it specifies the addresses of the Mesos masters',
       hint:
         'Set --master http://<host>:5050 or MESOS_MASTER; on DC/OS it is zk://master.mesos:2181/mesos. ' +
-        'etcd-mesos local up works without Mesos.',
+        'To try etcd-mesos without a Mesos cluster, run etcd-mesos local up.',
     },
   ];
 }
@@ -75,7 +75,7 @@ function electionProblems({
   ];
 }
 
-/** 0 uses any port, so only fixed ports can be equal. */
+/** Checks for duplicate ports. Port 0 means any port, so it never conflicts. */
 function portProblems({ peerPort, clientPort, supervisorPort }: SchedulerOptions): readonly OptionProblem[] {
   const ports = [
     ['--peer-port', peerPort],
@@ -103,7 +103,7 @@ function timeoutProblems(options: SchedulerOptions): readonly OptionProblem[] {
         name,
         `${name} is ${formatDuration(durationMs)}; with an --election-timeout of ` +
           `${formatDuration(electionTimeoutMs)} it must be at least ${formatDuration(minMs)}`,
-        `Raise ${name}. Otherwise an election could be mistaken for a loss.`,
+        `Raise ${name}. Otherwise a normal leader election could be mistaken for a failure.`,
       ),
     );
 }
@@ -116,7 +116,7 @@ function credentialProblems(options: SchedulerOptions): readonly OptionProblem[]
       contradiction(
         '--secret-file',
         '--secret-file and --service-account-file are both set, but the scheduler can only use one of them',
-        'Keep the one that the masters require.',
+        'Keep only the option for the authentication method that the masters require.',
       ),
     );
   }
@@ -141,36 +141,36 @@ function artifactProblems(options: SchedulerOptions): readonly OptionProblem[] {
       artifactUri !== null && artifactFile !== null,
       '--artifact-uri',
       '--artifact-uri and --artifact-file are both set',
-      'Remove one of them.',
+      'Remove one of the two options.',
     ],
     [
       artifactUri !== null && artifactSha256 === null,
       '--artifact-sha256',
       '--artifact-uri is set without --artifact-sha256',
-      'Set it to the checksum that sha256sum prints for the tarball.',
+      'Set --artifact-sha256 to the checksum that sha256sum prints for the tarball.',
     ],
     [
       artifactSha256 !== null && tarball === null,
       '--artifact-sha256',
       '--artifact-sha256 is set without --artifact-uri or --artifact-file',
-      'Set the tarball that the checksum belongs to.',
+      'Specify the tarball with --artifact-uri or --artifact-file.',
     ],
     [
       artifactEtcdVersion !== null && tarball === null,
       '--artifact-etcd-version',
       '--artifact-etcd-version is set without --artifact-uri or --artifact-file',
-      'Remove it: the scheduler reads the version of its own etcd.',
+      'Remove this option. The scheduler detects the version of the local etcd binary.',
     ],
     [
       artifact === 'checkout' && tarball !== null,
       '--artifact',
-      `--artifact is "checkout", but ${tarball} sets a tarball`,
-      'Remove one of them.',
+      `--artifact is "checkout", but ${tarball} specifies a tarball`,
+      'Remove one of the two options.',
     ],
     [
       tarball !== null && (etcdBinary !== null || etcdctlBinary !== null),
       etcdBinary === null ? '--etcdctl-binary' : '--etcd-binary',
-      `${tarball} sets a tarball, which contains its own etcd and etcdctl`,
+      `${tarball} specifies a tarball, which contains its own etcd and etcdctl`,
       'Remove --etcd-binary and --etcdctl-binary.',
     ],
   ];
@@ -185,7 +185,7 @@ function uninstallProblems({ destroyData, uninstall }: SchedulerOptions): readon
     contradiction(
       '--destroy-data',
       '--destroy-data is set without --uninstall',
-      'Remove it, or set --uninstall=true to uninstall the service.',
+      'Remove --destroy-data, or set --uninstall=true to uninstall the service.',
     ),
   ];
 }
@@ -203,7 +203,7 @@ function archiveProblems(given: GivenOptions): readonly OptionProblem[] {
   if (archive === null) return useless(changed, '--archive is not', 'Set --archive, or remove this option.');
   if (!isS3(archive)) {
     const forS3 = changed.filter((key) => key.startsWith('archiveS3'));
-    const hint = 'Remove it, or set --archive s3://bucket/prefix.';
+    const hint = 'Remove this option, or set --archive s3://bucket/prefix.';
     return useless(forS3, `--archive is a directory, ${archive}`, hint);
   }
   if (archiveSegmentIntervalMs !== 0) return [];
@@ -211,7 +211,7 @@ function archiveProblems(given: GivenOptions): readonly OptionProblem[] {
     contradiction(
       '--archive-segment-interval',
       `--archive-segment-interval is 0, which only works with a directory, but --archive is ${archive}`,
-      'Remove it to use the default of 1s, or set a longer time.',
+      'Remove this option to use the default of 1s, or set an interval above 0.',
     ),
   ];
 }

@@ -16,7 +16,7 @@ import {
   type SchedulerOptions,
 } from './options.ts';
 
-/** All problems with the options. The message has one line for each. */
+/** Reports all invalid options at once. The message has one line per problem. */
 export class OptionsError extends CodedError<OptionProblem['code']> {
   readonly problems: readonly OptionProblem[];
   constructor(problems: readonly [OptionProblem, ...OptionProblem[]]) {
@@ -31,29 +31,29 @@ export interface OptionInputs {
   /** The arguments after the name of the command. */
   readonly argv: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** `null` if there is none. */
+  /** `null` if no options file was specified. */
   readonly file: OptionFile | null;
 }
 
 export interface ResolvedOptions {
   readonly options: SchedulerOptions;
-  /** For the log: options that are accepted but have no effect, are dangerous, or are probably a mistake. */
+  /** Warnings to log about options that are accepted but are ineffective, dangerous or probably a mistake. */
   readonly warnings: readonly string[];
 }
 
-/** Variables with the prefix of options that are not options. */
+/** Environment variables that start with `ETCD_MESOS_` but are not scheduler options. */
 const OTHER_VARIABLES = ['ETCD_MESOS_LAUNCH', 'ETCD_MESOS_TASK', 'ETCD_MESOS_SCHEDULER'];
 /**
- * DC/OS sets this variable after the user has confirmed `dcos package uninstall`, and then waits until the deploy
- * plan is complete. So it is also the default of --destroy-data.
+ * DC/OS sets this variable after the user confirms `dcos package uninstall`, and then waits for the deploy plan to
+ * complete. Because the user has already confirmed, the variable implies --destroy-data by default.
  */
 const CONFIRMED_UNINSTALL = 'SDK_UNINSTALL';
-/** Problems that the message lists. The others are only counted. */
+/** The maximum number of problems to list in the error message. Further problems are only counted. */
 const PROBLEMS_SHOWN_MAX = 20;
 
 /**
- * Reads the scheduler's options. A flag wins over the environment, the environment over the file, the file over the
- * default. The result is deeply frozen. Throws an {@link OptionsError}.
+ * Resolves the scheduler's options. The order of precedence is flags, environment, options file, defaults. The result
+ * is deeply frozen. Throws an {@link OptionsError} if any option is invalid.
  */
 export function resolveOptions(inputs: OptionInputs): ResolvedOptions {
   const { argv, environment, file } = inputs;
@@ -86,20 +86,20 @@ export function configFileOf(inputs: Pick<OptionInputs, 'argv' | 'environment'>)
   return fromFlag ?? inputs.environment[`${ENVIRONMENT_PREFIX}CONFIG`] ?? null;
 }
 
-/** Messages name options by their flags. This adds the variable or the key in the file that was used instead. */
+/** Messages refer to options by flag name, so this appends the variable or file key that the user really set. */
 function withOrigin(problem: OptionProblem, entries: readonly (Entry | null)[]): OptionProblem {
   const origins = entries.flatMap((entry) => {
     if (entry === null) return [];
     const flag = `--${optionSpec(entry.option).name}`;
     const isNamed = new RegExp(`${flag}(?![a-z-])`).test(problem.message);
-    return isNamed && entry.where !== flag ? [`${flag} is ${entry.where}`] : [];
+    return isNamed && entry.where !== flag ? [`${flag} is set by ${entry.where}`] : [];
   });
   return origins.length === 0
     ? problem
     : { ...problem, message: `${problem.message} (${origins.join(', ')})` };
 }
 
-/** The value to use for an option; `null` if no source has one. */
+/** Returns the option's highest-precedence value, or `null` if no source sets the option. */
 function pick(optionKey: OptionKey, layers: readonly (readonly Entry[])[], findings: Findings): Entry | null {
   const kind = optionSpec(optionKey).kind;
   for (const layer of layers) {
@@ -126,7 +126,7 @@ function pick(optionKey: OptionKey, layers: readonly (readonly Entry[])[], findi
   return null;
 }
 
-/** For people, without secrets. */
+/** Describes an entry for an error message, without revealing secrets. */
 function describeEntry({ option, where, text }: Entry): string {
   const isSecret = optionSpec(option).kind.isSecret?.(text) === true;
   return isSecret ? `${where} is a secret` : `${where} is "${excerpt(text)}"`;
@@ -136,7 +136,7 @@ function readEnvironment(environment: OptionInputs['environment'], findings: Fin
   const entries: Entry[] = [];
   for (const name of Object.keys(environment).sort()) {
     const text = environment[name];
-    // Templates set an empty variable if there is no value.
+    // Treat an empty variable as unset, because templates render missing values that way.
     if (text === undefined || text === '') continue;
     if (name === `${ENVIRONMENT_PREFIX}CONFIG` || OTHER_VARIABLES.includes(name)) continue;
     if (!name.startsWith(ENVIRONMENT_PREFIX)) {
@@ -155,7 +155,7 @@ export function isOptionVariable(name: string): boolean {
   return name.startsWith(ENVIRONMENT_PREFIX) || oldName(name) !== null;
 }
 
-/** The old name of an option, which may have no effect now. */
+/** Looks up a legacy environment variable, which is either an alias or a retired option. */
 function oldName(name: string): { readonly beside?: string } | null {
   return findOption('environment', name)?.alias ?? findRetired('environment', name);
 }
@@ -167,7 +167,7 @@ function throwIfAny(problems: readonly OptionProblem[]): void {
   const left = others.length - listed.length;
   if (left > 0) {
     const message = `${left} more problems are not shown`;
-    listed.push({ code: 'unknown', where: first.where, message, hint: 'Correct these first.' });
+    listed.push({ code: 'unknown', where: first.where, message, hint: 'Correct the listed problems first.' });
   }
   throw new OptionsError([first, ...listed]);
 }

@@ -1,15 +1,15 @@
 import type { OptionKind } from './option-kinds.ts';
 
-/** One row of the table of options. */
+/** The definition of one scheduler option. */
 export interface OptionSpec<T> {
-  /** The flag without dashes, which is also the key in the options file. */
+  /** The flag name without the leading dashes. It is also the key in the options file. */
   readonly name: string;
   readonly kind: OptionKind<T>;
-  /** The default; `null` if it depends on other options or there is none. Then {@link otherwise} describes it. */
+  /** The default value, or `null` if there is no fixed default (see {@link otherwise}). */
   readonly initial: T | null;
-  /** Missing if a value is required. */
+  /** Describes the default for the help text if `initial` is `null`. Absent for required options. */
   readonly otherwise?: string;
-  /** The value may be `null` when the scheduler runs. By default it is set, if necessary from other options. */
+  /** Set if the option may still be `null` after all defaults have been applied. */
   readonly mayBeAbsent?: true;
   readonly about: string;
   readonly changes: Changes;
@@ -18,21 +18,22 @@ export interface OptionSpec<T> {
 }
 
 /**
- * When a new value applies. `restart`: when the scheduler restarts. `new members`: only to members that are placed
- * after this. `update`: running members are updated too. `never`: it cannot change while the cluster has members.
+ * When a changed value takes effect. With `restart`, it applies when the scheduler restarts. With `new members`, it
+ * applies only to members placed afterwards. With `update`, it is also rolled out to running members. With `never`, the
+ * option cannot change while the cluster has members.
  */
 export type Changes = 'restart' | 'new members' | 'update' | 'never';
 
 export interface OptionAlias {
   readonly in: 'flag' | 'environment' | 'file';
   readonly name: string;
-  /** How to translate values that had another meaning. */
+  /** How to translate the alias's value if its format or meaning differs from the current option. */
   readonly reading?: AliasReading;
-  /** Platforms set it without being asked, so the option's own names silently win. */
+  /** Marks an alias that the platform sets automatically. Any other name for the option silently overrides it. */
   readonly weak?: boolean;
-  /** A variable that must be set too. Otherwise the name may belong to another program. */
+  /** The alias applies only if this variable is also set, because other programs may use the same name. */
   readonly beside?: string;
-  /** The default of the old package if no member can run with it. It is replaced by the current default. */
+  /** An old package's default that is too small to run a member. The current default is used instead. */
   readonly unfitDefault?: string;
 }
 export type AliasReading =
@@ -43,14 +44,14 @@ export type AliasReading =
   | 'log4j'
   | 'update-strategy-2019';
 
-/** Only the DC/OS package of 2019 sets this variable. Its other variables have names that any program may use. */
+/** This variable identifies the 2019 DC/OS package, whose other variables have generic names. */
 export const VARIABLE_OF_2019 = 'NODE_COUNT';
 
 export const flag = (name: string, reading?: AliasReading): OptionAlias => alias('flag', name, reading);
 export const variable = (name: string, reading?: AliasReading): OptionAlias =>
   alias('environment', name, reading);
 export const key = (name: string, reading?: AliasReading): OptionAlias => alias('file', name, reading);
-/** A variable of the DC/OS package of 2019. */
+/** An environment variable from the 2019 DC/OS package. */
 export const variable2019 = (name: string, reading?: AliasReading): OptionAlias => ({
   ...variable(name, reading),
   beside: VARIABLE_OF_2019,
@@ -71,7 +72,7 @@ export function isRequired({ initial, otherwise }: OptionSpec<unknown>): boolean
   return initial === null && otherwise === undefined;
 }
 
-/** The value that the scheduler uses if none is set, for people. */
+/** Describes an option's default for help texts and error messages. */
 export function defaultOf({ initial, otherwise, kind }: OptionSpec<unknown>): string {
   return initial === null ? (otherwise ?? 'none, it is required') : kind.format(initial);
 }

@@ -5,7 +5,7 @@ import type { SchedulerOptions } from './options.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** Options that are accepted, but dangerous or probably a mistake. */
+/** Returns warnings for option values that are valid but dangerous or probably a mistake. */
 export function warningsOf(options: SchedulerOptions): readonly string[] {
   const { autoReseed, failoverTimeoutMs, storage, size } = options;
   const warnings: string[] = [];
@@ -23,15 +23,15 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
   warnings.push(...zooKeeperWarnings(options), ...placementWarnings(options));
   if (storage === 'sandbox') {
     warnings.push(
-      '--storage=sandbox: a member loses its data when its task ends. If a majority of the tasks end, all data is ' +
-        'lost. Use it for tests only, or if you may not reserve resources',
+      '--storage=sandbox: a member loses its data when its task exits. If a majority of the tasks exit, all data is ' +
+        'lost. Use this mode only for tests, or if you are not allowed to reserve resources',
     );
   }
   if (size === 1) warnings.push('--cluster-size is 1: if this member fails, the cluster is not available');
   return warnings;
 }
 
-/** A comma is valid in a path, but usually it was meant to separate servers. */
+/** Warns about a comma in the ZooKeeper path. It is valid, but the user probably meant to separate servers. */
 function zooKeeperWarnings({ zkState }: SchedulerOptions): readonly string[] {
   const { path = '' } = zkState === null ? {} : (parseZooKeeperUrl(zkState) ?? {});
   if (!path.includes(',')) return [];
@@ -45,11 +45,14 @@ function placementWarnings(options: SchedulerOptions): readonly string[] {
   const misspelled = options.placement
     .map(({ field }) => field)
     .filter((field) => field !== 'hostname' && field.toLowerCase() === 'hostname')
-    .map((field) => `--placement uses an attribute "${field}"; for the host name of an agent write hostname`);
+    .map(
+      (field) =>
+        `--placement uses an attribute "${field}"; to match the agent’s host name, use lower-case "hostname"`,
+    );
   return [...sharedHostWarnings(options), ...misspelled];
 }
 
-/** Warns if the loss of one host can take the majority of the members. */
+/** Warns if a single host failure could cause a loss of quorum. */
 function sharedHostWarnings(options: SchedulerOptions): readonly string[] {
   const size = options.size ?? DEFAULT_CLUSTER_SIZE;
   const limits = options.placement
@@ -72,6 +75,6 @@ function sharedHostWarnings(options: SchedulerOptions): readonly string[] {
   if (limits.length === 0 || size === 1 || mostOnOneHost <= Math.floor((size - 1) / 2)) return [];
   return [
     `--placement allows ${mostOnOneHost} of ${size} members on one host: if this host fails, the cluster can lose ` +
-      'its majority',
+      'quorum',
   ];
 }

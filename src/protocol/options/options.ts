@@ -26,9 +26,9 @@ const DAY_MS = 24 * HOUR_MS;
 const ROLE = /^(?!\*$|\.\.?$|-|\/)(?!.*\/\/)(?!.*\/$)[^\s\\]{1,200}$/;
 
 /**
- * All options of the scheduler. Flags, environment variables, keys of the options file, the help and the reference
- * (`docs/reference/options.md`) come from this table, so the file is long. `option-sources.ts` reads the options,
- * `option-rules.ts` finds contradictions between them.
+ * All scheduler options. The flags, environment variables, options file keys, help text and `docs/reference/options.md`
+ * are all derived from this table. `option-sources.ts` reads the values, and `option-rules.ts` checks them for
+ * conflicts.
  */
 export const OPTIONS = {
   ...MASTER_OPTIONS,
@@ -36,11 +36,11 @@ export const OPTIONS = {
     name: 'framework-name',
     kind: textKind(
       /^(?!.*__)(?!.*([^./]\/?){64})\/?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?(\/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)*$/,
-      'letters, digits, dots, dashes and single underscores, with folders if you want, such as etcd or /team/etcd; ' +
-        'at most 63 characters between dots, without counting slashes, because DNS allows no more',
+      'letters, digits, dots, dashes and single underscores, optionally with folders, such as etcd or /team/etcd; ' +
+        'at most 63 characters between dots, not counting slashes (the DNS label limit)',
     ),
     initial: 'etcd',
-    about: 'Name of the framework, and of the cluster in DNS.',
+    about: 'Mesos framework name. It is also used in the cluster’s DNS names.',
     changes: 'never',
     aliases: [
       flag('cluster-name'),
@@ -65,7 +65,7 @@ export const OPTIONS = {
   }),
   role: option({
     name: 'role',
-    kind: textKind(ROLE, 'a Mesos role other than *, without spaces, a leading dash or empty parts'),
+    kind: textKind(ROLE, 'a Mesos role other than *, with no spaces, leading dash or empty path segments'),
     initial: null,
     otherwise: '--group-role if it is set, else <framework-name>-role',
     about: 'Mesos role for the members’ reservations.',
@@ -74,13 +74,13 @@ export const OPTIONS = {
   }),
   preReservedRole: option({
     name: 'pre-reserved-role',
-    kind: textKind(ROLE, 'a Mesos role other than *, without spaces, a leading dash or empty parts'),
+    kind: textKind(ROLE, 'a Mesos role other than *, with no spaces, leading dash or empty path segments'),
     initial: null,
     mayBeAbsent: true,
     otherwise: 'members can run on any agent',
     about:
       'A role that already has reservations, such as slave_public on the public agents of DC/OS. ' +
-      'Members only run on agents that offer some of them, and reserve their resources for ' +
+      'Members only run on agents that offer such reservations, and reserve their resources for ' +
       '<pre-reserved-role>/<role>.',
     changes: 'never',
   }),
@@ -91,7 +91,7 @@ export const OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'none',
     about:
-      'Role of the Marathon group that the scheduler runs in; DC/OS sets it. It is the default for ' +
+      'Role of the Marathon group that the scheduler runs in; set by DC/OS. This role is the default for ' +
       '--role, unless it is * or slave_public.',
     changes: 'never',
     aliases: [platform('MESOS_ALLOCATION_ROLE')],
@@ -101,7 +101,7 @@ export const OPTIONS = {
     kind: switchKind,
     initial: 'false',
     about:
-      'Reject a --role that differs from the group’s, so that the members count towards the quota of ' +
+      'Reject a --role that differs from --group-role, so that the members count towards the quota of ' +
       'the group.',
     changes: 'never',
     aliases: [platform('MARATHON_APP_ENFORCE_GROUP_ROLE')],
@@ -120,7 +120,7 @@ export const OPTIONS = {
     name: 'failover-timeout',
     kind: durationKind(SECOND_MS),
     initial: 28 * DAY_MS,
-    about: 'How long the members keep running without a scheduler. Then Mesos kills all of them.',
+    about: 'How long Mesos waits for a disconnected scheduler before it kills all members.',
     changes: 'restart',
     aliases: [
       flag('failover-timeout-seconds', 'seconds'),
@@ -155,8 +155,8 @@ export const OPTIONS = {
     kind: durationKind(2 * SECOND_MS, 2 * MINUTE_MS),
     initial: 10 * SECOND_MS,
     about:
-      'When a scheduler has been silent for this long, ZooKeeper ends its session and a standby ' +
-      'takes over. ZooKeeper itself allows 2 to 20 ticks.',
+      'If the active scheduler is unresponsive for this long, its ZooKeeper session expires and a ' +
+      'standby takes over. ZooKeeper limits the timeout to between 2 and 20 times its tickTime.',
     changes: 'restart',
   }),
   stateDir: option({
@@ -165,7 +165,7 @@ export const OPTIONS = {
     initial: null,
     otherwise: '/var/lib/etcd-mesos/<framework-name>',
     about:
-      'Directory for the scheduler’s state. It must survive the scheduler, except with ' +
+      'Directory for the scheduler’s state. It must be on persistent storage unless you use ' +
       '--zk-framework-persist.',
     changes: 'never',
   }),
@@ -176,7 +176,7 @@ export const OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'order-key.pem in --state-dir, or a node in ZooKeeper with --zk-framework-persist',
     about:
-      'Key that signs orders to the members. All schedulers of a cluster need the same one. It is ' +
+      'File with the key that signs requests to members. All schedulers of a cluster need the same key. The file is ' +
       'created if it does not exist.',
     changes: 'never',
   }),
@@ -224,7 +224,7 @@ export const OPTIONS = {
     initial: null,
     mayBeAbsent: true,
     otherwise: 'clients on other machines can only read the status',
-    about: 'File with the token that clients on other machines need for requests that change something.',
+    about: 'File with the API token. Clients on other machines need this token to make changes.',
     changes: 'restart',
   }),
   cpus: option({
@@ -246,8 +246,8 @@ export const OPTIONS = {
     kind: sizeKind('MiB', 256, 1024 * 1024),
     initial: 2048,
     about:
-      'Memory for each member: etcd, its supervisor (about 100 MiB), and the database, which is read ' +
-      'from disk if it does not fit. At least 192 MiB plus an eighth of --quota-backend-bytes.',
+      'Memory for each member, shared by etcd, its supervisor (about 100 MiB) and the database cache. ' +
+      'Uncached data is read from disk. Must be at least 192 MiB plus an eighth of --quota-backend-bytes.',
     changes: 'update',
     aliases: [
       flag('sandbox-mem-limit'),
@@ -262,9 +262,9 @@ export const OPTIONS = {
     kind: sizeKind('MiB', 64, 64 * 1024 * 1024),
     initial: 6656,
     about:
-      'Size of each member’s volume. It must hold the database three times (the database, a snapshot ' +
-      'from the leader, and the copy that defragmenting makes) plus 512 MiB for the log, or 64 MiB ' +
-      'with --wal-disk.',
+      'Size of each member’s volume. It must hold three copies of the database: the live copy, a ' +
+      'snapshot from the leader, and a temporary copy for defragmentation. Add 512 MiB for the ' +
+      'write-ahead log, or only 64 MiB if --wal-disk is set.',
     changes: 'update',
     aliases: [
       flag('sandbox-disk-limit'),
@@ -279,8 +279,8 @@ export const OPTIONS = {
     kind: choiceKind(['root', 'mount']),
     initial: 'root',
     about:
-      '`root`: a volume on the agent’s own disk. `mount`: a whole MOUNT disk, the smallest that has ' +
-      'at least --disk.',
+      '`root` creates the volume on the agent’s root disk. `mount` takes an entire MOUNT disk, ' +
+      'choosing the smallest one that satisfies --disk.',
     changes: 'new members',
     aliases: [variable2019('NODE_DISK_TYPE'), key('node.disk_type')],
   }),
@@ -299,7 +299,7 @@ export const OPTIONS = {
     kind: choiceKind(['root', 'mount']),
     initial: null,
     otherwise: 'the same as --disk-type',
-    about: 'Kind of disk for the second volume.',
+    about: 'Disk type for the write-ahead log volume.',
     changes: 'new members',
     aliases: [key('node.wal_disk_type')],
   }),
@@ -308,15 +308,15 @@ export const OPTIONS = {
     kind: choiceKind(['persistent', 'sandbox']),
     initial: 'persistent',
     about:
-      '`persistent`: volumes that survive the tasks. `sandbox`: the tasks’ sandboxes, without any ' +
-      'reservation; the data of a member is lost when its task ends.',
+      '`persistent` stores data on volumes that outlive the tasks. `sandbox` stores data in the task ' +
+      'sandbox and reserves nothing, so a member loses its data when its task exits.',
     changes: 'never',
   }),
   peerPort: option({
     name: 'peer-port',
     kind: integerKind(0, 65535),
     initial: 0,
-    about: 'Port for the other members. Agents must offer it. 0 uses any offered port.',
+    about: 'etcd peer port. Agents must offer this port. Use 0 for any offered port.',
     changes: 'new members',
     aliases: [variable2019('PORT_PEER'), key('etcd.peer_port')],
   }),
@@ -324,7 +324,7 @@ export const OPTIONS = {
     name: 'client-port',
     kind: integerKind(0, 65535),
     initial: 0,
-    about: 'Port for clients. Agents must offer it. 0 uses any offered port.',
+    about: 'etcd client port. Agents must offer this port. Use 0 for any offered port.',
     changes: 'new members',
     aliases: [variable2019('PORT_CLIENT'), key('etcd.client_port')],
   }),
@@ -332,7 +332,8 @@ export const OPTIONS = {
     name: 'supervisor-port',
     kind: integerKind(0, 65535),
     initial: 0,
-    about: 'Port for the scheduler’s orders. Agents must offer it. 0 uses any offered port.',
+    about:
+      'Port that each member’s supervisor listens on. Agents must offer this port. Use 0 for any offered port.',
     changes: 'new members',
   }),
   placement: option({
@@ -341,8 +342,8 @@ export const OPTIONS = {
     initial: [],
     about:
       'Marathon’s placement constraints on hostname, @zone, @region and agent attributes: ' +
-      '[["rack","GROUP_BY","3"]] or rack:GROUP_BY:3. All of them must hold. By default each host has ' +
-      'one member, all are in the master’s region, and they are spread over zones.',
+      '[["rack","GROUP_BY","3"]] or rack:GROUP_BY:3. All constraints must be met. By default, members ' +
+      'run on separate hosts in the master’s region and are spread across zones.',
     changes: 'new members',
     aliases: [
       variable('PLACEMENT_CONSTRAINT'),
@@ -366,8 +367,8 @@ export const OPTIONS = {
     kind: urlKind(['http', 'https', 'file', 'hdfs']),
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'the scheduler serves it',
-    about: 'Download the tarball from here instead of the scheduler.',
+    otherwise: 'the scheduler serves the tarball',
+    about: 'URL from which agents download the tarball, instead of from the scheduler.',
     changes: 'update',
   }),
   artifactSha256: option({
@@ -381,12 +382,12 @@ export const OPTIONS = {
   }),
   artifactEtcdVersion: option({
     name: 'artifact-etcd-version',
-    kind: textKind(/^3\.\d+\.\d+([-+.][0-9A-Za-z.-]+)?$/, 'a version of etcd, such as 3.5.30'),
+    kind: textKind(/^3\.\d+\.\d+([-+.][0-9A-Za-z.-]+)?$/, 'an etcd version, such as 3.5.30'),
     initial: null,
     mayBeAbsent: true,
     otherwise: 'read from the tarball that the scheduler serves',
     about:
-      'Version of etcd in the tarball at --artifact-uri. Without it no running member is updated to ' +
+      'Version of etcd in the tarball at --artifact-uri. Required for updating running members to ' +
       'that tarball.',
     changes: 'update',
   }),
@@ -395,7 +396,7 @@ export const OPTIONS = {
     kind: pathKind,
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'the scheduler builds one',
+    otherwise: 'the scheduler builds the tarball',
     about: 'An existing tarball for the scheduler to serve.',
     changes: 'update',
   }),
@@ -405,7 +406,7 @@ export const OPTIONS = {
     initial: null,
     mayBeAbsent: true,
     otherwise: '`etcd` in PATH',
-    about: 'The etcd to put into the tarball.',
+    about: 'The etcd binary to include in the tarball.',
     changes: 'update',
     aliases: [flag('etcd-bin')],
   }),
@@ -414,8 +415,8 @@ export const OPTIONS = {
     kind: pathKind,
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'the `etcdctl` next to that etcd, else the one in PATH',
-    about: 'The etcdctl to put into the tarball, for use in a member’s sandbox.',
+    otherwise: '`etcdctl` next to the etcd binary, or else in PATH',
+    about: 'The etcdctl binary to include in the tarball, for use in a member’s sandbox.',
     changes: 'update',
     aliases: [flag('etcdctl-bin')],
   }),
@@ -424,9 +425,9 @@ export const OPTIONS = {
     kind: choiceKind(['serial', 'canary']),
     initial: 'serial',
     about:
-      'When changed options reach running members, one at a time. `serial`: new resources and etcd ' +
-      'options immediately, a new version after `etcd-mesos update start`. `canary`: everything ' +
-      'after `update start`, with a pause after the first member.',
+      'How changes are rolled out, one member at a time. `serial` applies new resources and etcd ' +
+      'options immediately, but a new version waits for `etcd-mesos update start`. With `canary`, all ' +
+      'changes wait for `update start`, and the rollout pauses after the first member.',
     changes: 'restart',
     aliases: [
       variable('UPDATE_STRATEGY', 'update-strategy-2019'),
@@ -437,7 +438,7 @@ export const OPTIONS = {
     name: 'update-step-timeout',
     kind: durationKind(10 * SECOND_MS, 6 * HOUR_MS),
     initial: 10 * MINUTE_MS,
-    about: 'How long an updated member may take to catch up with the leader. After that the update stops.',
+    about: 'How long an updated member may take to catch up with the leader before the update fails.',
     changes: 'restart',
   }),
   bootstrap: option({
@@ -445,8 +446,9 @@ export const OPTIONS = {
     kind: choiceKind(['auto', 'adopt', 'new']),
     initial: 'auto',
     about:
-      'What a scheduler without state does. `auto`: take over the cluster of this name if there is ' +
-      'one, else create one. `adopt`: take one over, or end. `new`: create a cluster whatever exists.',
+      'How the scheduler starts if it has no stored state. `auto` adopts an existing cluster with the ' +
+      'same name, or creates one if none exists. `adopt` exits if there is no cluster to adopt. `new` ' +
+      'always creates a new cluster.',
     changes: 'restart',
   }),
   uninstall: option({
@@ -471,7 +473,8 @@ export const OPTIONS = {
     name: 'bootstrap-window',
     kind: durationKind(0, 10 * MINUTE_MS),
     initial: 5 * SECOND_MS,
-    about: 'How long a new cluster waits for all members. Then a quorum starts, and the others join later.',
+    about:
+      'How long a new cluster waits for all members before starting with a majority. The rest join later.',
     changes: 'restart',
   }),
   unreachableTimeoutMs: option({
@@ -485,7 +488,8 @@ export const OPTIONS = {
     name: 'volume-timeout',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 15 * MINUTE_MS,
-    about: 'How long a member whose task has ended waits for its volume before it is replaced.',
+    about:
+      'How long to wait for Mesos to offer a terminated member’s volume again before replacing the member.',
     changes: 'restart',
   }),
   launchTimeoutMs: option({
@@ -506,7 +510,7 @@ export const OPTIONS = {
     name: 'reseed-timeout',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 240 * SECOND_MS,
-    about: 'Reserved for the automatic recovery from a lost quorum, which this release does not have.',
+    about: 'Reserved for automatic recovery from quorum loss, which is not implemented yet.',
     changes: 'restart',
     aliases: [variable('RESEED_TIMEOUT', 'seconds'), key('etcd.reseed-timeout', 'seconds')],
   }),
@@ -515,9 +519,9 @@ export const OPTIONS = {
     kind: choiceKind(['false', 'terminal', 'true']),
     initial: 'terminal',
     about:
-      'Reserved for the automatic recovery from a lost quorum, which this release does not have: ' +
-      '`false` never, `terminal` only if the missing members have certainly ended, `true` also if ' +
-      'they are only reported as lost.',
+      'Reserved for automatic recovery from quorum loss, which is not implemented yet. `false` disables ' +
+      'recovery. `terminal` recovers only if the missing members are known to have terminated. `true` ' +
+      'also recovers if members are merely reported as lost.',
     changes: 'restart',
     aliases: [
       flag('auto-reseed', 'auto-reseed-2015'),
@@ -530,7 +534,7 @@ export const OPTIONS = {
     name: 'log-level',
     kind: choiceKind(['debug', 'info', 'warn', 'error', 'silent']),
     initial: 'info',
-    about: 'Least important level to log.',
+    about: 'Minimum log level.',
     changes: 'restart',
     aliases: [
       flag('v', 'verbosity'),
@@ -547,7 +551,7 @@ type ValueOf<S> = S extends OptionSpec<infer T> ? T : never;
 type Given = { readonly [K in OptionKey]: ValueOf<(typeof OPTIONS)[K]> | null };
 /** The values from all sources, without defaults that depend on other options. */
 export type GivenOptions = Given;
-/** The options with all defaults. Their names contain the units. */
+/** The options with all defaults applied. Property names include the unit, as in `memMb`. */
 export type SchedulerOptions = {
   readonly [K in OptionKey]: (typeof OPTIONS)[K] extends { readonly mayBeAbsent: true }
     ? Given[K]
@@ -559,7 +563,7 @@ export function variableOf(name: string): string {
   return ENVIRONMENT_PREFIX + name.toUpperCase().replaceAll('-', '_');
 }
 export const OPTION_KEYS = Object.keys(OPTIONS) as readonly OptionKey[];
-/** A row of the table without the type of its value, for code that treats all options alike. */
+/** Returns an option's definition with the value type erased, for code that handles all options generically. */
 export function optionSpec(optionKey: OptionKey): OptionSpec<unknown> {
   return OPTIONS[optionKey] as OptionSpec<unknown>;
 }

@@ -2,9 +2,9 @@ import { RE2JS, RE2JSSyntaxException } from 're2js';
 import { invisibleIn } from '../../base/printable-text.ts';
 
 /**
- * A placement constraint of Marathon and the services of DC/OS. There are three formats for a list of them:
- * `[["rack","GROUP_BY","3"],["hostname","UNIQUE"]]`, the short form `["hostname","UNIQUE"]` for a single constraint,
- * and `rack:GROUP_BY:3,hostname:UNIQUE`, where a backslash escapes `,`, `:` and itself.
+ * A Marathon-style placement constraint, as used by DC/OS services. Constraints can be written as JSON
+ * (`[["rack","GROUP_BY","3"],["hostname","UNIQUE"]]`), as a single flat array (`["hostname","UNIQUE"]`) or as text
+ * (`rack:GROUP_BY:3,hostname:UNIQUE`). In the text format, a backslash escapes `,`, `:` and itself.
  */
 export interface PlacementConstraint {
   /** `hostname`, `@zone`, `@region` or the name of an agent attribute. */
@@ -13,7 +13,7 @@ export interface PlacementConstraint {
   readonly parameter: string | null;
 }
 
-/** The kind of parameter that each operator has. */
+/** The kind of parameter that each operator takes. */
 const PARAMETERS = {
   UNIQUE: 'none',
   MAX_PER: 'count',
@@ -30,25 +30,26 @@ export const PLACEMENT_OPERATORS = Object.keys(PARAMETERS) as readonly Placement
 const CONSTRAINTS_MAX = 16;
 const TEXT_CHARS_MAX = 4096;
 const FIELD_CHARS_MAX = 128;
-/** RE2 matches every expression in linear time. */
+/** A length limit is sufficient protection, because RE2 matches every pattern in linear time. */
 const PATTERN_CHARS_MAX = 256;
 const COUNT_MAX = 1000;
 
-/** Parses constraints in any of the formats. An empty text is an empty list. */
+/** Parses constraints in any supported format. An empty string yields an empty list. */
 export function parsePlacement(
   text: string,
 ): { readonly value: readonly PlacementConstraint[] } | { readonly problem: string } {
   try {
-    if (text.length > TEXT_CHARS_MAX) throw new Complaint(`it has more than ${TEXT_CHARS_MAX} characters`);
+    if (text.length > TEXT_CHARS_MAX)
+      throw new ConstraintError(`it has more than ${TEXT_CHARS_MAX} characters`);
     const invisible = invisibleIn(text);
-    if (invisible !== null) throw new Complaint(`it contains an invisible character, ${invisible}`);
+    if (invisible !== null) throw new ConstraintError(`it contains an invisible character, ${invisible}`);
     const parts = text.trim().startsWith('[') ? fromJson(text) : fromWords(text.trim());
     if (parts.length > CONSTRAINTS_MAX) {
-      throw new Complaint(`it has ${parts.length} constraints; the maximum is ${CONSTRAINTS_MAX}`);
+      throw new ConstraintError(`it has ${parts.length} constraints; the maximum is ${CONSTRAINTS_MAX}`);
     }
     return { value: parts.map(constraintOf) };
   } catch (error) {
-    if (error instanceof Complaint) return { problem: error.message };
+    if (error instanceof ConstraintError) return { problem: error.message };
     throw error;
   }
 }
@@ -62,27 +63,27 @@ export function formatPlacement(constraints: readonly PlacementConstraint[]): st
   );
 }
 
-/** For people: `rack GROUP_BY 3`. */
+/** Formats a constraint for display, such as `rack GROUP_BY 3`. */
 export function describeConstraint({ field, operator, parameter }: PlacementConstraint): string {
   return parameter === null ? `${field} ${operator}` : `${field} ${operator} ${parameter}`;
 }
 
 /** Caught by {@link parsePlacement}. */
-class Complaint extends Error {}
+class ConstraintError extends Error {}
 
 function fromJson(text: string): readonly (readonly string[])[] {
   let json: unknown;
   try {
     json = JSON.parse(text);
   } catch (cause) {
-    throw new Complaint(`it starts with [ but is not JSON: ${(cause as Error).message}`);
+    throw new ConstraintError(`it starts with [ but is not JSON: ${(cause as Error).message}`);
   }
   const list = json as readonly unknown[];
   const isFlat = list.length > 0 && list.every((item) => !Array.isArray(item));
   return (isFlat ? [list] : list).map((item) => {
     const isWords =
       Array.isArray(item) && item.every((word) => typeof word === 'string' || typeof word === 'number');
-    if (!isWords) throw new Complaint(`${JSON.stringify(item)} is not a list of strings`);
+    if (!isWords) throw new ConstraintError(`${JSON.stringify(item)} is not a list of strings`);
     return item.map(String);
   });
 }
@@ -95,7 +96,7 @@ function fromWords(text: string): readonly (readonly string[])[] {
   );
 }
 
-/** Splits at separators without a backslash before them. Keeps the backslashes. */
+/** Splits at separators that are not escaped by a backslash. The backslashes are preserved. */
 function splitUnescaped(text: string, separator: string, partsMax: number): readonly string[] {
   const parts: string[] = [];
   let part = '';
@@ -115,7 +116,7 @@ function splitUnescaped(text: string, separator: string, partsMax: number): read
 
 function constraintOf(words: readonly string[]): PlacementConstraint {
   const complain = (problem: string): never => {
-    throw new Complaint(`constraint ${JSON.stringify(words.join(':'))}: ${problem}`);
+    throw new ConstraintError(`constraint ${JSON.stringify(words.join(':'))}: ${problem}`);
   };
   if (words.length < 2 || words.length > 3) {
     return complain(
@@ -156,12 +157,12 @@ function parameterOf(operator: PlacementOperator, text: string, complain: Compla
   }
   switch (kind) {
     case 'none':
-      return complain(`${operator} has no parameter`);
+      return complain(`${operator} takes no parameter`);
     case 'count':
     case 'optional-count':
       if (/^\d{1,4}$/.test(text) && Number(text) >= 1 && Number(text) <= COUNT_MAX)
         return String(Number(text));
-      return complain(`the parameter of ${operator} must be a whole number from 1 to ${COUNT_MAX}`);
+      return complain(`the parameter of ${operator} must be an integer from 1 to ${COUNT_MAX}`);
     case 'pattern':
       return patternOf(text, complain);
     case 'value':
@@ -180,7 +181,7 @@ function patternOf(text: string, complain: Complain): string {
   } catch (error) {
     if (!(error instanceof RE2JSSyntaxException)) throw error;
     return complain(
-      `"${text}" is not a regular expression of RE2 (${error.message}); ` +
+      `"${text}" is not a valid RE2 regular expression (${error.message}); ` +
         'look-around and back references are not supported',
     );
   }

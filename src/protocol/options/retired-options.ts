@@ -1,43 +1,43 @@
 import { type OptionAlias, VARIABLE_OF_2019 } from './option-spec.ts';
 
-/** A name from an older package that has no effect now. It is accepted with a warning that contains the reason. */
+/** An option from an older package that no longer has any effect. Setting it logs a warning that explains why. */
 export interface RetiredName extends Pick<OptionAlias, 'in' | 'name' | 'beside'> {
   readonly why: string;
-  /** Values that are rejected, because they require something that this release does not support. */
+  /** Values that are rejected because they enable a feature that this release does not support. */
   readonly rejects?: { readonly value: RegExp; readonly hint: string };
 }
 
-/** Everything except the usual words for no. */
+/** Matches any value except `false`, `no`, `off`, `0` and the empty string. */
 const SWITCHED_ON = /^(?!(false|no|off|0|)$)/i;
 const LOG = 'the log is written to stdout, as one JSON object per line';
 const OWN_TASK = 'it describes the scheduler’s own task, which Marathon runs';
 const NO_JAVA = 'the scheduler uses neither Java nor libmesos';
 const CREDENTIALS = 'the scheduler logs in with DCOS_SERVICE_ACCOUNT_CREDENTIAL itself';
 const AGENT_NETWORK = 'members use the network of their agents';
-const NO_TLS = 'members of etcd use http';
+const NO_TLS = 'etcd members use plain HTTP';
 
 const FLAGS: readonly (readonly [name: string, why: string])[] = [
   ...['logtostderr', 'alsologtostderr', 'log_dir', 'stderrthreshold', 'vmodule', 'log_backtrace_at'].map(
     (name) => [name, LOG] as const,
   ),
-  ['executor-bin', 'members use the default executor of Mesos'],
+  ['executor-bin', 'members use the Mesos default executor'],
   ['etcdctl-bin', 'etcdctl is not used'],
-  ['driver-port', 'the v1 HTTP API of Mesos needs no port of the scheduler'],
+  ['driver-port', 'the scheduler uses the Mesos v1 HTTP API, which needs no driver port'],
   ['artifact-port', 'agents download the tarball from --port'],
   ['mesos-authentication-provider', 'the scheduler uses HTTP Basic authentication'],
   ['mesos-offer-refuse-seconds', 'the scheduler keeps or declines offers as it needs them'],
   ['single-instance-per-slave', 'members never share an agent'],
 ];
 
-/** Keys of the package of 2015. */
+/** Options file keys from the 2015 package. */
 const KEYS_OF_2015: readonly (readonly [key: string, why: string])[] = [
   ['etcd.docker-image', OWN_TASK],
-  ['etcd.dns-suffix', 'the scheduler does not create names from it'],
+  ['etcd.dns-suffix', 'the scheduler does not build DNS names from a suffix'],
   ['etcd.cpus', OWN_TASK],
   ['etcd.mem', OWN_TASK],
 ];
 
-/** Options of the package of 2019, with their key and their variable. */
+/** Options from the 2019 package, each with its file key and environment variable. */
 const OF_2019: readonly {
   readonly key?: string;
   readonly variable?: string;
@@ -51,7 +51,7 @@ const OF_2019: readonly {
     why: AGENT_NETWORK,
     rejects: {
       value: SWITCHED_ON,
-      hint: 'Remove it: clients connect to the addresses of the agents.',
+      hint: 'Remove this option. Clients connect to the addresses of the agents.',
     },
   },
   {
@@ -75,7 +75,7 @@ const OF_2019: readonly {
     why: NO_TLS,
     rejects: {
       value: SWITCHED_ON,
-      hint: 'Remove it, and block the members’ ports for everyone who may not read all data.',
+      hint: 'Remove this option, and restrict the members’ ports to clients that are allowed to read all data.',
     },
   },
   { key: 'etcd.use_auto_tls', variable: 'USE_AUTO_TLS', why: NO_TLS },

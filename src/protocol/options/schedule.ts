@@ -1,18 +1,18 @@
 import { Cron } from 'croner';
 import { describeError } from '../../base/errors.ts';
 
-/** The times of a cron expression, in UTC. */
+/** A cron schedule, evaluated in UTC. */
 export interface Schedule {
-  /** The first time after `afterMs`; both milliseconds since 1970. */
+  /** Returns the next scheduled time after `afterMs`. Both are Unix times in milliseconds. */
   nextMs(afterMs: number): number;
 }
 
-/** The text for no schedule. */
+/** The option value that disables a schedule. */
 export const NO_SCHEDULE = 'none';
 
 /**
- * Parses a cron expression with five fields (minute, hour, day of the month, month, day of the week), or a name such as
- * `@daily`. The value of `none` is `null`. Expressions that never match are rejected too.
+ * Parses a five-field cron expression (minute, hour, day of month, month, day of week) or a shorthand such as `@daily`.
+ * The input `none` yields `null`. An expression that never matches is rejected.
  */
 export function parseSchedule(
   text: string,
@@ -31,14 +31,14 @@ export function parseSchedule(
   }
 }
 
-/** The schedule of a text that {@link parseSchedule} has accepted. */
+/** Parses an expression that {@link parseSchedule} has already validated. */
 export function scheduleOf(text: string): Schedule | null {
   const read = parseSchedule(text);
   if ('problem' in read) throw new Error(`not a schedule: ${text}: ${read.problem}`);
   return read.value;
 }
 
-/** Keeps the result until that time has come, because the calculation is slow and the result is needed often. */
+/** Caches the next scheduled time until it passes, because it is slow to compute and is needed often. */
 function cached(next: (afterMs: number) => number): (afterMs: number) => number {
   let fromMs = Number.POSITIVE_INFINITY;
   let untilMs = 0;

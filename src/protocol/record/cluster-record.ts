@@ -5,27 +5,27 @@ import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 
 export const RECORD_SCHEMA_VERSION = 4 as const;
 
-/** The archive of the cluster. It stays in the record even if no archive is configured. */
+/** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
 const archiveRecordSchema = z.strictObject({
   /**
-   * A UUID. The scheduler rejects an archive with another ID, and does not create a new one if this archive is
-   * missing.
+   * The archive's UUID. The scheduler rejects an archive with a different ID, and does not create a replacement if this
+   * archive is missing.
    */
   id: z.string().min(1).max(100),
-  /** Its last known location, for people. */
+  /** The last known location of the archive, for display only. */
   place: z.string().min(1).max(1024),
-  /** `false` until it was created completely. */
+  /** `false` until the archive has been fully created. */
   made: z.boolean(),
 });
 export type ArchiveRecord = z.infer<typeof archiveRecordSchema>;
 
-/** The full backup from before the last update to another minor version of etcd. */
+/** The full backup that was taken before the last change of etcd minor version. */
 const upgradeFullSchema = z.strictObject({
-  /** The ID of the roll-out. */
+  /** The rollout ID. */
   rollout: z.string().min(1),
-  /** The version of etcd that created it. */
+  /** The etcd version that the backup was taken with. */
   etcd: z.string().min(1),
-  /** When it was completed. */
+  /** When the backup finished. */
   atMs: wallMs,
 });
 export type UpgradeFull = z.infer<typeof upgradeFullSchema>;
@@ -35,9 +35,9 @@ export const PLAN_NAMES = ['deploy', 'recovery', 'update', 'decommission'] as co
 export type PlanName = (typeof PLAN_NAMES)[number];
 
 const plansSchema = z.strictObject({
-  /** Paused plans start no new steps. A started step is completed if stopping it would be worse. */
+  /** A paused plan starts no new steps. A step in progress still finishes if interrupting it would be riskier. */
   paused: z.array(z.strictObject({ plan: z.enum(PLAN_NAMES), by: operatorName, atMs: wallMs })).max(8),
-  /** The newest steps that an operator has forced to complete. */
+  /** The most recent steps that an operator has force-completed. */
   forced: z
     .array(
       z.strictObject({ plan: z.enum(PLAN_NAMES), step: z.string().min(1), by: operatorName, atMs: wallMs }),
@@ -51,64 +51,65 @@ const epochSchema = z.strictObject({
   token: z.string().min(1),
   source: z.discriminatedUnion('kind', [
     z.strictObject({ kind: z.literal('bootstrap') }),
-    /** The cluster existed before this record. */
+    /** The scheduler adopted a cluster that already existed. */
     z.strictObject({ kind: z.literal('adopted') }),
   ]),
   /**
-   * `go` is stored before the first start order (S5), `formed` when a quorum has reported the same cluster ID.
-   * `adopting`: seats were found without tasks. Supervisors are launched to read the cluster's ID from the volumes,
-   * and until then nothing is prepared or started.
+   * The `go` phase is persisted before the first start order is sent (invariant S5). The phase becomes `formed` once
+   * a quorum reports the same cluster ID. `adopting` means that existing volumes were found without tasks. No member is
+   * prepared or started until new supervisors have read the cluster ID from those volumes.
    */
   phase: z.enum(['adopting', 'preparing', 'go', 'formed']),
   openedAtMs: wallMs,
   /**
-   * How long this phase has waited, milliseconds. `adopting`: for volumes that are not read yet. `preparing`: for the
-   * other members, after a quorum was prepared. `go`: since it was stored. `formed`: 0.
+   * The time spent waiting in the current phase. In `adopting`, the scheduler waits for the remaining volumes to be
+   * read. In `preparing`, it waits for the remaining members once a quorum is prepared. In `go`, the entire phase
+   * counts as waiting. In `formed`, the value is 0.
    */
   waitedMs: z.number().min(0),
   /**
-   * How long etcd has listed members without a seat, milliseconds. This happens if not all agents of an adopted
-   * cluster were found. Missing in records of some builds between two releases.
+   * How long etcd's member list has included members that have no seat. This happens if some agents of an adopted
+   * cluster were not found. The field has a default because some unreleased builds did not write it.
    */
   withoutSeatMs: z.number().min(0).default(0),
-  /** The members that start together. They do not change after `go`. */
+  /** The initial members of the cluster. The list is fixed once the phase is `go`. */
   members: z.array(z.strictObject({ slot: slotName, seat: z.string(), peerUrl: z.string() })),
   clusterId: etcdId.nullable(),
 });
 export type Epoch = z.infer<typeof epochSchema>;
 
 /**
- * The cluster record: all that the scheduler must remember between two passes, in one JSON document that is stored with
- * compare-and-set. Everything else is observed again. It never contains a secret.
+ * The cluster record is the scheduler's persistent state, stored as one JSON document with compare-and-set. All other
+ * state is rebuilt by observing the cluster. The record never contains secrets.
  */
 export const recordSchema = z.strictObject({
   schemaVersion: z.literal(RECORD_SCHEMA_VERSION),
   cluster: z.string().min(1),
   framework: z.strictObject({ name: z.string().min(1), id: z.string().nullable() }),
-  /** Every scheduler that takes over increases it. Orders contain it. */
+  /** A fencing token that is incremented whenever a scheduler takes over, and is included in every order. */
   generation: z.number().int().min(1),
-  /** The accepted target number of members. */
+  /** The target number of members. */
   size: z.number().int().min(1).max(7),
   /**
-   * The last value of `--cluster-size`, if an operator has changed the size since then; otherwise `null`. Only a
-   * different value of the option changes the size again.
+   * The `--cluster-size` value that an operator has overridden by scaling, or `null` if there is no override. The
+   * option takes effect again only when it is set to a different value.
    */
   sizeOption: z.number().int().min(1).max(7).nullable(),
-  /** The size was changed, and the number of members is still different. */
+  /** The resize in progress, or `null` if there is none. */
   scaling: z
     .strictObject({
       /** Slots below this number may still have a member. */
       from: z.number().int().min(1).max(7),
       by: operatorName,
       atMs: wallMs,
-      /** How long an order that must not be repeated has had no effect, milliseconds. */
+      /** How long the scheduler has waited for the effect of a membership order that it must not resend. */
       waitedMs: z.number().min(0),
-      /** How long a member that should stay has been lost without a new seat, milliseconds. */
+      /** How long a scale-down has been waiting for a lost member's replacement to be placed on an agent. */
       standInMs: z.number().min(0),
     })
     .nullable(),
   epoch: epochSchema,
-  /** Each slot has at most one seat that is not lost. Lost seats stay while their data or member may be needed. */
+  /** Each slot has at most one active seat. A lost seat is kept while its data or member may still be needed. */
   seats: z.array(seatSchema).max(32),
   leaving: z.array(leavingSchema).max(256),
   intent: intentSchema.nullable(),
@@ -125,19 +126,18 @@ export const recordSchema = z.strictObject({
       by: z.enum(['environment', 'operator']),
       /** An operator has confirmed that the data may be destroyed. Until then the request changes nothing. */
       confirmed: z.boolean(),
-      /** Reservations that could not be released, and why: for people. */
+      /** Human-readable descriptions of the reservations that could not be released, and why. */
       skipped: z.array(z.string().min(1)).max(256),
     })
     .nullable(),
   /**
-   * The uninstall that the scheduler's options requested was cancelled. A restart with the same options does not
-   * request it again. `null` after a start without these options.
+   * Set if an operator cancelled an uninstall that was requested through scheduler options. This keeps a restart with
+   * the same options from uninstalling again. The field is cleared when the scheduler starts without those options.
    */
   cancelledUninstall: z.strictObject({ by: operatorName, atMs: wallMs }).nullable(),
 });
 export type ClusterRecord = z.infer<typeof recordSchema>;
 
-/** The record of a new cluster. */
 export function newRecord(input: {
   readonly cluster: string;
   readonly framework: ClusterRecord['framework'];
@@ -159,7 +159,7 @@ export function newRecord(input: {
   };
 }
 
-/** The fields of a record without changes, operations and an archive. */
+/** Returns the field values for a cluster record that has no operation in progress and no archive. */
 export function atRest(): Pick<
   ClusterRecord,
   | 'sizeOption'
@@ -189,17 +189,17 @@ export function atRest(): Pick<
   };
 }
 
-/** All seats of a record, with those that are leaving. */
+/** Returns all seats in the cluster record, including abandoned seats that have not been released yet. */
 export function seatsOf({ seats, leaving }: Pick<ClusterRecord, 'seats' | 'leaving'>): readonly Seat[] {
   return [...seats, ...leaving.map(({ seat }) => seat)];
 }
 
-/** Whether the uninstall is confirmed, so that members are stopped and nothing else is started. */
+/** Whether an uninstall has been confirmed. If so, the scheduler stops all members and starts no other work. */
 export function isUninstalling({ uninstall }: Pick<ClusterRecord, 'uninstall'>): boolean {
   return uninstall?.confirmed === true;
 }
 
-/** An epoch before its first start. */
+/** Creates an epoch whose members have not been started yet. */
 export function newEpoch(identity: Pick<Epoch, 'number' | 'attempt' | 'token' | 'openedAtMs'>): Epoch {
   return {
     ...identity,

@@ -2,103 +2,102 @@ import * as z from 'zod';
 import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
 import { etcdOptions } from '../launch.ts';
 
-/** The current membership change. There is at most one (S2). The member list of etcd determines its next step. */
+/**
+ * The membership change in progress. Only one change runs at a time (invariant S2). The next step is derived from
+ * etcd's member list.
+ */
 export const intentSchema = z.strictObject({
   id: z.string().min(1),
   slot: slotName,
   reason: z.string().min(1),
   openedAtMs: wallMs,
-  /** The member to remove first; `null` if a member is only added. */
+  /** The member to remove first, or `null` if the change only adds a member. */
   remove: z.strictObject({ memberId: etcdId, seat: z.string().nullable() }).nullable(),
-  /** The member to add as a learner and then promote; `null` if a member is only removed. */
+  /** The member to add as a learner and then promote, or `null` if the change only removes a member. */
   add: z.strictObject({ seat: z.string(), peerUrl: z.string(), memberId: etcdId.nullable() }).nullable(),
-  /** The change has started: the member list was changed, so the intent must be completed. */
+  /** Set when the first add or remove order is issued. From then on, the change must run to completion. */
   committed: z.boolean(),
 });
 export type Intent = z.infer<typeof intentSchema>;
 
 /**
- * A planned interruption of a healthy member. There is at most one (S9). It ends when the member has caught up with
- * the leader, or when its seat is lost and the member is replaced.
+ * A planned interruption of a healthy member. Only one disruption runs at a time (invariant S9). It finishes when the
+ * member has caught up with the leader, or when the member is lost and gets replaced.
  */
 export const disruptionSchema = z.strictObject({
   id: z.string().min(1),
   /**
-   * `restart`: the task ends, and a new one is launched on the same seat with the same software. `update`: the same,
-   * with the software and options of the roll-out. `pause`: the member transfers leadership, then the seat becomes
-   * `paused`. `defragment`: etcd rewrites its database, and does not answer meanwhile. `move-leader`: the member
-   * transfers leadership.
+   * - `restart` relaunches the task on the same seat with the same software.
+   * - `update` relaunches the task with the rollout's software and options.
+   * - `pause` transfers leadership and then marks the seat as `paused`.
+   * - `defragment` rewrites the database, during which etcd does not respond.
+   * - `move-leader` only transfers leadership.
    */
   kind: z.enum(['restart', 'update', 'pause', 'defragment', 'move-leader']),
   slot: slotName,
   seat: z.string().min(1),
-  /** The task that ran at the beginning. For `restart` and `update` it has to end. */
+  /** The task that was running when the disruption started. `restart` and `update` terminate this task. */
   task: z.string().min(1),
   by: operatorName,
   reason: z.string().min(1),
   openedAtMs: wallMs,
-  /** An operator requested it even if the other members have no quorum. */
+  /** Whether the operator chose to proceed even if the remaining members cannot form a quorum. */
   forced: z.boolean(),
-  /**
-   * How long the transfer of leadership has taken, milliseconds. After a limit, the disruption continues without it.
-   */
+  /** The time spent on the leadership transfer. If the transfer times out, the disruption proceeds anyway. */
   handoverMs: z.number().min(0),
-  /** `move-leader`: the next leader. `null` for all other kinds, which choose it later. */
+  /** The target leader of a `move-leader`. `null` for other kinds, which choose the new leader later. */
   heir: etcdId.nullable(),
-  /** Stored before the first action. From then on the member may be down, and does not count as healthy. */
+  /** Persisted before the first action. Once it is set, the member may be down and does not count as healthy. */
   begun: z.boolean(),
 });
 export type Disruption = z.infer<typeof disruptionSchema>;
 
 /** The software, options and resources that an update applies to the members. */
 const targetSchema = z.strictObject({
-  /** See `pinned` of a seat. */
+  /** A serialized `ArtifactPin`, as in `Seat.pinned`. */
   artifact: z.string().min(1),
   etcd: etcdOptions,
   resources: z.strictObject({ cpus: z.number(), memMb: z.number(), diskMb: z.number() }),
 });
 export type Target = z.infer<typeof targetSchema>;
 
-/** An update of the members to other options, resources or software, one member at a time. */
+/** A rolling update that applies new options, resources or software to one member at a time. */
 export const rolloutSchema = z.strictObject({
   id: z.string().min(1),
-  /** From the scheduler's options at the start of the roll-out. Other options start a new roll-out. */
+  /** Taken from the scheduler's options when the rollout starts. Changing the options starts a new rollout. */
   target: targetSchema,
-  /** `options`: only etcd's options and resources. New software needs a confirmation. */
+  /** With `options`, only etcd options and resources are updated, because new software needs confirmation. */
   scope: z.enum(['options', 'all']),
   by: operatorName,
   openedAtMs: wallMs,
   /**
-   * `first`: only one member is updated. `held`: it is updated, and the others wait for a confirmation. `none`: all
-   * are updated.
+   * `first` updates only the canary member. `held` means that the canary is updated and the rollout is waiting for
+   * confirmation. `none` updates all members.
    */
   canary: z.enum(['first', 'held', 'none']),
-  /** An operator requested it even if the other members have no quorum meanwhile. */
+  /** Whether the operator chose to proceed even if restarting a member temporarily breaks the quorum. */
   forced: z.boolean(),
-  /**
-   * The member that is being updated, until it works and the cluster was healthy for a while; `null` if there is
-   * none.
-   */
+  /** The member being updated, or `null`. Cleared once the member and the cluster have been healthy for a while. */
   step: z
     .strictObject({
       slot: slotName,
       seat: z.string().min(1),
-      /** How long its member has taken, milliseconds. */
+      /** The time spent waiting for this member to finish updating. */
       waitedMs: z.number().min(0),
     })
     .nullable(),
   /** Seats that need more resources than their agents have. Their members are moved to other agents. */
   noRoom: z.array(z.string().min(1)).max(32),
-  /** How long all members have been healthy, milliseconds, up to the required time. */
+  /** How long all members have been healthy. Counting stops once the rollout's required wait has elapsed. */
   steadyMs: z.number().min(0),
-  /** Why the roll-out has stopped. It continues after a confirmation, or with another target. */
+  /** The failure that halted the rollout. The rollout continues if an operator resumes it or changes the target. */
   failed: z.strictObject({ slot: slotName, message: z.string().min(1), atMs: wallMs }).nullable(),
 });
 export type Rollout = z.infer<typeof rolloutSchema>;
 
-/** Operations on etcd's database. Each part is `null` if there is none. */
+/** Database maintenance operations. Each field is `null` unless that operation is in progress. */
 export const spaceSchema = z.strictObject({
-  /** Members to defragment, one at a time, the leader last. */
+  /** A defragmentation round, which processes one member at a time and the leader last. */
   round: z
     .strictObject({
       id: z.string().min(1),
@@ -106,34 +105,34 @@ export const spaceSchema = z.strictObject({
       reason: z.string().min(1),
       atMs: wallMs,
       forced: z.boolean(),
-      /** The remaining members. */
+      /** The members that still need to be defragmented. */
       slots: z.array(slotName).max(16),
-      /** How many defragmentations were started. After a limit, the round ends. */
+      /** The number of defragmentations started so far. The round stops when this count reaches a limit. */
       begun: z.number().int().min(0),
     })
     .nullable(),
-  /** The automatic reaction to a NOSPACE alarm. */
+  /** The automatic recovery from a NOSPACE alarm. */
   relief: z
     .strictObject({
       sinceMs: wallMs,
       /**
-       * The last completed step: `found` (the alarm), `defragmented`, `compacted` (old revisions), `settled`
-       * (defragmented again). `fruitless`: none of this helped, and an operator has to free space.
+       * The last completed step: `found` (alarm detected), `defragmented`, `compacted`, then `settled` (defragmented
+       * again). `fruitless` means that these steps freed too little space and an operator must intervene.
        */
       stage: z.enum(['found', 'defragmented', 'compacted', 'settled', 'fruitless']),
-      /** The revision to compact to; `null` if it is not chosen yet. */
+      /** The revision to compact to, or `null` if it has not been chosen yet. */
       compactTo: uint64Text.nullable(),
-      /** How long the current step has taken, milliseconds. */
+      /** The time spent in the current step. */
       waitedMs: z.number().min(0),
-      /** The number of rounds of defragmentation. */
+      /** The number of defragmentation rounds so far. */
       rounds: z.number().int().min(0),
-      /** For `fruitless`: the size of the largest database at that time, without free space. */
+      /** The in-use size of the largest database when the stage became `fruitless`. */
       inUseBytes: z.number().min(0),
     })
     .nullable(),
-  /** The revision at which the data of all voters is compared by its hash. */
+  /** The consistency check in progress, which compares the hashes of all voters at this revision. */
   hashes: z.strictObject({ revision: uint64Text, waitedMs: z.number().min(0) }).nullable(),
-  /** An operator has requested to disarm these alarms. */
+  /** An operator's pending request to disarm all alarms of this type. */
   disarm: z
     .strictObject({ alarm: z.enum(['NOSPACE', 'CORRUPT']), by: operatorName, waitedMs: z.number().min(0) })
     .nullable(),

@@ -3,7 +3,7 @@ import { CodedError } from '../../base/errors.ts';
 import { type ClusterRecord, RECORD_SCHEMA_VERSION, recordSchema, seatsOf } from './cluster-record.ts';
 import type { Seat } from './seat.ts';
 
-/** The largest record, bytes. */
+/** The maximum size of a serialized cluster record. */
 export const RECORD_BYTES_MAX = 256 * 1024;
 
 /** The cluster record cannot be read or stored. */
@@ -11,7 +11,7 @@ export class RecordError extends CodedError<'corrupt' | 'newer-schema' | 'too-la
 
 const CORRUPT_HINT = 'Restore the record from a copy, or move it away and start with --bootstrap=adopt.';
 
-/** Parses a stored record. Throws a {@link RecordError}; it never repairs a record. */
+/** Parses a stored cluster record. Throws a {@link RecordError} rather than repairing an invalid record. */
 export function parseRecord(bytes: Uint8Array): ClusterRecord {
   let json: unknown;
   try {
@@ -42,8 +42,8 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
 }
 
 /**
- * The bytes to store, in the oldest schema that can contain the record. So the previous release can take over, unless
- * the record uses something that it does not know. Throws a {@link RecordError} `too-large`.
+ * Serializes the record in the oldest schema that can represent it. This allows a rollback to the previous release as
+ * long as no newer feature is in use. Throws a {@link RecordError} if the record is too large.
  */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
   const stored = inOldestSchema(recordSchema.parse(record));
@@ -58,11 +58,11 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
 }
 
 /*
- * Conversion between schemas. Records of older schemas can be read. The previous schema is written as long as it can
- * contain the record, because the operator may return to the previous release.
+ * Schema migration. Records in older schemas are upgraded when they are read. Records are written in an older schema
+ * whenever possible, because the operator may roll back to the previous release.
  */
 
-/** Converts a record from an older schema to the current one. Other values stay unchanged. */
+/** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
   if (!isObject(json)) return json;
   if (version === 1) return from3(from2(from1(json)));
@@ -70,7 +70,7 @@ function migrated(json: unknown, version: unknown): unknown {
   return version === 3 ? from3(json) : json;
 }
 
-/** Schema 1 has no name tasks, log volumes, sandbox storage, regions, attributes and uninstall. */
+/** Schema 2 adds name tasks, WAL volumes, sandbox storage, regions, attributes and the uninstall state. */
 function from1(old: Fields): Fields {
   const added = {
     storage: 'persistent',
@@ -83,7 +83,7 @@ function from1(old: Fields): Fields {
   return { ...withSeats(old, (seat) => ({ ...seat, ...added })), schemaVersion: 2, uninstall: null };
 }
 
-/** Schema 2 has no operations of operators, updates and archives. */
+/** Schema 3 adds operator commands, updates and archives. */
 function from2(old: Fields): Fields {
   const added = { paused: null };
   return {
@@ -100,7 +100,7 @@ function from2(old: Fields): Fields {
   };
 }
 
-/** Schema 3 has no cancelled uninstall. In a formed cluster, its `epoch.waitedMs` is `withoutSeatMs`. */
+/** Schema 4 adds `cancelledUninstall`. For a formed cluster, it also moves `epoch.waitedMs` to `withoutSeatMs`. */
 function from3(old: Fields): Fields {
   const { epoch } = old;
   return {
@@ -116,7 +116,7 @@ function epochFrom3(old: Fields): Fields {
   return { ...old, waitedMs: 0, withoutSeatMs: old['waitedMs'] };
 }
 
-/** The record in the oldest schema that can contain it: see {@link from2} and {@link from3}. */
+/** Converts a record to the oldest schema that can represent it, by reversing {@link from3} and {@link from2}. */
 function inOldestSchema(record: ClusterRecord): Fields {
   if (record.cancelledUninstall !== null) return record;
   const { cancelledUninstall: _, ...rest } = record;
@@ -141,10 +141,7 @@ function isNewLoss({ lost }: Seat): boolean {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/**
- * Changes all seats, including those that are leaving. Malformed parts stay unchanged, so that the parser reports
- * them.
- */
+/** Applies `change` to all seats, including those in `leaving`. Malformed parts are left for the parser to report. */
 function withSeats(record: Fields, change: (seat: Fields) => Fields): Fields {
   const changed = (seat: unknown): unknown => (isObject(seat) ? change(seat) : seat);
   const { seats, leaving } = record;

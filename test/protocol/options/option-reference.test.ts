@@ -9,7 +9,7 @@ test('docs/reference/options.md is up to date', async () => {
   await expect(renderOptionReference()).toMatchFileSnapshot('../../../docs/reference/options.md');
 });
 
-test('docs/reference/options.jsonc has the defaults, with and without the // before its lines', async () => {
+test('docs/reference/options.jsonc yields the defaults whether or not its lines are commented out', async () => {
   const text = renderOptionsFile();
   await expect(text).toMatchFileSnapshot('../../../docs/reference/options.jsonc');
   const complete = text.replaceAll(/^ {2}\/\/ (?=")/gm, '  ');

@@ -3,7 +3,7 @@ import { type AliasReading, defaultOf, type OptionAlias } from '../../../src/pro
 import { OPTION_KEYS, optionSpec } from '../../../src/protocol/options/options.ts';
 import { RETIRED } from '../../../src/protocol/options/retired-options.ts';
 
-/** `docs/reference/options.md`. */
+/** Renders `docs/reference/options.md`. */
 export function renderOptionReference(): string {
   const specs = OPTION_KEYS.map(optionSpec);
   const options = specs.map((spec) => {
@@ -28,19 +28,19 @@ export function renderOptionReference(): string {
     ...table(['option', 'older names'], older),
     'These are accepted with a warning, and have no effect: ' +
       `${RETIRED.map((entry) => aliasName(entry.in, entry.name)).join(', ')}.`,
-    'Those for TLS and virtual networks are rejected if they were enabled.',
+    'Options that enable TLS or virtual networks are rejected.',
     '',
   ].join('\n');
 }
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
-  // Outside of code, <name> would be taken for HTML.
+  // Escape <name>, which Markdown would treat as HTML outside code spans.
   const line = (cells: readonly string[]): string =>
     `| ${cells.map((cell) => cell.replaceAll(/<(?=[\w-]+>)/g, '\\<')).join(' | ')} |`;
   return [line(head), line(head.map(() => '---')), ...rows.map(line), ''];
 }
 
-/** `docs/reference/options.jsonc`: a file with all options. Only those that every scheduler needs are set. */
+/** Renders `docs/reference/options.jsonc`. It lists all options, with the non-essential ones commented out. */
 export function renderOptionsFile(): string {
   const sections = OPTION_KEYS.map(optionSpec).flatMap((spec) => {
     const example = SET_IN_EXAMPLE[spec.name];
@@ -55,8 +55,8 @@ export function renderOptionsFile(): string {
     ];
   });
   return [
-    '// Options for `etcd-mesos scheduler --config FILE`. Remove the // before those that you set.',
-    '// An empty value is the same as none.',
+    '// Options for `etcd-mesos scheduler --config FILE`. Uncomment the options that you want to set.',
+    '// An empty value is treated as unset.',
     '{',
     ...sections.slice(1),
     '}',
@@ -72,7 +72,7 @@ const SET_IN_EXAMPLE: Readonly<Record<string, string>> = {
 const EFFECTS = {
   restart: 'when the scheduler restarts',
   'new members': 'to new members',
-  update: 'to new members, and to others with an [update](../update.md)',
+  update: 'to new members, and to running members through an [update](../update.md)',
   never: 'never: it cannot change while the cluster has members',
 } as const;
 
@@ -84,36 +84,36 @@ const HEAD = [
   '',
   'The environment variable of `--cluster-size`, for example, is `ETCD_MESOS_CLUSTER_SIZE`, and its key in the file is',
   '`cluster-size`. In the file, nested objects are the same as names with dots: `{"node": {"count": 3}}` is `node.count`. An empty',
-  'value is the same as none. Unknown options, and two names for one option with different values, are errors.',
+  'value is treated as unset. Unknown options are errors, and so are conflicting values for two names of the same option.',
   '',
-  'Every file that an option names may have at most 1 MiB, and may be a pipe, such as `--config <(jq …)`. Values may use',
-  '`$PORT0` and the like, as Marathon sets them.',
+  'A file passed to an option can be up to 1 MiB in size and can be a pipe, such as `--config <(jq …)`. Values may use',
+  'Marathon’s port variables, such as `$PORT0`.',
   '',
   'Some options depend on each other:',
   '',
   '- `--election-timeout` must be at least 5 times `--heartbeat-interval`.',
-  '- `--disk` must be at least 3 times `--quota-backend-bytes` plus 512 MiB, and `--mem` an eighth of it plus 192 MiB.',
-  '- `--reseed-timeout` must be at least 10 times `--election-timeout`, `--unreachable-timeout` at least once.',
+  '- `--disk` must be at least 3 times `--quota-backend-bytes` plus 512 MiB. `--mem` must be at least an eighth of the quota plus 192 MiB.',
+  '- `--reseed-timeout` must be at least 10 times `--election-timeout`. `--unreachable-timeout` must be at least `--election-timeout`.',
   '- `--zk-auth-file` needs a `zk://` address in `--zk-framework-persist` or `--master`.',
-  '- Options of the archive need `--archive`; those of S3 need an `--archive` in S3, and a `--archive-segment-interval` above 0.',
-  '- `--artifact-uri` needs `--artifact-sha256`, and excludes `--artifact-file` and `--etcd-binary`.',
+  '- Archive options need `--archive`. S3 options need an S3 archive, which requires `--archive-segment-interval` above 0.',
+  '- `--artifact-uri` needs `--artifact-sha256`, and cannot be combined with `--artifact-file` or `--etcd-binary`.',
   '',
 ];
 
 const READING_NOTES: Readonly<Record<AliasReading, string>> = {
   seconds: ' (a number without a unit means seconds)',
   milliseconds: ' (a number without a unit means milliseconds)',
-  verbosity: ' (2 and more means `debug`)',
-  'auto-reseed-2015': ' (`true` there means `terminal`)',
-  log4j: ' (with the levels of log4j)',
-  'update-strategy-2019': ' (`parallel` there means `serial`)',
+  verbosity: ' (2 or higher means `debug`)',
+  'auto-reseed-2015': ' (`true` is treated as `terminal`)',
+  log4j: ' (accepts log4j levels)',
+  'update-strategy-2019': ' (`parallel` is treated as `serial`)',
 };
 
 function aliasText(alias: OptionAlias): string {
   const isSingleDash = alias.in === 'flag' && alias.reading === 'auto-reseed-2015';
   const name = isSingleDash ? `\`-${alias.name}\` with one dash` : aliasName(alias.in, alias.name);
   const note =
-    (alias.weak === true ? ' (the option’s own names win)' : '') +
+    (alias.weak === true ? ' (overridden by the option’s other names)' : '') +
     (alias.beside === undefined ? '' : ` (only with \`${alias.beside}\`)`);
   return name + (alias.reading === undefined ? '' : READING_NOTES[alias.reading]) + note;
 }

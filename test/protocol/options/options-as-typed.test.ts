@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { OptionsError, resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 
-/** Options as people type them and platforms set them: they are understood, or rejected with the reason. */
+/** Checks that realistic input from users and platforms is either accepted or rejected with a clear reason. */
 
 const MASTER = ['--master', '10.0.0.1:5050'];
 
@@ -30,13 +30,13 @@ function problemOf(argv: readonly string[], sources: Sources = {}): string {
 describe('an address or a path', () => {
   test.for([
     ['--archive=s3:/bucket/etcd', 's3://bucket/prefix'],
-    ['--archive=host:/export', 'it is on another machine: mount it'],
+    ['--archive=host:/export', 'remote paths are not supported: mount the directory'],
     ['--archive=~/archive', 'the shell did not replace ~'],
     ['--state-dir=~etcd/state', 'the shell did not replace ~'],
     ['--hostname=10.0.0.8:80', 'without a port'],
     ['--listen=[::]:80', 'without a port'],
-    ['--master=5050', 'the address of a Mesos master'],
-    ['--master=http:/10.0.0.1:5050', 'the address of a Mesos master'],
+    ['--master=5050', 'list of up to 9 Mesos master addresses'],
+    ['--master=http:/10.0.0.1:5050', 'list of up to 9 Mesos master addresses'],
   ])('%s is rejected', ([flag = '', message = '']) => {
     expect(problemOf([flag])).toContain(message);
   });
@@ -46,7 +46,7 @@ describe('an address or a path', () => {
     expect(resolve(['--hostname=[::1]']).options.hostname).toBe('::1');
   });
 
-  test('has a warning for a path between ZooKeeper servers', () => {
+  test('triggers a warning if a path appears in the middle of a ZooKeeper server list', () => {
     const { warnings } = resolve(['--zk-framework-persist=zk://a:2181/etcd,b:2181']);
     expect(warnings).toContainEqual(expect.stringContaining('the path /etcd,b:2181, which contains a comma'));
   });
@@ -67,7 +67,9 @@ describe('a variable that may belong to another program', () => {
 
 describe('an options file', () => {
   test.for(['1', 'yes', 'on', true])('that enables TLS with %j is rejected', (value) => {
-    expect(problemOf([], { file: { etcd: { tls_enabled: value } } })).toContain('members of etcd use http');
+    expect(problemOf([], { file: { etcd: { tls_enabled: value } } })).toContain(
+      'etcd members use plain HTTP',
+    );
   });
 
   test.for(['0', 'no', 'off', false])('that disables TLS with %j is accepted', (value) => {
@@ -76,7 +78,7 @@ describe('an options file', () => {
 
   test('is named in the message when options contradict each other', () => {
     expect(problemOf([], { file: { node: { disk: 200 } } })).toContain(
-      '(--disk is node.disk in scheduler.json)',
+      '(--disk is set by node.disk in scheduler.json)',
     );
   });
 
@@ -88,11 +90,13 @@ describe('an options file', () => {
 
 test('the second of two options files is read, with a warning', () => {
   const { warnings } = resolve(['--config=a.json', '--config=b.json']);
-  expect(warnings).toEqual(['--config is set twice: a.json is not read']);
+  expect(warnings).toEqual(['--config is set twice: a.json is ignored']);
 });
 
 test('placement constraints are checked for likely mistakes', () => {
   expect(problemOf(['--placement=rack\u200b:GROUP_BY:3'])).toContain('an invisible character, U+200B');
   const { warnings } = resolve(['--placement=Hostname:UNIQUE']);
-  expect(warnings).toContainEqual(expect.stringContaining('for the host name of an agent write hostname'));
+  expect(warnings).toContainEqual(
+    expect.stringContaining('to match the agent’s host name, use lower-case "hostname"'),
+  );
 });

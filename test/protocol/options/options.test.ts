@@ -34,7 +34,7 @@ function problemsOf(action: () => unknown): OptionsError['problems'] {
   throw new Error('no OptionsError was thrown');
 }
 
-/** For each option: valid texts with their values, invalid texts, and other flags that it needs. */
+/** Lists each option's valid inputs with their parsed values, its invalid inputs, and any flags it depends on. */
 const TABLE: Record<OptionKey, { good: [string, unknown][]; bad: string[]; with?: string[] }> = {
   masterUrls: {
     good: [
@@ -475,7 +475,7 @@ describe('every option', () => {
 });
 
 describe('sources', () => {
-  test('a flag wins over the environment, the environment over the file, the file over the default', () => {
+  test('the order of precedence is flags, environment, file, defaults', () => {
     const file = { cpus: 4, mem: 4096, port: 4 };
     const { options } = resolve(
       [...MASTER, '--cpus', '2'],
@@ -520,7 +520,7 @@ describe('sources', () => {
     expect(warnings.join('\n')).toContain('AUTO_RESEED=true is treated as "terminal"');
   });
 
-  test('the flags of 2015 are accepted, with one dash and with empty values', () => {
+  test('the 2015 flags are accepted, with one dash and with empty values', () => {
     const argv =
       '-alsologtostderr=true -address=10.1.1.1 -framework-name=e -failover-timeout-seconds=604800 -cluster-size=3 ' +
       '-master=m:5050 -v=2 -single-instance-per-slave=true -auto-reseed -reseed-timeout=240 ' +
@@ -560,7 +560,7 @@ describe('sources', () => {
     });
   });
 
-  test('two names of one option with different values in one source are a conflict', () => {
+  test('aliases of an option conflict if one source gives them different values', () => {
     const [problem] = problemsOf(() => resolve(MASTER, { CLUSTER_SIZE: '5', ETCD_MESOS_CLUSTER_SIZE: '3' }));
     expect(problem?.code).toBe('conflict');
     expect(problem?.message).toBe(
@@ -576,7 +576,7 @@ describe('sources', () => {
     ).toBe(240_000);
   });
 
-  test('variables of platforms have the lowest priority in the environment', () => {
+  test('variables set by the platform have the lowest priority in the environment', () => {
     expect(resolve(MASTER, { PORT0: '31000', ETCD_MESOS_PORT: '8080' }).options.port).toBe(8080);
     expect(resolve(MASTER, { PORT0: '31000', PORT_API: '31000' }).options.port).toBe(31_000);
   });
@@ -598,7 +598,7 @@ describe('sources', () => {
     expect(resolve(MASTER, { ETCD_MESOS_SOMETHING_ELSE: 'x' }).warnings.join()).toContain('is not an option');
   });
 
-  test('the ZooKeeper address may have its names of 2015, but no credentials', () => {
+  test('the ZooKeeper address can be set by its 2015 aliases, but must not contain credentials', () => {
     for (const [argv, environment, file] of [
       [['--zk-framework-persist=zk://a/b'], {}, undefined],
       [['-zk-framework-persist=zk://a/b'], {}, undefined],
@@ -650,7 +650,7 @@ describe('the role', () => {
     MARATHON_APP_ENFORCE_GROUP_ROLE: String(enforced),
   });
 
-  test('follows from the framework’s name, unless the group has one', () => {
+  test('is derived from the framework name unless the group has a role', () => {
     expect(roleOf(['--framework-name=/dev/etcd'])).toBe('dev__etcd-role');
     expect(roleOf([], inGroup('dev', false))).toBe('dev');
     expect(roleOf([], inGroup('dev', true))).toBe('dev');
@@ -666,12 +666,12 @@ describe('the role', () => {
     expect(problem?.message).toContain('the Marathon group enforces its own role, "dev"');
   });
 
-  test('from the file wins over the role of the group if that is not enforced', () => {
+  test('in the options file overrides a group role that is not enforced', () => {
     const { options } = resolve(MASTER, inGroup('dev', false), { 'service.role': 'etcd' });
     expect(options.role).toBe('etcd');
   });
 
-  test('is below the pre-reserved role', () => {
+  test('is nested under the pre-reserved role', () => {
     expect(roleOf(['--pre-reserved-role=slave_public'])).toBe('slave_public/etcd-role');
     expect(roleOf(['--pre-reserved-role=slave_public', '--role=slave_public/etcd'])).toBe(
       'slave_public/etcd',
@@ -685,7 +685,7 @@ describe('the role', () => {
 });
 
 describe('rules between options', () => {
-  test('with a second volume for the log, the database may use the disk', () => {
+  test('a separate WAL volume leaves more disk space for the database', () => {
     const args = [...MASTER, '--disk=6208MiB', '--quota-backend-bytes=2GiB'];
     expect(problemsOf(() => resolve(args))[0]?.where).toBe('--disk');
     expect(resolve([...args, '--wal-disk=512MiB']).options).toMatchObject({
@@ -729,7 +729,11 @@ describe('rules between options', () => {
     ['--artifact-sha256', [...MASTER, '--artifact-uri=http://x/a'], 'without --artifact-sha256'],
     ['--artifact-sha256', [...MASTER, `--artifact-sha256=${'a'.repeat(64)}`], 'without --artifact-uri'],
     ['--etcd-binary', [...MASTER, '--etcd-binary=etcd', '--artifact-file=a'], 'contains its own etcd'],
-    ['--artifact', [...MASTER, '--artifact=checkout', '--artifact-file=a'], '--artifact-file sets a tarball'],
+    [
+      '--artifact',
+      [...MASTER, '--artifact=checkout', '--artifact-file=a'],
+      '--artifact-file specifies a tarball',
+    ],
     [
       '--artifact-uri',
       [...MASTER, '--artifact-uri=http://a', '--artifact-file=a', `--artifact-sha256=${'a'.repeat(64)}`],
@@ -802,7 +806,7 @@ describe('rules between options', () => {
     },
   );
 
-  test('placement constraints may be text or lists, and have the names of older packages', () => {
+  test('placement constraints may be text or lists, and can be set by their legacy aliases', () => {
     const rack = [{ field: 'rack', operator: 'GROUP_BY', parameter: '3' }];
     const fromFile = (value: unknown, name: string) =>
       resolve(MASTER, {}, { node: { [name]: value } }).options.placement;
@@ -815,7 +819,7 @@ describe('rules between options', () => {
     );
   });
 
-  test('the variable of DC/OS may contain the JSON of a service account, which is never shown', () => {
+  test('the DC/OS variable may contain the JSON of a service account, which is never shown', () => {
     const json = '{"uid":"etcd","private_key":"very secret"}';
     const given = { DCOS_SERVICE_ACCOUNT_CREDENTIAL: json };
     expect(resolve(MASTER, given).options).toMatchObject({ serviceAccount: json, principal: null });
@@ -824,7 +828,7 @@ describe('rules between options', () => {
     const both = [...MASTER, '--secret-file', '/run/secret'];
     for (const [argv, environment, message] of [
       [MASTER, conflict, 'DCOS_SERVICE_ACCOUNT_CREDENTIAL is a secret but'],
-      [flag, {}, '--service-account-file is a secret; it must be the path'],
+      [flag, {}, '--service-account-file contains the secret itself; it must be the path'],
       [both, given, '--secret-file and --service-account-file are both set'],
     ] as const) {
       const text = JSON.stringify(problemsOf(() => resolve(argv, environment)));

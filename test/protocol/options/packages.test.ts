@@ -6,8 +6,8 @@ import {
 } from '../../../src/protocol/options/option-sources.ts';
 
 /*
- * All options of the DC/OS packages named etcd with their default values (from mesosphere/universe,
- * repo/packages/E/etcd), and the environment of the Marathon apps that they create.
+ * The fixtures are the default options of the DC/OS etcd packages (from mesosphere/universe, repo/packages/E/etcd) and
+ * the environment of the Marathon apps that these packages create.
  */
 
 const MASTER = { master: 'zk://master.mesos:2181/mesos' };
@@ -144,13 +144,13 @@ const EXPECTED_OF_2019 = {
   updateStrategy: 'serial',
 };
 
-describe('the options of the package of 2015', () => {
+describe('the options of the 2015 package', () => {
   it('are accepted as a file', () => {
     const { options, warnings } = fromFile(OPTIONS_OF_2015, { PORT0: '15294' });
     expect(options).toMatchObject(EXPECTED_OF_2015);
     expect(warnings).toEqual([
       'etcd.docker-image in options.json has no effect: it describes the scheduler’s own task, which Marathon runs',
-      'etcd.dns-suffix in options.json has no effect: the scheduler does not create names from it',
+      'etcd.dns-suffix in options.json has no effect: the scheduler does not build DNS names from a suffix',
       'etcd.cpus in options.json has no effect: it describes the scheduler’s own task, which Marathon runs',
       'etcd.mem in options.json has no effect: it describes the scheduler’s own task, which Marathon runs',
       expect.stringContaining('etcd.auto-reseed in options.json=true is treated as "terminal"'),
@@ -172,7 +172,7 @@ describe('the options of the package of 2015', () => {
   });
 });
 
-describe('the options of the package of 2019', () => {
+describe('the options of the 2019 package', () => {
   it('are accepted as a file', () => {
     const { options, warnings } = fromFile({ ...OPTIONS_OF_2019, ...MASTER });
     expect(options).toMatchObject(EXPECTED_OF_2019);
@@ -197,7 +197,7 @@ describe('the options of the package of 2019', () => {
   });
 
   it.each([
-    { etcd: { tls_enabled: true }, named: 'etcd.tls_enabled', why: 'members of etcd use http' },
+    { etcd: { tls_enabled: true }, named: 'etcd.tls_enabled', why: 'etcd members use plain HTTP' },
     {
       service: { virtual_network_enabled: true },
       named: 'service.virtual_network_enabled',

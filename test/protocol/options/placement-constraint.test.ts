@@ -67,7 +67,7 @@ describe('placement constraints are read in all formats', () => {
   });
 });
 
-describe('a wrong constraint is reported with its problem', () => {
+describe('an invalid constraint is rejected with a reason', () => {
   test.for([
     ['hostname', '"hostname": it has 1 parts; it must have a field, an operator'],
     [
@@ -76,16 +76,16 @@ describe('a wrong constraint is reported with its problem', () => {
     ],
     ['a:IS:1,rack:LIKE', '"rack:LIKE": LIKE needs a parameter'],
     ['rack:IS', 'IS needs a parameter'],
-    ['hostname:UNIQUE:1', 'UNIQUE has no parameter'],
+    ['hostname:UNIQUE:1', 'UNIQUE takes no parameter'],
     ['hostname:MAX_PER', 'MAX_PER needs a parameter'],
-    ['hostname:MAX_PER:0', 'must be a whole number from 1 to 1000'],
-    ['hostname:MAX_PER:two', 'must be a whole number from 1 to 1000'],
-    ['rack:GROUP_BY:-1', 'must be a whole number from 1 to 1000'],
+    ['hostname:MAX_PER:0', 'must be an integer from 1 to 1000'],
+    ['hostname:MAX_PER:two', 'must be an integer from 1 to 1000'],
+    ['rack:GROUP_BY:-1', 'must be an integer from 1 to 1000'],
     ['@rack:UNIQUE', '"@rack" is not a field; use hostname, @zone, @region or'],
     [':UNIQUE', 'its field is empty'],
-    ['rack:LIKE:r[1', '"r[1" is not a regular expression of RE2 (error parsing regexp: missing closing ]'],
+    ['rack:LIKE:r[1', '"r[1" is not a valid RE2 regular expression (error parsing regexp: missing closing ]'],
     ['rack:UNLIKE:(?=r)', 'look-around and back references are not supported'],
-    ['rack:LIKE:(a{1000}){1000}', 'is not a regular expression of RE2'],
+    ['rack:LIKE:(a{1000}){1000}', 'is not a valid RE2 regular expression'],
     [`rack:LIKE:${'a'.repeat(257)}`, 'more than 256 characters'],
     ['[["rack","IS"', 'it starts with [ but is not JSON'],
     ['[["rack","IS",["a"]]]', '["rack","IS",["a"]] is not a list of strings'],

@@ -20,11 +20,11 @@ test.for([
   ['0 0 30 2 *', 'it never matches any day'],
   ['* * * * * *', 'it must have 5 fields, not 6'],
   ['daily', 'it must have 5 fields, not 1'],
-] as const)('%s is rejected with its problem', ([text, problem]) => {
+] as const)('%s is rejected with a reason', ([text, problem]) => {
   expect(parseSchedule(text)).toEqual({ problem: expect.stringContaining(problem) });
 });
 
-test('cron’s names are accepted', () => {
+test('cron shorthands such as @daily are accepted', () => {
   const noon = at('2026-11-23T12:00:00Z');
   expect(scheduleOf('@daily')?.nextMs(noon)).toBe(at('2026-11-24T00:00:00Z'));
   expect(scheduleOf('@Hourly')?.nextMs(noon)).toBe(at('2026-11-23T13:00:00Z'));

@@ -7,7 +7,6 @@ import { record, seat } from '../../framework/fixtures.ts';
 
 const bytesOf = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 
-/** A record in schema 2. */
 function asSchema2(): Record<string, unknown> {
   const {
     sizeOption: _o,
@@ -26,7 +25,6 @@ function asSchema2(): Record<string, unknown> {
   return { ...rest, epoch, schemaVersion: 2, seats: [old] };
 }
 
-/** A record in schema 1. */
 function asSchema1(): Record<string, unknown> {
   const { uninstall: _u, ...rest } = asSchema2();
   const [newSeat] = rest['seats'] as Record<string, unknown>[];
@@ -81,7 +79,7 @@ describe('a stored record', () => {
     );
   });
 
-  it('with schema 2 gets no operations', () => {
+  it('with schema 2 is migrated with no operations in progress', () => {
     expect(parseRecord(bytesOf(asSchema2()))).toEqual(record({ seats: [seat()] }));
   });
 
@@ -119,7 +117,7 @@ describe('a stored record', () => {
     expect(parseRecord(serializeRecord(record(cancelled)))).toEqual(record(cancelled));
   });
 
-  it('stores the wait for members without a seat in the field of earlier releases', () => {
+  it('stores withoutSeatMs in the waitedMs field that earlier releases use', () => {
     const formed = { ...record().epoch, phase: 'formed' as const, clusterId: 'c1' };
     const waiting = record({ epoch: { ...formed, withoutSeatMs: 7 } });
     const bytes = serializeRecord(waiting);
