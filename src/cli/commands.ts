@@ -1,21 +1,21 @@
 import type { Command } from 'commander';
 
-/** A file that declares the options, the arguments and the action of one command. */
+/** A module that declares the options, arguments and action of one command. */
 export interface CommandModule {
   register(command: Command): void;
 }
 
-/** A command. Its file is loaded only if it is used, so that members start quickly. */
+/** A top-level command. Its module is loaded lazily so that member tasks start quickly. */
 export interface CommandEntry {
   readonly name: string;
   /** One line for `etcd-mesos --help`. */
   readonly summary: string;
-  /** Its stdout is a log, not a result: the command continues if a line cannot be written. */
+  /** Marks a long-running command that logs to stdout. It keeps running if a log line cannot be written. */
   readonly isService?: true;
   readonly load: () => Promise<CommandModule>;
 }
 
-/** In the order of `etcd-mesos --help`. */
+/** All commands, in the order in which `etcd-mesos --help` lists them. */
 export const COMMANDS: readonly CommandEntry[] = [
   {
     name: 'scheduler',
@@ -25,12 +25,12 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: 'status',
-    summary: 'Show the health of the cluster, its members, and what is in progress',
+    summary: 'Show cluster health, members and operations in progress',
     load: () => import('./status/status.ts'),
   },
   {
     name: 'endpoints',
-    summary: 'Print the addresses of the members for clients and peers',
+    summary: 'Print the client and peer URLs of the members',
     load: () => import('./status/endpoints.ts'),
   },
   {
@@ -40,7 +40,7 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: 'leader',
-    summary: 'Move the leadership to another member',
+    summary: 'Transfer leadership to another member',
     load: () => import('./operations/leader.ts'),
   },
   {
@@ -50,12 +50,12 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: 'update',
-    summary: 'Roll out changed options or another version of etcd, one member at a time',
+    summary: 'Roll out changed options or a different etcd version, one member at a time',
     load: () => import('./operations/update.ts'),
   },
   {
     name: 'plan',
-    summary: 'Show, pause, resume or repeat work that has several steps',
+    summary: 'Show, pause, resume or retry multi-step plans',
     load: () => import('./operations/plan.ts'),
   },
   {
@@ -65,17 +65,17 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: 'space',
-    summary: 'Show the sizes of the databases and the largest key prefixes',
+    summary: 'Show database sizes and the largest key prefixes',
     load: () => import('./status/space.ts'),
   },
   {
     name: 'defragment',
-    summary: 'Release free space in the databases, one member at a time',
+    summary: 'Reclaim free space in the databases, one member at a time',
     load: () => import('./operations/defragment.ts'),
   },
   {
     name: 'alarm',
-    summary: 'List or disarm the alarms of etcd',
+    summary: 'List or disarm etcd alarms',
     load: () => import('./operations/alarm.ts'),
   },
   {
@@ -90,7 +90,7 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: 'uninstall',
-    summary: 'Uninstall the cluster and destroy its data, or cancel this',
+    summary: 'Uninstall the cluster and destroy its data, or cancel an uninstall',
     load: () => import('./operations/uninstall.ts'),
   },
   {

@@ -16,7 +16,7 @@ export class OutputError extends CodedError<'output-lost'> {
 }
 
 /**
- * Prints the error that ended a command to stderr, with a hint. Only unexpected errors, which are bugs, have a stack.
+ * Prints a fatal error and its hint to stderr. A stack trace is printed only for unexpected errors (bugs).
  * @returns the exit code.
  */
 export async function reportFailure(error: unknown): Promise<number> {
@@ -31,18 +31,18 @@ export async function reportFailure(error: unknown): Promise<number> {
     await write(`${head} ${formatError(describeError(error), systemHint)}`);
   } else {
     const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    await write(`${head} this is a bug of etcd-mesos, please report it:\n${stack}\n`);
+    await write(`${head} this is a bug in etcd-mesos, please report it:\n${stack}\n`);
   }
   return exitCodeOf(error);
 }
 
-/** Indents all lines after the first. Others may have written parts of the message. */
+/** Indents all lines after the first, and replaces control characters because the message is untrusted. */
 function formatError(message: string, hint: string | undefined): string {
   const lines = [...message.split('\n'), ...(hint ?? '').split('\n')].filter((line) => line !== '');
   return lines.map((line, index) => `${index === 0 ? '' : '  '}${printable(line)}\n`).join('');
 }
 
-/** Resolves when the text is written, so that a pipe receives it before the process ends. */
+/** Resolves once the text is flushed, so that piped output is not lost when the process exits. */
 async function write(text: string): Promise<void> {
   await new Promise<void>((resolve) => {
     process.stderr.write(text, () => resolve());

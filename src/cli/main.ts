@@ -16,9 +16,9 @@ async function main(argv: readonly string[], entries: readonly CommandEntry[]): 
       'Show the version',
     )
     .helpOption('-h, --help', 'Show this help')
-    .helpCommand('help [command]', 'Show the help of a command')
+    .helpCommand('help [command]', 'Show help for a command')
     .exitOverride()
-    // Error messages repeat what the user typed.
+    // Replace control characters, because error messages echo user input.
     .configureOutput({
       writeErr: (text) => void process.stderr.write(text.split('\n').map(printable).join('\n')),
     });
@@ -32,17 +32,17 @@ async function main(argv: readonly string[], entries: readonly CommandEntry[]): 
   try {
     await program.parseAsync(withPlainSwitches(argv, program));
   } catch (error) {
-    // Commander has already printed the error, or the help, which it also reports as an error.
+    // Commander has already printed the message. It also throws after printing help, with exit code 0.
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
     else await fail(error);
   }
 }
 
-/** A command finishes its work even if its output cannot be written. Then it fails, unless it is a service. */
+/** Lets a command finish even if stdout is unwritable. It then exits with an error, unless `isService` is set. */
 function surviveLostOutput(isService: boolean): void {
   process.stderr.on('error', () => undefined);
   process.stdout.on('error', (cause: NodeJS.ErrnoException) => {
-    // A reader that closes the pipe early, such as `head`, has all that it needs.
+    // It is not an error if a reader such as `head` closes the pipe early.
     if (isService || cause.code === 'EPIPE') return;
     process.removeAllListeners('beforeExit').once('beforeExit', () => void failForLostOutput(cause));
   });
@@ -53,7 +53,7 @@ async function failForLostOutput(cause: unknown): Promise<never> {
   return await fail(new OutputError(cause));
 }
 
-/** Ends the process even if timers or connections are still open. */
+/** Reports the error and exits, even if timers or connections are still open. */
 async function fail(error: unknown): Promise<never> {
   const { reportFailure } = await import('./failure.ts');
   process.exit(await reportFailure(error));

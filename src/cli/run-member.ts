@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 
-/** `etcd-mesos run-member`: the command of a member's Mesos task. It reads its configuration from the environment. */
+/** Registers `etcd-mesos run-member`, which runs in each member's task and is configured by the environment. */
 export function register(command: Command): void {
   command.action(async () => {
     const { runMember } = await import('../runtime/run-member.ts');

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { optionHelp } from '../protocol/options/option-help.ts';
 
-/** `etcd-mesos scheduler`. It parses its options itself, as they can also come from the environment and a file. */
+/** The scheduler command parses its own options, because they can also come from the environment or a file. */
 export function register(command: Command): void {
   command
     .usage('--master <url> [options]')
@@ -10,7 +10,7 @@ export function register(command: Command): void {
     .argument('[options...]')
     .addHelpText(
       'after',
-      () => `\nOptions of the scheduler (details: docs/reference/options.md):\n${optionHelp()}\n`,
+      () => `\nScheduler options (details: docs/reference/options.md):\n${optionHelp()}\n`,
     )
     .action(async () => {
       const { runScheduler } = await import('../runtime/scheduler/scheduler-role.ts');

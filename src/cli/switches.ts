@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 
 /**
- * Accepts `--wait=true` and `--wait=false` for options without a value, like etcdctl and kubectl. Leaves options alone
- * that take a value in any command.
+ * Lets users write boolean flags as `--wait=true` or `--wait=false`, as etcdctl and kubectl do. A flag is left
+ * unchanged if any command defines it as taking a value.
  */
 export function withPlainSwitches(argv: readonly string[], program: Command): readonly string[] {
   const options = commandsIn(program).flatMap((command) => command.options);

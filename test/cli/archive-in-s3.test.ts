@@ -8,7 +8,7 @@ import { lacks } from '../needs.ts';
 import { type Certificates, makeCertificates } from '../runtime/certificates.ts';
 import { runCli } from './run-cli.ts';
 
-/** The server has an empty bucket, and a certificate that a CA of the test has signed. */
+/** The server has an empty bucket and a certificate signed by a test CA. */
 describe.skipIf(lacks('openssl'))('an archive in S3', () => {
   let certificates: Certificates;
   let another: Certificates;
@@ -44,19 +44,19 @@ describe.skipIf(lacks('openssl'))('an archive in S3', () => {
   describe('is trusted if its certificate is signed by a CA', () => {
     test.for([
       ['that the system trusts', 'SSL_CERT_FILE'],
-      ['in the file of NODE_EXTRA_CA_CERTS', 'NODE_EXTRA_CA_CERTS'],
-    ] as const)('%s, also if --s3-ca-file has another CA', async ([, variable]) => {
+      ['in the NODE_EXTRA_CA_CERTS file', 'NODE_EXTRA_CA_CERTS'],
+    ] as const)('%s, even if --s3-ca-file has another CA', async ([, variable]) => {
       const environment = { [variable]: certificates.caFile };
       expect(await list(environment)).toContain(REACHED);
       expect(await list(environment, '--s3-ca-file', another.caFile)).toContain(REACHED);
     });
-    test('in --s3-ca-file, and by no other', async () => {
+    test('in --s3-ca-file, but not if the CA is unknown', async () => {
       expect(await list({}, '--s3-ca-file', certificates.caFile)).toContain(REACHED);
       expect(await list({}, '--s3-ca-file', another.caFile)).toMatch(/certificate.*--s3-ca-file/s);
     });
   });
 
-  test('has the same rules as a scheduler behind a TLS proxy', async () => {
+  test('follows the same certificate rules as a scheduler behind a TLS proxy', async () => {
     const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const environment = { SSL_CERT_FILE: certificates.caFile };
     const { stderr } = await runCli(['status', '--scheduler', url], environment, null, 60_000);

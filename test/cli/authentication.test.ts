@@ -45,15 +45,15 @@ function scheduler(master: string, ...more: readonly string[]): readonly string[
 const credentials = (uid: string, loginUrl: string, pair = RSA): string =>
   JSON.stringify({ uid, private_key: pemOf(pair), scheme: 'RS256', login_endpoint: loginUrl });
 
-describe('the scheduler ends with 2 before it does anything if it has', () => {
+describe('the scheduler exits with code 2 at startup when given', () => {
   test.for([
     [
-      'a service account of another name',
+      'a service account that does not match the principal',
       credentials('etcd', 'http://127.0.0.1:1/'),
       'they must be the same',
     ],
-    ['no credentials', `{"private_key":${JSON.stringify(pemOf(RSA))}}`, 'missing or wrong: uid'],
-    ['half of a JSON', credentials('etcd', 'http://127.0.0.1:1/').slice(0, 400), 'not JSON'],
+    ['no credentials', `{"private_key":${JSON.stringify(pemOf(RSA))}}`, 'missing or invalid: uid'],
+    ['truncated JSON', credentials('etcd', 'http://127.0.0.1:1/').slice(0, 400), 'not JSON'],
   ] as const)('%s', async ([, json, message]) => {
     const environment = { DCOS_SERVICE_ACCOUNT_CREDENTIAL: json };
     const args = scheduler('127.0.0.1:1', '--principal', 'somebody-else');
@@ -63,7 +63,7 @@ describe('the scheduler ends with 2 before it does anything if it has', () => {
   });
 });
 
-describe.skipIf(lacks('openssl'))('if the master has a certificate of a private CA', () => {
+describe.skipIf(lacks('openssl'))('if the master has a certificate from a private CA', () => {
   let certificates: Certificates;
   beforeAll(async () => {
     certificates = await makeCertificates('IP:127.0.0.1');
@@ -82,19 +82,22 @@ describe.skipIf(lacks('openssl'))('if the master has a certificate of a private 
     ...['--log-level', 'debug'],
   ];
 
-  test('a scheduler without this CA ends with 3 and names the option', async () => {
+  test('a scheduler without this CA exits with code 3 and suggests --master-ca-file', async () => {
     master = await startSecureMaster(certificates, RSA.privateKey);
     const { code, stderr } = await runCli(scheduler(master.base));
-    expect([code, stderr]).toEqual([3, expect.stringContaining('set --master-ca-file to the CA')]);
+    expect([code, stderr]).toEqual([3, expect.stringContaining('set --master-ca-file to the issuing CA')]);
     expect(master.seen).toEqual([]);
   });
 
-  test('a scheduler with the wrong key ends with 6, and prints no secret', async () => {
+  test('a scheduler with the wrong key exits with code 6, and prints no secret', async () => {
     master = await startSecureMaster(certificates, RSA.privateKey);
     const file = path.join(directory, 'wrong.json');
     await writeFile(file, credentials('etcd', master.loginUrl, OTHER), { mode: 0o600 });
     const { code, stdout, stderr } = await runCli(scheduler(master.base, ...loggingInWith(file)));
-    expect([code, stderr]).toEqual([6, expect.stringContaining('refuses the login of etcd with status 401')]);
+    expect([code, stderr]).toEqual([
+      6,
+      expect.stringContaining('rejected the login of etcd with status 401'),
+    ]);
     expect(stdout + stderr).not.toContain(pemOf(OTHER).slice(60, 100));
   });
 

@@ -13,7 +13,7 @@ afterEach(async () => {
 
 type Answer = readonly [status: number, body: unknown];
 
-/** Starts a server that answers each request with the next answer of its path, and then repeats the last one. */
+/** Starts a mock scheduler that returns each path's responses in order and then repeats the last response. */
 async function schedulerOf(answers: Readonly<Record<string, readonly Answer[]>>) {
   const asked: string[] = [];
   const server = createServer((request, response) => {
@@ -83,7 +83,7 @@ describe('backup now', () => {
 });
 
 describe('backup status', () => {
-  test('ends with 1 if there are warnings', async () => {
+  test('exits with code 1 if there are warnings', async () => {
     const gap = { code: 'archive-gap', message: 'revisions 5 to 6 are not in it' };
     const views = [sampleView({ archive: sampleArchive() }), sampleView({ warnings: [gap] })];
     const { url } = await schedulerOf({

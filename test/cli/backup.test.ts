@@ -81,7 +81,7 @@ describe('backup', () => {
         stdout: expect.stringContaining(`full backup ${names[0]} of epoch 1`),
       });
       expect(shown.stdout).toMatch(
-        /1 full backup with .*; this keeps 2 full backups and every revision of the last 1h\nnothing was deleted; use --yes to delete\n$/,
+        /1 full backup \(.*\) to delete; keeping 2 full backups and every revision of the last 1h\nnothing was deleted; use --yes to delete\n$/,
       );
       const done = await runCli([...prune, '--key-file', keyFile, '--yes']);
       expect(done.stdout).toContain('2 objects deleted');
@@ -106,7 +106,7 @@ describe('backup', () => {
   test('verify reports that the newest revision cannot be restored', async () => {
     const { code, stdout, stderr } = await runCli(['backup', 'verify', '--archive', directory]);
     expect(stdout).toContain('epoch 1: 54 revisions');
-    expect(stdout).toContain('missing in the log: revisions 61 to 70 (compacted)');
+    expect(stdout).toContain('missing from the log: revisions 61 to 70 (compacted)');
     expect(stdout).toContain(`full backup ${full} and its log: revisions 11 to 60; no hash to compare`);
     expect(stdout).toContain('the newest revision: revision 75 of epoch 1 cannot be restored');
     expect(stdout).toContain('1 problem found');
@@ -115,7 +115,7 @@ describe('backup', () => {
     expect(code).toBe(1);
   });
 
-  test('verify --no-restore only reads, and finds a changed byte', async () => {
+  test('verify --no-restore detects a corrupted byte without restoring', async () => {
     const verify = ['backup', 'verify', '--no-restore', '--archive', directory];
     const sound = await runCli([...verify, '--json']);
     expect(JSON.parse(sound.stdout)).toMatchObject({
@@ -128,8 +128,8 @@ describe('backup', () => {
     const log = join(directory, 'epochs', '00000001', 'log', '000000000');
     const [segment = ''] = (await readdir(log)).slice(2);
     for (const [file, message] of [
-      [data, 'do not end with their hash'],
-      [join(log, segment), 'a frame’s hash is not that of its bytes'],
+      [data, 'has an invalid trailing hash'],
+      [join(log, segment), 'frame hash mismatch'],
     ] as const) {
       const bytes = await readFile(file);
       const altered = Buffer.from(bytes);
@@ -148,7 +148,7 @@ describe('backup', () => {
     const nowhere = await runCli([...verify, '--work-dir', join(directory, 'nowhere')]);
     expect([nowhere.code, nowhere.stderr]).toEqual([2, expect.stringContaining('cannot write to')]);
     const lacking = await runCli([...verify, '--no-restore', '--start', '--etcd', '/nowhere/etcd']);
-    // This is checked before the archive is read, which can take hours.
+    // This check runs first, because reading the archive can take hours.
     expect([lacking.code, lacking.stderr]).toEqual([
       7,
       expect.stringMatching(

@@ -23,7 +23,7 @@ describe('help', () => {
     expect([version.code, version.stdout]).toEqual([0, expect.stringContaining(`etcd-mesos ${VERSION}`)]);
   });
 
-  test('of the scheduler lists all options', async () => {
+  test('lists all scheduler options', async () => {
     const { code, stdout } = await runCli(['scheduler', '--help']);
     expect(code).toBe(0);
     for (const spec of OPTION_KEYS.map(optionSpec)) expect(stdout).toContain(`--${spec.name} <`);
@@ -37,13 +37,13 @@ describe('help', () => {
     ['debug', 'offers'],
     ['local'],
     ['local', 'up'],
-  ])('of %s', async (words) => {
+  ])('is available for %s', async (words) => {
     const { code, stdout } = await runCli([...words, '--help']);
     expect([code, stdout]).toEqual([0, expect.stringContaining(`Usage: etcd-mesos ${words.join(' ')}`)]);
   });
 });
 
-describe('a wrong command line ends with 2 and one message', () => {
+describe('an invalid command line exits with code 2 and one message', () => {
   test.for([
     [['stauts'], "unknown command 'stauts'"],
     [['status', '--jsno'], "unknown option '--jsno'"],
@@ -52,18 +52,18 @@ describe('a wrong command line ends with 2 and one message', () => {
     [['scale', 'five'], 'It must be 1, 3, 5 or 7'],
     [['scale', '\u001b[31m'], "'\ufffd[31m'"],
     [['pod', 'restart', 'etcd-0', '--token-file', '/nowhere'], 'the token file /nowhere cannot be used'],
-    [['backup', 'now', '--reason', ''], 'It must have 1 to 200 characters, not 0'],
+    [['backup', 'now', '--reason', ''], 'It must be 1 to 200 characters long, not 0'],
     [['backup', 'list', '--archive', ''], 'It must not be empty'],
     [['backup', 'list', '--archive', 's3:/bucket'], 's3://bucket/prefix'],
     [['backup', 'list', '--archive', 'ftp://somewhere'], 's3://bucket/prefix'],
     [['backup', 'list', '--archive=s3://bucket', '--s3-region', 'eu west'], 'the name of a region'],
     [
       ['backup', 'prune', '--archive=/tmp', '--keep', '30'],
-      'A number without a unit means seconds: for days write 30d',
+      'A number without a unit means seconds. For days, add a unit, such as 30d',
     ],
     [['restore', '--archive=/tmp', '--data-dir=~/data'], 'the shell did not replace ~'],
     [['local', 'up', '--size', '4'], 'It must be 1, 3, 5 or 7'],
-    [['local', 'up', '--agents', 'many'], 'It must be a whole number'],
+    [['local', 'up', '--agents', 'many'], 'It must be an integer'],
     [['local', 'up', '--json'], '--json needs --check'],
     [['scheduler'], '--master is missing'],
     [['scheduler', '--master', 'm', '--cluster-sise', '3'], 'Did you mean --cluster-size?'],
@@ -71,7 +71,7 @@ describe('a wrong command line ends with 2 and one message', () => {
       ['scheduler', '--master', 'm', '--cluster-size', '4'],
       '--cluster-size is "4"; it must be one of 1, 3, 5, 7',
     ],
-    [['scheduler', '--master', 'zk://a:2181'], 'or their ZooKeeper address'],
+    [['scheduler', '--master', 'zk://a:2181'], 'or the masters’ ZooKeeper address'],
     [['scheduler', '--master', 'zk://u:p@a:2181/mesos'], '--zk-auth-file'],
     [
       ['scheduler', '--master', 'm', '--zk-framework-persist', 'zk://a:99999/b'],
@@ -90,7 +90,7 @@ describe('a wrong command line ends with 2 and one message', () => {
     expect(stderr).not.toMatch(/\n\s+at /);
   });
 
-  test('reports all wrong options from all sources together', async () => {
+  test('reports all invalid options from all sources together', async () => {
     const { code, stderr } = await runCli(['scheduler', '--cpus', 'none'], {
       CLUSTER_SIZE: '2',
       MESOS_MASTER: 'zk:///mesos',
@@ -123,7 +123,7 @@ describe('a command that sends a request to the scheduler', () => {
     answer = { status: 200, body: JSON.stringify(view) };
   };
 
-  test('status ends with 0 only if the cluster is healthy', async () => {
+  test('status exits with code 0 only if the cluster is healthy', async () => {
     answerWith(sampleView());
     const healthy = await runCli(['status', '--scheduler', url]);
     expect([healthy.code, healthy.stderr]).toEqual([0, '']);
@@ -133,7 +133,7 @@ describe('a command that sends a request to the scheduler', () => {
     expect([degraded.code, degraded.stdout]).toEqual([1, expect.stringContaining('degraded')]);
   });
 
-  test('options without a value also accept true and false, like those of etcdctl', async () => {
+  test('boolean flags accept =true and =false, as in etcdctl', async () => {
     answerWith(sampleView());
     const json = await runCli(['status', '--json=true', '--scheduler', url]);
     expect(JSON.parse(json.stdout)).toMatchObject({ size: 3 });
@@ -161,25 +161,25 @@ describe('a command that sends a request to the scheduler', () => {
   });
 
   test.for([
-    ['another server', { status: 200, body: '<html>' }, 'does not answer like a scheduler'],
-    ['the error of another server', { status: 502, body: 'bad gateway' }, 'answers with status 502'],
+    ['another server', { status: 200, body: '<html>' }, 'did not return a valid scheduler response'],
+    ['the error of another server', { status: 502, body: 'bad gateway' }, 'responded with status 502'],
   ] as const)('%s is reported as such', async ([, given, message]) => {
     answer = given;
     const { code, stderr } = await runCli(['status', '--scheduler', url]);
     expect([code, stderr]).toEqual([1, expect.stringContaining(message)]);
   });
 
-  test('reports that no scheduler answers', async () => {
+  test('reports an unreachable scheduler', async () => {
     const { code, stderr } = await runCli(['status', '--scheduler', 'http://127.0.0.1:1']);
     expect([code, stderr]).toEqual([
       1,
-      expect.stringContaining('no scheduler answers at http://127.0.0.1:1'),
+      expect.stringContaining('cannot reach a scheduler at http://127.0.0.1:1'),
     ]);
     expect(stderr).toContain('--scheduler');
   });
 });
 
-describe('the scheduler ends before it does anything,', () => {
+describe('during startup, the scheduler', () => {
   let directory = '';
   beforeAll(async () => {
     directory = await mkdtemp(path.join(tmpdir(), 'etcd-mesos-cli-'));
@@ -199,7 +199,7 @@ describe('the scheduler ends before it does anything,', () => {
     return file;
   }
 
-  test('with 7 if etcd is missing or not supported', async () => {
+  test('exits with code 7 if etcd is missing or not supported', async () => {
     const missing = await runCli([...base(), '--etcd-binary', '/nowhere/etcd']);
     expect([missing.code, missing.stderr]).toEqual([
       7,
@@ -219,7 +219,7 @@ describe('the scheduler ends before it does anything,', () => {
     expect(other.code).toBe(7);
   }, 60_000);
 
-  test('with 4 if its port is in use', async () => {
+  test('exits with code 4 if its port is in use', async () => {
     const etcd = await program('etcd', 'etcd Version: 3.5.21');
     const server = createServer();
     server.listen(0, '127.0.0.1');
@@ -237,7 +237,7 @@ describe('the scheduler ends before it does anything,', () => {
     }
   });
 
-  test('with 5 if its state is damaged, and does not change it', async () => {
+  test('exits with code 5 if its state is damaged, and does not change it', async () => {
     const etcd = await program('etcd', 'etcd Version: 3.5.21');
     const broken = path.join(directory, 'broken');
     await mkdir(broken);
@@ -249,7 +249,7 @@ describe('the scheduler ends before it does anything,', () => {
     expect((await runCli([...args, etcd])).code).toBe(5);
   });
 
-  test('with 5 if the order key is not a key', async () => {
+  test('exits with code 5 if the order key is not a key', async () => {
     const etcd = await program('etcd', 'etcd Version: 3.5.21');
     const key = path.join(directory, 'key.pem');
     await writeFile(key, 'not a key');
@@ -257,7 +257,7 @@ describe('the scheduler ends before it does anything,', () => {
     expect([code, stderr]).toEqual([5, expect.stringContaining('is not a private key')]);
   });
 
-  test('with 3 if no master answers', async () => {
+  test('exits with code 3 if no master responds', async () => {
     const etcd = await program('etcd', 'etcd Version: 3.5.21');
     const more = ['--artifact', 'checkout', '--etcd-binary', etcd, '--port', '0', '--master-timeout', '2s'];
     const { code, stderr } = await runCli([...base(), ...more]);
@@ -265,7 +265,7 @@ describe('the scheduler ends before it does anything,', () => {
     expect(stderr).toContain('no Mesos master has');
   });
 
-  test('with 3 if no ZooKeeper server answers', async () => {
+  test('exits with code 3 if no ZooKeeper server responds', async () => {
     const etcd = await program('etcd', 'etcd Version: 3.5.21');
     const more = ['--artifact', 'checkout', '--etcd-binary', etcd, '--port', '0', '--master-timeout', '1s'];
     const { code, stderr } = await runCli([
@@ -273,10 +273,12 @@ describe('the scheduler ends before it does anything,', () => {
       ...['--zk-framework-persist', 'zk://127.0.0.1:1/etcd'],
     ]);
     expect(code).toBe(3);
-    expect(stderr).toMatch(/no ZooKeeper of 127\.0\.0\.1:1 within 1 s.*\n.*--zk-framework-persist/);
+    expect(stderr).toMatch(
+      /could not reach ZooKeeper at 127\.0\.0\.1:1 within 1 s.*\n.*--zk-framework-persist/,
+    );
   });
 
-  test('with 3 if another server answers instead of a master', async () => {
+  test('exits with code 3 if the server is not a Mesos master', async () => {
     const etcd = await program('etcd', 'etcd Version: 3.5.21');
     const garbage = createServer((_request, response) => response.end('<html>hello</html>'));
     garbage.listen(0, '127.0.0.1');
@@ -294,7 +296,7 @@ describe('the scheduler ends before it does anything,', () => {
     }
   });
 
-  test('with 6 if the master rejects its secret, which it does not print', async () => {
+  test('exits with code 6 if the master rejects its secret, which it does not print', async () => {
     const secret = path.join(directory, 'secret');
     await writeFile(secret, 'hunter2\n');
     const seen: (string | undefined)[] = [];
@@ -320,13 +322,13 @@ describe('the scheduler ends before it does anything,', () => {
     }
   });
 
-  test('with 9 if its tarball is missing', async () => {
+  test('exits with code 9 if its tarball is missing', async () => {
     const tarball = path.join(directory, 'nothing.tar.gz');
     const { code, stderr } = await runCli([...base(), '--port', '0', '--artifact-file', tarball]);
     expect([code, stderr]).toEqual([9, expect.stringContaining(tarball)]);
   });
 
-  test('with 0 after SIGTERM, also while it looks for a master', async () => {
+  test('exits with code 0 after SIGTERM, even while it is looking for a master', async () => {
     const etcd = await program('etcd', 'etcd Version: 3.5.21');
     const args = [...base(), '--artifact', 'checkout', '--etcd-binary', etcd, '--port', '0'];
     const { code, stdout } = await runCli(args, {}, { line: '"api listens"', signal: 'SIGTERM' });

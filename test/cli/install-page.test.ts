@@ -8,15 +8,15 @@ import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
 import { skipWithout } from '../needs.ts';
 import { codeBlocks, marathonApp } from './install-page.ts';
 
-/** The examples of docs/install.md work unchanged. scripts/test-installed runs its commands. */
-describe('the examples in docs/install.md for', () => {
+/** Checks that the examples in docs/install.md are valid. scripts/test-installed runs the shell commands. */
+describe('docs/install.md', () => {
   let directory = '';
   beforeEach(async () => {
     directory = await mkdtemp(path.join(tmpdir(), 'etcd-mesos-unit-'));
   });
   afterEach(() => rm(directory, { recursive: true, force: true }));
 
-  test('systemd have valid options', () => {
+  test('the systemd example has valid options', () => {
     const [file] = codeBlocks('With systemd', 'json');
     const { options, warnings } = resolveOptions({
       argv: [],
@@ -31,7 +31,7 @@ describe('the examples in docs/install.md for', () => {
     expect(warnings).toEqual([]);
   });
 
-  test('systemd have a valid unit', async (context) => {
+  test('the systemd example has a valid unit', async (context) => {
     skipWithout(context, 'systemd-analyze');
     const unit = path.join(directory, 'etcd-mesos.service');
     const text = codeBlocks('With systemd', 'ini')[0] ?? '';
@@ -41,7 +41,7 @@ describe('the examples in docs/install.md for', () => {
     expect(stderr).toBe('');
   });
 
-  test('Marathon have a valid environment', () => {
+  test('the Marathon example has a valid environment', () => {
     const { env } = marathonApp();
     const { options, warnings } = resolveOptions({ argv: [], environment: env, file: null });
     expect(options).toMatchObject({ frameworkName: 'etcd', stateDir: 'state' });

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 
 const ENTRY = path.resolve(import.meta.dirname, '../../src/cli/main.ts');
 
-/** Runs `etcd-mesos --help` in a shell; `rest` says where its output goes. */
+/** Runs `etcd-mesos --help` in a shell. `rest` is the pipe or redirection to append. */
 async function help(rest: string): Promise<{ readonly code: number; readonly stderr: string }> {
   const script = `{ "$0" "$1" --help; echo "code $?" >&2; } ${rest}`;
   const { stderr } = await promisify(execFile)('sh', ['-c', script, process.execPath, ENTRY]);

@@ -5,7 +5,7 @@ import { COMMANDS } from '../../src/cli/commands.ts';
 import { OPTION_KEYS, optionSpec } from '../../src/protocol/options/options.ts';
 import { parse, readProject } from '../tidy/project-files.ts';
 
-/** Options of etcd, etcdctl, the Kubernetes API server and the Mesos agent in our messages. */
+/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver or the Mesos agent. */
 const OTHER_OPTIONS = [
   '--bump-revision',
   '--endpoints',
@@ -15,7 +15,7 @@ const OTHER_OPTIONS = [
   '--mark-compacted',
 ];
 
-test('every option in a message exists', async () => {
+test('every option mentioned in a message exists', async () => {
   const known = new Set([
     ...OTHER_OPTIONS,
     '--config',
@@ -46,7 +46,7 @@ function optionsOf(command: Command): readonly string[] {
   return [...own, ...command.commands.flatMap(optionsOf)];
 }
 
-/** Texts with a space. Arguments for other programs have none. */
+/** Returns the string literals that contain a space, which excludes arguments passed to other programs. */
 function sentencesOf(node: ts.Node): readonly string[] {
   const isText =
     ts.isStringLiteralLike(node) || ts.isTemplateHead(node) || ts.isTemplateMiddleOrTemplateTail(node);

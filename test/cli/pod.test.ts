@@ -15,7 +15,7 @@ interface Answer {
   readonly body: unknown;
 }
 
-/** Starts a server that answers `/v1/view` with one view after the other, and all other paths with `answers`. */
+/** Starts a mock scheduler that serves the views in order at `/v1/view`, and `answers` at all other paths. */
 async function schedulerOf(
   views: readonly PublishedView[],
   answers: Readonly<Record<string, Answer>> = {},
@@ -76,7 +76,7 @@ describe('pod restart', () => {
           disruption: DISRUPTION,
           story: [lineOf(5, 'etcd-1', 'its task is being stopped'), lineOf(6, 'etcd-2', 'of another')],
         }),
-        // Its etcd has started, but has found no leader yet.
+        // etcd has restarted but has not found a leader yet.
         sampleView({ members: membersWith({ task: 'etcd-1__new', healthy: false }) }),
         sampleView({ members: membersWith({ task: 'etcd-1__new' }) }),
       ],
@@ -93,13 +93,13 @@ describe('pod restart', () => {
     expect([code, asked]).toEqual([0, [`POST ${RESTART}`]]);
   });
 
-  test('ends with 1 if the scheduler has given up', async () => {
+  test('exits with code 1 if the scheduler has given up', async () => {
     const { url } = await schedulerOf([sampleView()], { [RESTART]: TAKEN });
     const { code, stderr } = await runCli(['pod', 'restart', 'etcd-1', '--scheduler', url]);
     expect([code, stderr]).toEqual([1, expect.stringContaining('etcd-1 was not restarted')]);
   });
 
-  test('ends with 1 and prints the reason if it is rejected', async () => {
+  test('exits with code 1 and prints the reason if the request is rejected', async () => {
     const refusal = {
       error: 'etcd-1 is not touched: no quorum',
       hint: 'With --force it is done all the same.',
@@ -191,7 +191,7 @@ test('pod status prints a tree', async () => {
   expect(JSON.parse(await shown('status', '--json'))).toMatchObject({ service: 'etcd' });
 });
 
-test('scale --wait ends even if a member is paused, and names it', async () => {
+test('scale --wait finishes even if a member is paused, and lists that member', async () => {
   const paused = { by: 'alice', atMs: 1 };
   const view = sampleView({
     members: membersWith({ paused, healthy: false }),

@@ -14,7 +14,7 @@ import { runCli } from './run-cli.ts';
 
 const MAIN = path.resolve(import.meta.dirname, '../../src/cli/main.ts');
 const IS_ROOT = process.geteuid?.() === 0;
-/** The ID of a user other than root. It needs no name. */
+/** An arbitrary non-root UID. The user does not need to exist. */
 const ETCD_USER = 4711;
 const ENDS_MS_MAX = 60_000;
 const CAN_MOUNT = canMount();
@@ -28,7 +28,7 @@ function canMount(): boolean {
   }
 }
 
-/** Makes a data directory like etcdutl, with a single file. */
+/** A fake etcdutl that creates a data directory with a single file. */
 const ETCDUTL = `#!/bin/sh
 if [ "$1" = version ]; then echo 'etcdutl version: VERSION'; exit 0; fi
 for word in "$@"; do case "$word" in --data-dir=*) target="\${word#--data-dir=}";; esac; done
@@ -55,7 +55,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
       const from = { ...client, status };
       await takeFull({ ...place, generation: 1, client: from, clock: then, reason: 'test' }, never);
     }
-    // Other users read it too.
+    // Some tests read the archive as another user.
     await promisify(execFile)('chmod', ['-R', 'a+rX', archive]);
     for (const [name, version, wait] of [
       ['etcdutl', '3.5.30', ''],
@@ -82,7 +82,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
   const namesIn = async (name: string): Promise<string[]> =>
     (await readdir(path.join(directory, name))).toSorted();
 
-  /** Starts a restore and waits until etcdutl has written its data. Returns what kills it. */
+  /** Starts a restore and waits until etcdutl has written its data. Returns a function that kills the restore. */
   const startSlow = async (target: string): Promise<() => Promise<void>> => {
     const ready = path.join(shared, 'slow.ready');
     await rm(ready, { force: true });
@@ -94,7 +94,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     };
   };
 
-  /** Runs a shell script in a mount namespace of its own, so that its mounts go away with it. */
+  /** Runs a shell script in its own mount namespace, so that the mounts disappear when the script exits. */
   const runWithMount = async (script: string): Promise<{ code: unknown; output: string }> =>
     await new Promise((resolve) => {
       const environment = { ...process.env, NODE: process.execPath, MAIN };
@@ -124,7 +124,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
       `mount -t tmpfs -o size=20m none volume && ls -A volume &&
       "$NODE" "$MAIN" ${command}; code=$?; ls -A volume; exit $code`,
     );
-    expect(output).toMatch(/volume has 20 MiB free, and the restore may need 6\d MiB\n.*--work-dir/);
+    expect(output).toMatch(/volume has 20 MiB free, but the restore may need 6\d MiB\n.*--work-dir/);
     expect(output).not.toContain('reading the full backup');
     expect(code).toBe(1);
   });
@@ -200,10 +200,10 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     ]);
   });
 
-  test('completely or not at all: after a kill etcd finds no data, and the next restore succeeds', async () => {
+  test('atomically: a killed restore leaves no data for etcd, and the next restore succeeds', async () => {
     const target = path.join(directory, 'data');
     const end = await startSlow(target);
-    // While it runs, another restore does not remove its temporary files.
+    // A second restore must not remove the temporary files of the running restore.
     const second = await restore(target);
     expect([second.code, second.stderr]).toEqual([
       2,
@@ -216,7 +216,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     expect(await namesIn('.')).toEqual(['data']);
   });
 
-  test.runIf(IS_ROOT)('with the right owner also after a kill', async () => {
+  test.runIf(IS_ROOT)('with the correct owner even after an earlier restore was killed', async () => {
     await chown(directory, ETCD_USER, ETCD_USER);
     const target = path.join(directory, 'data');
     const end = await startSlow(target);
@@ -260,7 +260,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     expect([older.code, older.stderr]).toEqual([
       7,
       expect.stringMatching(
-        /is of 3\.3\.27, the backup of etcd 3\.4\.23\n {2}Name an etcdutl of 3\.4 or newer/,
+        /is version 3\.3\.27, but the backup is from etcd 3\.4\.23\n {2}Specify etcdutl 3\.4 or newer/,
       ),
     ]);
   });

@@ -21,7 +21,7 @@ import { runCli } from './run-cli.ts';
 
 const TIME_MS = Date.UTC(2026, 2, 1, 9, 30);
 
-/** A shell script that makes a data directory from a snapshot like etcdutl. */
+/** A fake etcdutl that creates a data directory from a snapshot. */
 const ETCDUTL = `#!/bin/sh
 if [ "$1" = version ]; then echo 'etcdutl version: VERSION'; exit 0; fi
 for word in "$@"; do case "$word" in --data-dir=*) target="\${word#--data-dir=}";; esac; done
@@ -30,7 +30,7 @@ mkdir -p "$target/member/snap"
 cat "$3" > "$target/member/snap/db"
 `;
 
-/** Sends its parent the signal of Ctrl-C, ignores signals itself, and continues to write. */
+/** A script that sends SIGINT to its parent, ignores signals itself, and keeps writing. */
 const STUBBORN = `#!/bin/sh
 if [ "$1" = version ]; then echo 'etcdutl version: 3.6.0'; exit 0; fi
 for word in "$@"; do case "$word" in --data-dir=*) target="\${word#--data-dir=}";; esac; done
@@ -70,7 +70,7 @@ describe('restore', () => {
 
   const restore = async (...args: string[]) => await runCli(['restore', '--archive', archive, ...args]);
   const fileOf = (name: string): string => join(directory, name);
-  /** Temporary files that are still there. */
+  /** Lists leftover temporary files. */
   const temporaryFiles = async (): Promise<string[]> =>
     (await readdir(directory)).filter((name) => name.startsWith('.'));
 
@@ -114,7 +114,7 @@ describe('restore', () => {
     });
   });
 
-  test('makes a data directory with etcdutl', async () => {
+  test('creates a data directory with etcdutl', async () => {
     const data = fileOf('data');
     await mkdir(data);
     const program = fileOf('etcdutl-3.5.30');
@@ -137,14 +137,18 @@ describe('restore', () => {
 
   test.for([
     [['--data-dir', 'x', '--etcdutl', 'failing'], 7, 'snapshot restore failed: Error: no way'],
-    [['--data-dir', 'x', '--etcdutl', 'etcdutl-3.4.40'], 7, 'is of 3.4.40, the backup of etcd 3.5.30'],
+    [
+      ['--data-dir', 'x', '--etcdutl', 'etcdutl-3.4.40'],
+      7,
+      'is version 3.4.40, but the backup is from etcd 3.5.30',
+    ],
     [['--data-dir', 'x', '--etcdutl', 'none'], 7, 'there is no program'],
     [['--snapshot-file', 'no/where/x'], 2, 'there is no directory'],
-    [['--snapshot-file', 'x', '--to', '2026-03-01T09:30:20'], 2, 'in which time zone'],
-    [['--snapshot-file', 'x', '--to', 'yesterday'], 2, 'is nothing to restore to'],
-    [['--snapshot-file', 'x', '--to', '2500-01-01T00:00Z'], 2, 'is still to come'],
-    [['--snapshot-file', 'x', '--epoch', '2'], 2, 'has no epoch 2\n  It has: 1.'],
-    [['--snapshot-file', 'x', '--raise-by', '-5'], 2, 'It must be a whole number from 1'],
+    [['--snapshot-file', 'x', '--to', '2026-03-01T09:30:20'], 2, 'has no time zone'],
+    [['--snapshot-file', 'x', '--to', 'yesterday'], 2, 'is not a valid restore target'],
+    [['--snapshot-file', 'x', '--to', '2500-01-01T00:00Z'], 2, 'is in the future'],
+    [['--snapshot-file', 'x', '--epoch', '2'], 2, 'has no epoch 2\n  Available epochs: 1.'],
+    [['--snapshot-file', 'x', '--raise-by', '-5'], 2, 'It must be an integer from 1'],
     [['--snapshot-file', 'x', '--data-dir', 'y'], 2, 'cannot be used with'],
     [['--to', 'head'], 2, '--snapshot-file or --data-dir is required'],
     [['--data-dir', 'x', '--name', ''], 2, 'It must not be empty'],
@@ -158,7 +162,7 @@ describe('restore', () => {
     [
       ['--snapshot-file', 'x', '--to', '41'],
       1,
-      'the archive ends at revision 40\n  Revisions that can be: 11 (2026-03-01T09:30:00.000Z) to 40 (2026-03-01T09:30:40.000Z).',
+      'the archive ends at revision 40\n  Restorable revisions: 11 (2026-03-01T09:30:00.000Z) to 40 (2026-03-01T09:30:40.000Z).',
     ],
   ] as const)('%s is rejected, and leaves no files', async ([args, exitCode, message]) => {
     const paths = args.map((arg, index) =>
@@ -190,7 +194,7 @@ describe('restore', () => {
     expect(await temporaryFiles()).toEqual([]);
   });
 
-  const INTERRUPTED = 'the command was interrupted, and has removed its files\n';
+  const INTERRUPTED = 'the command was interrupted, and its temporary files were removed\n';
 
   test('stops etcdutl and removes its files after Ctrl-C', async () => {
     await writeFile(fileOf('stubborn'), STUBBORN, { mode: 0o755 });
@@ -205,7 +209,7 @@ describe('restore', () => {
     expect(existsSync(`/proc/${pid}`)).toBe(false);
   });
 
-  test('ends after Ctrl-C while the archive does not answer', async () => {
+  test('exits on Ctrl-C while the archive is unresponsive', async () => {
     const asked = Promise.withResolvers<void>();
     const silent = createServer(() => asked.resolve());
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));

@@ -14,11 +14,11 @@ const ENTRY = path.resolve(import.meta.dirname, '../../src/cli/main.ts');
 const COMPILE_CACHE = process.env['NODE_COMPILE_CACHE'];
 
 /** Time limit for a command. */
-const ENDS_MS_MAX = 15_000;
+const COMMAND_TIMEOUT_MS = 15_000;
 
 /**
- * Runs the command line as a child process. Its environment only inherits PATH and HOME.
- * @param once sends a signal as soon as a text is in its output, or a promise has resolved
+ * Runs the CLI as a child process that inherits only PATH and HOME.
+ * @param once a signal to send as soon as the given text appears in the output or the given promise resolves
  */
 export async function runCli(
   args: readonly string[],
@@ -29,7 +29,7 @@ export async function runCli(
         | { readonly when: Promise<unknown> }
       ))
     | null = null,
-  endsMsMax = ENDS_MS_MAX,
+  endsMsMax = COMMAND_TIMEOUT_MS,
 ): Promise<CliResult> {
   const child = spawn(process.execPath, [ENTRY, ...args], {
     env: {

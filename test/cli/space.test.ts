@@ -13,7 +13,7 @@ const member = (slot: string, changes: Partial<SpaceAnswer['members'][number]> =
   ...changes,
 });
 
-test('prints members and prefixes as tables, without control characters of keys', () => {
+test('prints members and prefixes as tables, and replaces control characters in keys', () => {
   const alarms = [{ memberId: 'f1', alarm: 'NOSPACE' }];
   const text = renderSpace({
     members: [member('etcd-0', { leader: true, alarms }), member('etcd-1', { busy: 'defragmenting' })],
@@ -31,10 +31,10 @@ test('prints members and prefixes as tables, without control characters of keys'
   });
   expect(text.split('\n')).toEqual([
     'MEMBER           FILE       IN USE    FREE  QUOTA    USED  ALARMS',
-    'etcd-0 (leader)  100.0 MiB  25.0 MiB  75 %  2.0 GiB  1 %   NOSPACE of f1',
+    'etcd-0 (leader)  100.0 MiB  25.0 MiB  75 %  2.0 GiB  1 %   NOSPACE on f1',
     'etcd-1           100.0 MiB  25.0 MiB  75 %  2.0 GiB  1 %   defragmenting',
     '',
-    '3 keys with 4.0 KiB, read from etcd-1; stopped after a time limit at key z�[2J',
+    '3 keys totalling 4.0 KiB, read from etcd-1; the scan timed out at key z�[2J',
     'SIZE     SHARE  KEYS  PREFIX',
     '3.0 KiB  75 %   2     /registry/',
     '',

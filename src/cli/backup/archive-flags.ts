@@ -16,14 +16,18 @@ export function addArchiveOptions(command: Command): Command {
         .argParser(parserOf(placeKind))
         .makeOptionMandatory(),
     )
-    .option('--s3-endpoint <url>', 'S3 server, such as https://s3.example.com:9000; default: Amazon’s')
+    .option('--s3-endpoint <url>', 'S3 server, such as https://s3.example.com:9000; default: Amazon S3')
     .option(
       '--s3-region <region>',
       'Region of the bucket; default: AWS_REGION or the AWS profile',
       parserOf(ARCHIVE_OPTIONS.archiveS3Region.kind),
     )
     .option('--s3-path-style', 'Put the bucket name in the path instead of the host name')
-    .option('--s3-ca-file <file>', 'PEM file with CA certificates to trust, besides the system’s', parsePath)
+    .option(
+      '--s3-ca-file <file>',
+      'PEM file with CA certificates to trust in addition to the system CAs',
+      parsePath,
+    )
     .option('--key-file <file>', 'File with the key of an encrypted archive', parsePath)
     .option('--json', 'Print the result as JSON');
 }

@@ -9,7 +9,7 @@ import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-f
 import { addOperationOptions, type OperationFlags } from '../operations/operation.ts';
 import { archiveLine, archiveLines } from '../status/archive-lines.ts';
 
-/** `etcd-mesos backup now` and `backup status`, which ask the scheduler. */
+/** Registers `backup now` and `backup status`, the two backup commands that need a running scheduler. */
 export function registerSchedulerCommands(command: Command): void {
   const now = command
     .command('now')
@@ -19,8 +19,8 @@ export function registerSchedulerCommands(command: Command): void {
     .addHelpText('after', '\nExit code: 0 if the backup was taken and verified, 1 if not.')
     .action(takeNow);
   addQueryOptions(command.command('status'))
-    .description('Show how up to date the archive is, and its problems')
-    .addHelpText('after', '\nExit code: 0 if there are no warnings, 1 if there are, or there is no archive.')
+    .description('Show the archive’s state, lag and warnings')
+    .addHelpText('after', '\nExit code: 1 if there are warnings or no archive is configured, otherwise 0.')
     .action(showStatus);
 }
 
@@ -46,7 +46,7 @@ async function takeNow(flags: OperationFlags & { readonly reason?: string }): Pr
 
 function parseReason(text: string): string {
   if (text !== '' && text.length <= 200) return text;
-  throw new InvalidArgumentError(`It must have 1 to 200 characters, not ${text.length}.`);
+  throw new InvalidArgumentError(`It must be 1 to 200 characters long, not ${text.length}.`);
 }
 
 const parseAnswer = (text: string): BackupAnswer => backupAnswerSchema.parse(JSON.parse(text));

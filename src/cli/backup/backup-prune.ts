@@ -7,7 +7,7 @@ import { type ArchiveFlags, addArchiveOptions } from './archive-flags.ts';
 
 interface PruneFlags extends ArchiveFlags {
   readonly keepFulls: number;
-  /** Milliseconds. */
+  /** The retention period in milliseconds. */
   readonly keep?: number;
   readonly yes?: boolean;
 }
@@ -17,19 +17,19 @@ const DEFAULT_DAYS = 30;
 const HOUR_MS = 3_600_000;
 const never = new AbortController().signal;
 
-/** `etcd-mesos backup prune`. The scheduler does the same after each full backup. */
+/** Registers `etcd-mesos backup prune`. The scheduler also prunes the archive after each full backup. */
 export function registerPrune(command: Command): void {
   addArchiveOptions(command.command('prune'))
     .description('Show which old backups can be deleted, or delete them')
     .option(
       '--keep-fulls <count>',
-      'Number of newest full backups that are always kept',
+      'Minimum number of recent full backups to keep',
       integerParser(1, 10_000),
       DEFAULT_FULLS,
     )
     .option(
       '--keep <duration>',
-      `Time for which every revision stays restorable (default: ${DEFAULT_DAYS}d)`,
+      `How long every revision stays restorable (default: ${DEFAULT_DAYS}d)`,
       parseKeep,
     )
     .option('--yes', 'Delete the backups; this cannot be undone')
@@ -62,21 +62,21 @@ function renderPlan(
         `full backup ${full.name} of epoch ${full.epoch}: revision ${full.revision}, ${formatBytes(full.sizeBytes)}`,
     ),
     ...logs.map(({ epoch, first, last }) => `log segments ${first} to ${last} of epoch ${epoch}`),
-    ...epochs.map((epoch) => `epoch ${epoch}, which is empty then`),
-    ...leftovers.map((key) => `${key}, a part of a full backup that was never completed`),
+    ...epochs.map((epoch) => `epoch ${epoch}, which will be empty`),
+    ...leftovers.map((key) => `${key}, left over from an incomplete full backup`),
   ];
   const kept = `${countOf(fullsKept, 'full backup')} and every revision of the last ${formatDuration(keepMs)}`;
   const lines = [
-    ...(held === null ? [] : [`complete backups are not deleted: ${held}`]),
+    ...(held === null ? [] : [`keeping all completed backups: ${held}`]),
     ...(wayBack === null
       ? []
-      : [`full backup ${wayBack} is kept, to go back to the previous version of etcd`]),
+      : [`full backup ${wayBack} is kept to allow a downgrade to the previous etcd version`]),
     ...(removals.length === 0
       ? [`nothing to delete; ${countOf(fullsKept, 'full backup')} kept`]
       : [
           isConfirmed ? 'deleting:' : 'can be deleted:',
           ...removals.map((line) => `  ${line}`),
-          `${countOf(fulls.length, 'full backup')} with ${formatBytes(sizeBytes)}; this keeps ${kept}`,
+          `${countOf(fulls.length, 'full backup')} (${formatBytes(sizeBytes)}) to delete; keeping ${kept}`,
           ...(isConfirmed ? [] : ['nothing was deleted; use --yes to delete']),
         ]),
   ];
@@ -86,7 +86,9 @@ function renderPlan(
 function parseKeep(text: string): number {
   const durationMs = parseDurationMs(text);
   if (durationMs !== null && durationMs > 0 && durationMs < HOUR_MS && /^\d+$/.test(text.trim())) {
-    throw new InvalidArgumentError('A number without a unit means seconds: for days write 30d.');
+    throw new InvalidArgumentError(
+      'A number without a unit means seconds. For days, add a unit, such as 30d.',
+    );
   }
   if (durationMs !== null) return durationMs;
   throw new InvalidArgumentError('It must be a duration up to 366d, such as 30d or 12h.');

@@ -74,7 +74,7 @@ export function renderFull(full: FullSurvey, paint: Paint): string {
   ]);
 }
 
-/** What `etcd-mesos backup verify` prints while it runs. */
+/** Renders one finding, which `etcd-mesos backup verify` prints while it is still running. */
 export function renderFinding(found: Finding, paint: Paint): string {
   const finding = printableAll(found);
   return linesOf(
@@ -82,7 +82,7 @@ export function renderFinding(found: Finding, paint: Paint): string {
   );
 }
 
-/** The last lines of `etcd-mesos backup verify`. @param isComplete false if it was interrupted by an error */
+/** Renders the summary of `backup verify`. @param isComplete false if an error interrupted the verification */
 export function renderVerdict(
   { epochs, problems }: Pick<Verification, 'epochs' | 'problems'>,
   startCheck: StartCheck | null,
@@ -94,7 +94,7 @@ export function renderVerdict(
   const count = problems.length + startProblems.length;
   const result = count === 0 ? 'no problems found' : `${countOf(count, 'problem')} found`;
   const wasRestored = epochs.some(({ restorable }) => restorable.some(({ proofs }) => proofs !== null));
-  const scope = count > 0 ? '' : `: every byte is correct${wasRestored ? ', and can be restored' : ''}`;
+  const scope = count > 0 ? '' : `: all data is intact${wasRestored ? ' and can be restored' : ''}`;
   return linesOf([
     ...(start === null
       ? []
@@ -117,7 +117,7 @@ function verifiedLines(verified: VerifiedEpoch, paint: Paint): readonly string[]
     `${paint(`epoch ${epoch}`, 'bold')}: ${countOf(revisions, 'revision')}, ${countOf(events, 'event')}, ${countOf(proofs, 'hash', 'hashes')}`,
     ...gaps.map(
       ({ from, to, reason }) =>
-        `  ${paint(`missing in the log: revisions ${from} to ${to}`, 'yellow')} (${reason})`,
+        `  ${paint(`missing from the log: revisions ${from} to ${to}`, 'yellow')} (${reason})`,
     ),
     ...restorable.map(
       ({ full, fromRevision, toRevision, proofs: compared }) =>
@@ -130,10 +130,10 @@ function comparisonText(proofs: VerifiedEpoch['restorable'][number]['proofs']): 
   if (proofs === null) return '';
   const { agreeing, newestAgreeing } = proofs;
   if (newestAgreeing === null) return '; no hash to compare';
-  return `; ${countOf(agreeing, 'hash', 'hashes')} correct, up to revision ${newestAgreeing}`;
+  return `; ${countOf(agreeing, 'hash', 'hashes')} matched, up to revision ${newestAgreeing}`;
 }
 
-/** In the format of `restore --to`. */
+/** Formats a timestamp so that it can be passed to `restore --to`. */
 const timeOf = (ms: number): string => new Date(ms).toISOString();
 
 function revisionOf(full: FullSurvey['document']): string {

@@ -10,9 +10,10 @@ import { registerSchedulerCommands } from './backup-now.ts';
 import { registerPrune } from './backup-prune.ts';
 import { progressOn } from './progress.ts';
 
-const WORK_DIR = 'Directory for temporary files, twice the size of a full backup; default: the system’s';
+const WORK_DIR =
+  'Directory for temporary files (needs twice the size of a full backup); default: the system temp directory';
 
-/** `etcd-mesos backup …`. Most commands only need the archive: no scheduler, no Mesos. */
+/** Registers `etcd-mesos backup`. Most subcommands open the archive directly, without a scheduler or Mesos. */
 export function register(command: Command): void {
   registerSchedulerCommands(command);
   addArchiveOptions(command.command('list'))
@@ -24,7 +25,7 @@ export function register(command: Command): void {
     });
   addArchiveOptions(command.command('show'))
     .description('Show the details of a full backup')
-    .argument('<name>', 'Its name in the output of `backup list`')
+    .argument('<name>', 'Name of the full backup, as shown by `backup list`')
     .action(async (name: string, flags: ArchiveFlags) => {
       const [archive, { findFull, renderFull }, paint] = await open(flags);
       const full = await findFull(archive, name, never);
@@ -32,16 +33,16 @@ export function register(command: Command): void {
     });
   addArchiveOptions(command.command('verify'))
     .description('Check every byte of the archive, and restore every full backup as a test')
-    .option('--no-restore', 'Only check the bytes')
+    .option('--no-restore', 'Only check data integrity, and skip the test restores')
     .option('--work-dir <directory>', WORK_DIR, parsePath)
-    .option('--start', 'Also start a private etcd on the newest revision, and compare its hash and keys')
-    .option('--etcd <program>', 'The etcd for --start; default: the one in PATH')
-    .option('--etcdutl <program>', 'The etcdutl or etcdctl for --start; default: the one in PATH')
+    .option('--start', 'Also start a temporary etcd on the newest revision, and check its hash and keys')
+    .option('--etcd <program>', 'etcd binary to use with --start; default: search PATH')
+    .option('--etcdutl <program>', 'etcdutl or etcdctl binary to use with --start; default: search PATH')
     .addHelpText('after', '\nExit code: 0 if there are no problems, 1 if there are.')
     .action(verify);
   addArchiveOptions(command.command('synthesize'))
-    .description('Make a full backup from the newest one and the log, without a member')
-    .option('--epoch <number>', 'The epoch; default: the newest', parseEpoch)
+    .description('Build a new full backup offline from the latest full backup and the log')
+    .option('--epoch <number>', 'Epoch to back up; default: the newest', parseEpoch)
     .option('--work-dir <directory>', WORK_DIR, parsePath)
     .action(synthesize);
   registerPrune(command);

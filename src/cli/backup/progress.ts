@@ -2,17 +2,17 @@ import type { Clock } from '../../base/ports.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { formatBytes } from '../common/output.ts';
 
-/** Shows the progress of long work: a terminal gets a progress bar, a pipe an occasional line. */
+/** Reports progress as a bar on a terminal, or as an occasional line if the output is piped. */
 export interface Progress {
   readonly step: (step: ProgressStep) => void;
-  /** Must be called before anything else is printed. Safe to repeat. */
+  /** Finishes the current step. Call this before printing anything else. It is idempotent. */
   end(): void;
 }
 export interface ProgressStep {
-  /** A new name starts a new bar. */
+  /** The step name. A new progress bar starts whenever the name changes. */
   readonly step: string;
   readonly done: number;
-  /** `null` if it is not known. */
+  /** `null` if the total is unknown. */
   readonly total: number | null;
   readonly unit: 'bytes' | 'revisions' | 'hashes';
 }
@@ -23,16 +23,16 @@ export interface ProgressStream {
   write(text: string): unknown;
 }
 
-/** The shortest time between two updates of the bar. */
+/** The minimum interval between redraws of the progress bar. */
 const REDRAW_MS_MIN = 100;
-/** The shortest time between two lines in a pipe. */
+/** The minimum interval between progress lines when the output is piped. */
 const LINE_MS_MIN = 10_000;
 const BAR_CHARACTERS = 20;
 
 interface Step {
   readonly name: string;
   readonly startMs: number;
-  /** What was already done at that time. */
+  /** The value of `done` when the step started. */
   readonly startDone: number;
   readonly unit: ProgressStep['unit'];
   shownMs: number;
@@ -40,7 +40,7 @@ interface Step {
   total: number | null;
 }
 
-/** @param options.isWanted false: shows nothing */
+/** @param options.isWanted pass `false` to suppress all progress output */
 export function progressOn(
   stream: ProgressStream,
   {
@@ -80,7 +80,7 @@ export function progressOn(
   };
 }
 
-/** `reading the full backup [=====>              ]  27 %, 1.2 GiB of 4.4 GiB, 210.0 MiB/s, 15 s left` */
+/** Example: `reading the full backup [=====>              ]  27 %, 1.2 GiB of 4.4 GiB, 210.0 MiB/s, 15 s left` */
 function barOf(step: Step, seconds: number): string {
   const { name, done, total } = step;
   if (total === null || total <= 0) return lineOf(step, seconds);
@@ -94,7 +94,7 @@ function barOf(step: Step, seconds: number): string {
   return `${name} [${bar}] ${String(Math.floor(part * 100)).padStart(3)} %, ${amountOf(step)}${rateOf(step, seconds)}${remaining}`;
 }
 
-/** `reading the full backup: 4.4 GiB, 210.0 MiB/s` */
+/** Example: `reading the full backup: 4.4 GiB, 210.0 MiB/s` */
 function lineOf(step: Step, seconds: number): string {
   return `${step.name}: ${amountOf(step)}${rateOf(step, seconds)}`;
 }

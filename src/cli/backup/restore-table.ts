@@ -22,14 +22,14 @@ export function renderRestore(restored: RestoreOutcome, paint: Paint): string {
     ['log', `${countOf(outcome.events, 'event')} from ${countOf(outcome.segments, 'segment')}`],
     ...(outcome.method === 'splice'
       ? []
-      : [['method', paint('each revision was written through a private etcd', 'yellow')] as const]),
+      : [['method', paint('each revision was replayed through a temporary etcd', 'yellow')] as const]),
     ...hashLines(outcome, paint),
     ...(headRevision === revision
       ? []
       : [
           [
             'raised',
-            `the cluster continues after revision ${headRevision}; all before is compacted`,
+            `the cluster continues after revision ${headRevision}; all earlier revisions are compacted`,
           ] as const,
         ]),
     ...(unknownLeases.length === 0
@@ -37,7 +37,8 @@ export function renderRestore(restored: RestoreOutcome, paint: Paint): string {
       : [
           [
             'leases',
-            `${countOf(unknownLeases.length, 'lease')} with an unknown TTL got 300 s: ${unknownLeases.join(', ')}`,
+            `TTL set to 300 s for ${countOf(unknownLeases.length, 'lease')} whose original TTL is unknown: ` +
+              unknownLeases.join(', '),
           ] as const,
         ]),
     ['result', `${outcome.output} (${formatBytes(outcome.sizeBytes)})`],
@@ -53,7 +54,7 @@ export function renderSynthesis(synthesis: Synthesis, paint: Paint): string {
   const { full, report } = printableAll(synthesis);
   const { revision, sizeBytes, madeFrom } = full.document;
   if (report === null) {
-    return linesOf([['full backup', `${full.name} already has the newest revision, ${revision}`]]);
+    return linesOf([['full backup', `${full.name} already contains the newest revision, ${revision}`]]);
   }
   return linesOf([
     ['full backup', `${paint(full.name, 'bold')} at revision ${revision} (${formatBytes(sizeBytes)})`],
@@ -65,7 +66,7 @@ export function renderSynthesis(synthesis: Synthesis, paint: Paint): string {
 const linesOf = (lines: readonly Line[]): string =>
   lines.map(([label, text]) => `${label.padEnd(12)} ${text}\n`).join('');
 
-/** How the result compares with the hashes that members had reported. */
+/** Reports whether the restored data matches the hashes that were recorded from the members. */
 function hashLines({ proofs }: Pick<RestoreOutcome, 'proofs'>, paint: Paint): readonly Line[] {
   const { agreeing, newestAgreeing, disagreeing, notComparable, leftOut } = proofs;
   const countHashes = (count: number): string => countOf(count, 'hash', 'hashes');
@@ -73,7 +74,7 @@ function hashLines({ proofs }: Pick<RestoreOutcome, 'proofs'>, paint: Paint): re
     newestAgreeing === null
       ? paint('no: members reported no hash that can be compared', 'yellow')
       : paint(
-          `with ${countHashes(agreeing)} that members reported, up to revision ${newestAgreeing}`,
+          `against ${countHashes(agreeing)} that members reported, up to revision ${newestAgreeing}`,
           'green',
         );
   return [

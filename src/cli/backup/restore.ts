@@ -30,18 +30,18 @@ interface Flags extends ArchiveFlags {
   readonly ignoreFreeSpace?: true;
 }
 
-/** By default fewer hashes are compared, because each one takes as long as reading the data once or twice. */
+/** The default limit on hash comparisons. Each comparison takes as long as reading the data once or twice. */
 const HASHES_MAX = 16;
 
-/** `etcd-mesos restore`. It only needs the archive: no scheduler, no Mesos. */
+/** Registers `etcd-mesos restore`, which reads the archive directly and needs neither a scheduler nor Mesos. */
 export function register(command: Command): void {
   addArchiveOptions(command)
     .option(
       '--to <target>',
-      'A revision, a time such as 2026-03-01T09:30:00Z, or head for the newest',
+      'A revision, a time such as 2026-03-01T09:30:00Z, or "head" (the newest revision)',
       'head',
     )
-    .option('--epoch <number>', 'The epoch; default: the newest', parseEpoch)
+    .option('--epoch <number>', 'Epoch to restore from; default: the newest', parseEpoch)
     .addOption(
       new Option('--snapshot-file <file>', 'Write a file for `etcdutl snapshot restore`')
         .conflicts('dataDir')
@@ -51,47 +51,51 @@ export function register(command: Command): void {
     .option('--name <name>', 'With --data-dir: name of the member', parseNonEmpty, 'default')
     .option(
       '--initial-cluster <members>',
-      'With --data-dir: as for etcd; default: only this member',
+      'With --data-dir: same as the etcd flag; default: only this member',
       parseInitialCluster,
     )
-    .option('--initial-cluster-token <token>', 'With --data-dir: as for etcd', 'etcd-cluster')
+    .option('--initial-cluster-token <token>', 'With --data-dir: same as the etcd flag', 'etcd-cluster')
     .option(
       '--initial-advertise-peer-urls <urls>',
-      'With --data-dir: as for etcd',
+      'With --data-dir: same as the etcd flag',
       parsePeerUrls,
       'http://localhost:2380',
     )
     .option(
       '--owner <user[:group]>',
-      'Owner of the restored files; default: the owner of the directory that they are in',
+      'Owner of the restored files; default: the owner of their parent directory',
       parseNonEmpty,
     )
     .option(
       '--work-dir <directory>',
-      'Directory for temporary files, twice the size of a full backup; default: next to the result',
+      'Directory for temporary files (needs twice the size of a full backup); default: next to the output',
       parsePath,
     )
     .option('--ignore-free-space', 'Restore even if the disk may be too small')
-    .option('--etcdutl <program>', 'An etcdutl, or an etcdctl of 3.4 or 3.5; default: the one in PATH')
+    .option('--etcdutl <program>', 'Path to etcdutl, or to etcdctl 3.4 or 3.5; default: search PATH')
     .addOption(
       new Option(
         '--method <method>',
-        'splice is fast; replay is slow and uses a private etcd; auto uses splice if possible',
+        '"splice" is fast; "replay" is slow and uses a temporary etcd; "auto" uses splice if possible',
       )
         .choices(['auto', 'splice', 'replay'])
         .default('auto'),
     )
-    .option('--etcd <program>', 'The etcd for a replay; default: the one in PATH')
-    .option('--raise-by <number>', 'Raise the revision, so that clients never see it go back', parseRaise)
+    .option('--etcd <program>', 'etcd binary for the replay method; default: search PATH')
+    .option(
+      '--raise-by <number>',
+      'Increase the revision by this amount, so that clients never see it decrease',
+      parseRaise,
+    )
     .option('--all-hashes', `Compare all hashes that members reported, not only ${HASHES_MAX}`)
-    .option('--accept-mismatch', 'Keep the result even if a hash is different')
+    .option('--accept-mismatch', 'Keep the restored data even if a hash does not match')
     .addHelpText(
       'after',
       `
 If clients may have seen later revisions than the restored one, use
---raise-by 1000000000. Otherwise they take old data for new.
+--raise-by 1000000000. Otherwise they will treat stale data as current.
 
-Exit code: 0 if it was restored, 1 if the archive does not have it, 2 for wrong
+Exit code: 0 on success, 1 if the target is not in the archive, 2 for invalid
 input, 7 if there is no suitable etcdutl.`,
     )
     .action(async (flags: Flags) => {
@@ -153,13 +157,13 @@ function outputOf(flags: Flags): RestoreRequest['output'] | null {
   return output;
 }
 
-/** These are checked first, because etcd would reject them only at the end of the restore. */
+/** Peer URLs are validated up front, because etcd would reject them only at the end of the restore. */
 const PEER_URL = /^(?:https?|unixs?):\/\/(?:\[[^\]/]+\]|[^/:[\]]+):\d{1,5}$/;
 
 function parsePeerUrls(text: string): string {
   if (text.split(',').every((url) => PEER_URL.test(url))) return text;
   throw new InvalidArgumentError(
-    'It must be a URL with a port, such as http://10.0.0.1:2380, or several with commas between them.',
+    'It must be a URL with a port, such as http://10.0.0.1:2380, or a comma-separated list of such URLs.',
   );
 }
 
@@ -174,5 +178,5 @@ function parseInitialCluster(text: string): string {
 
 function parseRaise(text: string): bigint {
   if (/^[1-9]\d{0,17}$/.test(text)) return BigInt(text);
-  throw new InvalidArgumentError('It must be a whole number from 1 to 999999999999999999.');
+  throw new InvalidArgumentError('It must be an integer from 1 to 999999999999999999.');
 }

@@ -1,5 +1,5 @@
 export type Colour = 'red' | 'green' | 'yellow' | 'bold' | 'dim';
-/** Colours a text for a terminal, or returns it unchanged. */
+/** Wraps text in ANSI colour codes, or returns it unchanged if colours are disabled. */
 export type Paint = (text: string, colour: Colour) => string;
 
 const CODES: Readonly<Record<Colour, readonly [number, number]>> = {
@@ -13,7 +13,7 @@ const CODES: Readonly<Record<Colour, readonly [number, number]>> = {
 export const plain: Paint = (text) => text;
 const coloured: Paint = (text, colour) => `\u001b[${CODES[colour][0]}m${text}\u001b[${CODES[colour][1]}m`;
 
-/** Only terminals get colours, and only if NO_COLOR is empty (https://no-color.org). */
+/** Enables colours only if the stream is a terminal and NO_COLOR is unset or empty (https://no-color.org). */
 export function paintFor(
   stream: { readonly isTTY?: boolean | undefined },
   environment: Readonly<Record<string, string | undefined>>,

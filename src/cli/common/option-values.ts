@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import { type OptionKind, pathKind } from '../../protocol/options/option-kinds.ts';
 
-/** Parses a value like the scheduler's options of that kind. */
+/** Adapts the parser of a scheduler option for use as a Commander argument parser. */
 export function parserOf(kind: OptionKind<string>): (text: string) => string {
   return (text) => {
     const parsed = kind.parse(parseNonEmpty(text));
@@ -13,7 +13,7 @@ export function parserOf(kind: OptionKind<string>): (text: string) => string {
 
 export const parsePath = parserOf(pathKind);
 
-/** An empty value usually comes from a shell variable that is not set. */
+/** Rejects an empty value, which usually comes from an unset shell variable. */
 export function parseNonEmpty(text: string): string {
   if (text !== '') return text;
   throw new InvalidArgumentError('It must not be empty.');
@@ -23,6 +23,6 @@ export function integerParser(min: number, max: number): (text: string) => numbe
   return (text) => {
     const value = Number(text);
     if (/^\d+$/.test(text) && value >= min && value <= max) return value;
-    throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
+    throw new InvalidArgumentError(`It must be an integer from ${min} to ${max}.`);
   };
 }

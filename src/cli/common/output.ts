@@ -1,16 +1,15 @@
 import { printable, printableJson } from '../../base/printable-text.ts';
 
-/** Prints a line. Characters that would change the terminal are replaced, since others may have written the text. */
+/** Prints a line. Control characters are replaced because the text may come from an untrusted source. */
 export function printLine(line: string): void {
   process.stdout.write(`${printable(line)}\n`);
 }
 
-/** JSON in several indented lines. */
 export function prettyJson(value: unknown): string {
   return printableJson(JSON.stringify(value, null, 2));
 }
 
-/** Rounds a size for people: `20.0 KiB`. */
+/** Formats a byte count in human-readable form, such as `20.0 KiB`. */
 export function formatBytes(sizeBytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
   let size = sizeBytes;
@@ -22,12 +21,12 @@ export function formatBytes(sizeBytes: number): string {
   return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`;
 }
 
-/** `1 member`, `3 members`. */
+/** Formats a count with a singular or plural noun, such as `1 member` or `3 members`. */
 export function countOf(count: number, noun: string, plural = `${noun}s`): string {
   return `${count} ${count === 1 ? noun : plural}`;
 }
 
-/** Aligns the cells of all rows; one line for each row. */
+/** Pads the cells so that the columns line up, and returns one line per row. */
 export function alignColumns(rows: readonly (readonly string[])[]): readonly string[] {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   return rows.map((row) =>

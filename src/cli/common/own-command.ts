@@ -2,19 +2,19 @@ import { realpathSync } from 'node:fs';
 import path from 'node:path';
 import { DEFAULT_URL } from './scheduler-flags.ts';
 
-/** A command line that runs a command of this program for a scheduler, and works in this directory. */
+/** Builds an etcd-mesos command line that the user can paste into a shell in the current directory. */
 export function commandLineFor(scheduler: string, command: string): string {
   return `${ownProgram()} ${command}${scheduler === DEFAULT_URL ? '' : ` --scheduler ${scheduler}`}`;
 }
 
-/** How to start this program in this directory: it may not be in PATH. */
+/** Returns the command that starts etcd-mesos from the current directory, even if it is not in PATH. */
 function ownProgram(): string {
   const shortest = (file: string): string => {
     const relative = path.relative(process.cwd(), file);
     return relative.startsWith('..') ? file : relative;
   };
   const entry = process.argv[1] ?? '';
-  // A build has its launcher in the same folder.
+  // In a release build, the launcher script is next to the entry file.
   const launcher = realPathOf(entry.replace(/\.js$/, ''));
   if (launcher === null || launcher === entry) return `${shortest(process.execPath)} ${shortest(entry)}`;
   const name = path.basename(launcher);

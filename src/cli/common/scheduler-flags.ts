@@ -6,20 +6,20 @@ import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 const API_PORT = 23_400;
 export const DEFAULT_URL = `http://127.0.0.1:${API_PORT}`;
 
-/** The scheduler that a command sends its requests to. */
+/** The flags that specify how to connect to the scheduler. */
 export interface ConnectionFlags {
   readonly scheduler: string;
   readonly tokenFile?: string;
 }
 
-/** The flags of a command that reads something from the scheduler. */
+/** The flags of a read-only command. */
 export interface QueryFlags extends ConnectionFlags {
   readonly json?: true;
 }
 
 /** Adds `--json` and `--scheduler`. */
 export function addQueryOptions(command: Command): Command {
-  return command.option('--json', 'Print the response of the API as JSON').addOption(schedulerOption());
+  return command.option('--json', 'Print the API response as JSON').addOption(schedulerOption());
 }
 
 export function schedulerOption(): Option {
@@ -33,7 +33,7 @@ export function schedulerOption(): Option {
     });
 }
 
-/** For commands that need the API token unless they run on the scheduler's machine. */
+/** The `--token-file` option, for commands that need the API token when run from another machine. */
 export function tokenFileOption(): Option {
   return new Option(
     '--token-file <path>',

@@ -3,14 +3,14 @@ import type { Paint } from '../common/colours.ts';
 import { createObstacleWatch } from '../operations/obstacles.ts';
 import { renderActivityLine, renderStatus } from '../status/status-table.ts';
 
-/** Shows changes of a cluster: a terminal shows the current status, a pipe gets one line for each event. */
+/** A live display of the cluster. It redraws the status on a terminal, or prints one line per event to a pipe. */
 export interface LiveScreen {
   show(view: PublishedView): void;
-  /** Prints a line that stays. */
+  /** Prints a line that later redraws do not overwrite. */
   note(line: string): void;
-  /** Prints the instructions when the cluster is complete. A terminal shows them below the status. */
+  /** Prints the usage instructions once the cluster is ready. On a terminal they appear below the status. */
   ready(lines: readonly string[]): void;
-  /** Replaces the instructions. A pipe ignores it. */
+  /** Updates the usage instructions. Does nothing if the output is piped. */
   changed(lines: readonly string[]): void;
 }
 
@@ -21,7 +21,7 @@ export interface Terminal {
   write(text: string): unknown;
 }
 
-/** Lines of the activity log below the status. */
+/** The maximum number of activity log lines to show below the status. */
 const ACTIVITY_LINES = 10;
 
 export function createLiveScreen(terminal: Terminal, paint: Paint): LiveScreen {
@@ -64,7 +64,7 @@ function redrawingScreen(terminal: Terminal, paint: Paint): LiveScreen {
   };
   return {
     note: (line) => {
-      // Clears the line first: the user may have typed something.
+      // Clear the line first, in case the user has typed something.
       terminal.write(`\r\u001b[K${line}\n`);
       drawn = [];
     },
@@ -73,7 +73,7 @@ function redrawingScreen(terminal: Terminal, paint: Paint): LiveScreen {
     show: (view) => {
       const { columns = 80, rows = 24 } = terminal;
       const table = renderStatus(view, paint, { brief: true, columns }).trimEnd().split('\n');
-      // The log only gets the remaining rows: if the terminal scrolled, the next status would be in the wrong place.
+      // Limit the log to the remaining rows, because scrolling would misalign the next redraw.
       const free = Math.min(ACTIVITY_LINES, rows - 2 - rowsOf([...table, ...footer], columns));
       const activity =
         free <= 0
@@ -86,7 +86,7 @@ function redrawingScreen(terminal: Terminal, paint: Paint): LiveScreen {
   };
 }
 
-/** The rows that lines need in a terminal. A long line continues in the next row, so that it can be copied as one. */
+/** Counts the terminal rows that the lines occupy. Long lines soft-wrap so that they can be copied intact. */
 function rowsOf(lines: readonly string[], columns: number): number {
   const lengthOf = (line: string): number =>
     line
@@ -96,7 +96,7 @@ function rowsOf(lines: readonly string[], columns: number): number {
   return lines.reduce((sum, line) => sum + Math.max(1, Math.ceil(lengthOf(line) / columns)), 0);
 }
 
-/** Cuts a line to a width, without counting colours, and marks the cut with `…`. */
+/** Truncates a line to the given width and appends `…`. Colour codes do not count towards the width. */
 function cut(line: string, columns: number): string {
   const parts = line.split(COLOUR);
   if (rowsOf([line], columns) === 1) return line;
@@ -110,7 +110,7 @@ function cut(line: string, columns: number): string {
   return `${kept.join('')}…`;
 }
 
-// biome-ignore lint/suspicious/noControlCharactersInRegex: colours begin with one
+// biome-ignore lint/suspicious/noControlCharactersInRegex: ANSI colour codes start with ESC
 const COLOUR = /(\u001b\[\d+m)/;
-// biome-ignore lint/suspicious/noControlCharactersInRegex: colours begin with one
+// biome-ignore lint/suspicious/noControlCharactersInRegex: ANSI colour codes start with ESC
 const COLOUR_ALONE = /^\u001b\[\d+m$/;

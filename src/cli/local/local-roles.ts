@@ -4,23 +4,23 @@ import { isZooKeeperUrl, parseZooKeeperUrl, type ZooKeeperUrl } from '../../base
 import { integerParser } from '../common/option-values.ts';
 
 /**
- * The commands for single processes of a local Mesos. `etcd-mesos local up` starts them too. Each action loads its own
- * code, because every task waits for the start of its executor.
+ * Registers the commands that run the individual processes of a local Mesos, as used by `etcd-mesos local up`. Each
+ * command imports its code lazily, because a slow executor start would delay every task.
  */
 export function registerRoles(command: Command): void {
   registerMaster(command);
   registerAgent(command);
   command
     .command('executor')
-    .description('Run one task; agents start this command')
-    .requiredOption('--directory <path>', 'Directory of its socket and journal')
+    .description('Run one task (used internally by agents)')
+    .requiredOption('--directory <path>', 'Directory for the executor’s socket and journal')
     .action(async (options: { directory: string }) => {
       const { runLocalExecutor } = await import('../../runtime/trial/local-task-roles.ts');
       await runLocalExecutor(options);
     });
   command
     .command('reaper')
-    .description('Stop the processes of a cluster whose main process has ended; clusters start this command')
+    .description('Stop a local cluster’s leftover processes after its main process exits (used internally)')
     .requiredOption('--cluster <id>', 'ID of the cluster')
     .action(async (options: { cluster: string }) => {
       const { runLocalReaper } = await import('../../runtime/trial/local-task-roles.ts');
@@ -52,25 +52,25 @@ function registerMaster(command: Command): void {
     .description('Run a Mesos master on this machine')
     .option('--ip <address>', 'Loopback address to listen on', '127.0.0.1')
     .option('--port <number>', 'Port to listen on, or 0 for any', integerParser(0, 65_535), 5050)
-    .addOption(durationOption('--allocation-interval', 'Time between two rounds of offers', '200ms'))
-    .addOption(durationOption('--agent-ping-timeout', 'Time in which an agent must answer a ping', '1s'))
+    .addOption(durationOption('--allocation-interval', 'Interval between offer rounds', '200ms'))
+    .addOption(durationOption('--agent-ping-timeout', 'How long an agent has to respond to a ping', '1s'))
     .option(
       '--max-agent-ping-timeouts <count>',
-      'Missed pings after which an agent is unreachable',
+      'Number of missed pings before an agent is marked unreachable',
       integerParser(1, 1000),
       3,
     )
-    .option('--zk <url>', 'ZooKeeper address for the election of several masters', parseZooKeeper)
+    .option('--zk <url>', 'ZooKeeper address for leader election among masters', parseZooKeeper)
     .addOption(
       durationOption('--zk-session-timeout', 'Time after which another master replaces a dead leader', '10s'),
     )
     .option('--registry-dir <path>', 'Directory that all masters share; needs --zk')
-    .option('--credentials <path>', 'File with principals and secrets, as for mesos-master')
+    .option('--credentials <path>', 'File with principals and secrets, in mesos-master format')
     .option('--tokens <path>', 'File with a token and its principal on each line')
     .option('--authenticate-http-frameworks', 'Require authentication of schedulers')
     .option('--authenticate-http-readonly', 'Require authentication to read /state, /slaves and /tasks')
     .option('--authenticate-http-readwrite', 'Require authentication for the operator API')
-    .option('--acls <path>', 'File with access rules, as for mesos-master')
+    .option('--acls <path>', 'File with access rules, in mesos-master format')
     .addOption(logLevel())
     .action(async (flags: MasterFlags) => {
       if ((flags.zk === undefined) !== (flags.registryDir === undefined)) {
@@ -127,13 +127,13 @@ function registerAgent(command: Command): void {
   command
     .command('agent')
     .description('Run a Mesos agent that starts tasks on this machine')
-    .requiredOption('--master <url>', 'Address of a local master, or zk:// address of several', parseMaster)
-    .requiredOption('--work-dir <path>', 'Directory of its state, sandboxes and volumes')
-    .option('--hostname <name>', 'Host name in its offers', 'localhost')
-    .option('--ip <address>', 'IP address in its offers', '127.0.0.1')
+    .requiredOption('--master <url>', 'Address of a local master, or the masters’ zk:// address', parseMaster)
+    .requiredOption('--work-dir <path>', 'Directory for the agent’s state, sandboxes and volumes')
+    .option('--hostname <name>', 'Host name to advertise in offers', 'localhost')
+    .option('--ip <address>', 'IP address to advertise in offers', '127.0.0.1')
     .option(
       '--port <number>',
-      'Port in its offers; agents with one address need different ports',
+      'Port to advertise in offers; agents that share an IP address need different ports',
       integerParser(1, 65_535),
       5051,
     )
@@ -146,7 +146,7 @@ function registerAgent(command: Command): void {
         .default([31_000, 31_099], '31000-31099'),
     )
     .option('--attribute <name:value>', 'Attribute of the agent; can be repeated', parseAttribute)
-    .option('--zone <name>', 'Zone of its fault domain')
+    .option('--zone <name>', 'Zone of the agent’s fault domain')
     .addOption(
       new Option('--isolation <isolator>', 'Make persistent volumes available to task groups').choices([
         'volume/sandbox_path',
@@ -171,7 +171,7 @@ function registerAgent(command: Command): void {
 }
 
 function logLevel(): Option {
-  return new Option('--log-level <level>', 'Lowest level of log messages')
+  return new Option('--log-level <level>', 'Minimum log level')
     .choices(['debug', 'info', 'warn', 'error', 'silent'])
     .default('info');
 }

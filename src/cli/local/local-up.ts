@@ -17,16 +17,15 @@ interface UpFlags {
   readonly json?: true;
 }
 
-/** `etcd-mesos local up`. */
 export function registerUp(command: Command): void {
   command
     .command('up')
-    .description('Start a Mesos and an etcd cluster on this machine, and show them until Ctrl-C')
-    .usage('[options] [-- <options of the scheduler>]')
+    .description('Start Mesos and an etcd cluster on this machine, and show live status until Ctrl-C')
+    .usage('[options] [-- <scheduler options>]')
     .option('--size <count>', 'Number of members: 1, 3, 5 or 7', parseSize, 3)
     .option(
       '--agents <count>',
-      'Number of Mesos agents; default: one more than members',
+      'Number of Mesos agents; default: the number of members plus one',
       integerParser(1, 20),
     )
     .option(
@@ -38,7 +37,7 @@ export function registerUp(command: Command): void {
     .option('--keep', 'Keep the temporary directory')
     .option('--check', 'Test four kinds of failures while a client writes, then exit')
     .option('--json', 'Print the result of --check as JSON')
-    .argument('[options...]', 'Options of the scheduler')
+    .argument('[options...]', 'Options to pass to the scheduler')
     .action(async (schedulerArgs: readonly string[], flags: UpFlags) => {
       if (flags.json === true && flags.check !== true) command.error('error: --json needs --check');
       process.exitCode = await up(schedulerArgs, flags);
@@ -54,7 +53,7 @@ async function up(schedulerArgs: readonly string[], flags: UpFlags): Promise<num
   }
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => stop.abort());
-  // The reader has closed the pipe, such as `head`.
+  // Stop when the reading process (for example `head`) closes the pipe.
   process.stdout.on('error', () => stop.abort());
   const trial = await startLocalTrial(
     {
@@ -70,7 +69,7 @@ async function up(schedulerArgs: readonly string[], flags: UpFlags): Promise<num
     if (stop.signal.aborted) return null;
     throw error;
   });
-  // An interrupted check has not passed.
+  // An interrupted `--check` must not exit with 0.
   const interrupted = flags.check === true ? INTERRUPTED : 0;
   if (trial === null) return interrupted;
   try {
@@ -85,14 +84,14 @@ async function up(schedulerArgs: readonly string[], flags: UpFlags): Promise<num
   }
 }
 
-/** `--cluster-size` among the scheduler's options; `null` if it is not there. */
+/** Extracts `--cluster-size` from the scheduler arguments. Returns `null` if it is not set. */
 function sizeIn(schedulerArgs: readonly string[]): number | null {
   const line = schedulerArgs.join(' ');
   const [, size] = /(?:^| )--?cluster-size[= ]([1357])(?: |$)/.exec(line) ?? [];
   return size === undefined ? null : Number(size);
 }
 
-/** The check waits until the member of an unreachable agent is replaced. */
+/** Shortens the timeout, because `--check` waits for a member on an unreachable agent to be replaced. */
 const CHECK_ARGUMENTS = ['--unreachable-timeout', '5s'] as const;
 
 async function show(trial: LocalTrial, flags: UpFlags, signal: AbortSignal): Promise<void> {
@@ -130,7 +129,7 @@ function instructions(trial: LocalTrial, view: PublishedView, flags: UpFlags): r
     ...etcdctl,
     `  ${commandLineFor(trial.apiUrl, 'status')}`,
     '',
-    `  Logs are in ${trial.directory}: scheduler.log, and mesos/agents for the members.`,
+    `  Logs are in ${trial.directory} (scheduler.log; member logs are under mesos/agents).`,
     `  Ctrl-C stops everything${isKept ? ' and keeps' : ' and removes'} the directory.`,
   ];
 }

@@ -3,7 +3,7 @@ import { alarmsAnswerSchema } from '../../protocol/api/answers.ts';
 import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
 import { operate } from './operation.ts';
 
-/** `etcd-mesos alarm`: while an alarm of etcd is active, etcd rejects writes (NOSPACE) or all requests (CORRUPT). */
+/** Registers `etcd-mesos alarm`. An active alarm makes etcd reject writes (NOSPACE) or all requests (CORRUPT). */
 export function register(command: Command): void {
   addQueryOptions(command.command('list'))
     .description('List the active alarms')
@@ -20,8 +20,8 @@ export function register(command: Command): void {
       process.stdout.write(lines.length === 0 ? 'no active alarms\n' : lines.join(''));
     });
   addQueryOptions(command.command('disarm'))
-    .description('Disarm an alarm; etcd raises NOSPACE again while there is no space')
-    .addArgument(new Argument('<alarm>', 'The type of the alarm').choices(['NOSPACE', 'CORRUPT']))
+    .description('Disarm an alarm; etcd raises NOSPACE again if the database is still full')
+    .addArgument(new Argument('<alarm>', 'The alarm type').choices(['NOSPACE', 'CORRUPT']))
     .addOption(tokenFileOption())
     .action(async (alarm: string, flags: QueryFlags) => {
       await operate(flags, {

@@ -10,7 +10,6 @@ import {
   type Result,
 } from './operation.ts';
 
-/** `etcd-mesos defragment`. */
 export function register(command: Command): void {
   command
     .argument('[member]', 'The member, such as etcd-0; default: all members')
@@ -19,10 +18,10 @@ export function register(command: Command): void {
     .addHelpText(
       'after',
       `
-A member does not answer while it is defragmented: about 1 second for each
-300 MiB. The leader comes last, after it has moved its leadership.
+A member is unavailable during defragmentation, which takes about 1 second per
+300 MiB. The leader is defragmented last, after it has transferred leadership.
 
-Exit code: 0 if all these members were defragmented, 1 if not.`,
+Exit code: 0 if all selected members were defragmented, 1 if not.`,
     )
     .action(async (slot: string | undefined, flags: OperationFlags & { readonly force?: true }) => {
       const query = slot === undefined ? '' : `&slot=${encodeURIComponent(slot)}`;
@@ -39,8 +38,8 @@ Exit code: 0 if all these members were defragmented, 1 if not.`,
 }
 
 /**
- * The operation is over when no member is left to defragment. The activity log shows which ones were defragmented,
- * unless another scheduler has become active in the meantime.
+ * The operation is finished when no members remain to be defragmented. The activity log shows which members were
+ * defragmented, unless another scheduler has taken over in the meantime.
  */
 function resultSince(
   before: PublishedView,

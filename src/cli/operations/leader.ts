@@ -3,14 +3,13 @@ import { commandReceiptSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 
-/** `etcd-mesos leader move`. */
 export function register(command: Command): void {
   const move = command
     .command('move')
-    .description('Move the leadership to another member')
+    .description('Transfer leadership to another member')
     .option('--to <member>', 'The new leader, such as etcd-0; default: the member that is most up to date');
   addOperationOptions(move, { waits: true })
-    .addHelpText('after', '\nExit code: 0 if another member is the leader, 1 if not.')
+    .addHelpText('after', '\nExit code: 0 if leadership was transferred, 1 if not.')
     .action(async (flags: OperationFlags & { readonly to?: string }) => {
       const query = flags.to === undefined ? '' : `?to=${encodeURIComponent(flags.to)}`;
       await operate(flags, {

@@ -2,10 +2,10 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 
 type Obstacle = PublishedView['blocked'][number];
 
-/** Every start has obstacles that disappear sooner. They are not reported. */
+/** A blocked step is reported only after this delay, because short waits are normal during startup. */
 const AGE_MS_MIN = 3_000;
 
-/** Returns a function that finds new long-lasting obstacles in successive views, and reports each one once. */
+/** Returns a function that reports each entry in `view.blocked` once, after it has lasted for `AGE_MS_MIN`. */
 export function createObstacleWatch(): (view: PublishedView) => readonly Obstacle[] {
   let known = new Map<string, { readonly sinceMs: number; isReported: boolean }>();
   return ({ blocked, atMs }) => {
@@ -25,5 +25,5 @@ export function createObstacleWatch(): (view: PublishedView) => readonly Obstacl
   };
 }
 
-/** Without the message, which can contain counts that change. */
+/** The key omits the message, because the message can contain changing counts. */
 const keyOf = ({ slot, code }: Obstacle): string => `${slot ?? ''} ${code}`;

@@ -5,59 +5,58 @@ import { printLine } from '../common/output.ts';
 import { connect, type QueryFlags, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
 import { createObstacleWatch } from './obstacles.ts';
 
-/** The flags of a command that changes something. */
+/** The flags of a command that modifies the cluster. */
 export interface OperationFlags extends QueryFlags {
   readonly wait?: boolean;
 }
 
-/** The exit code that shells report for a program that was ended by Ctrl-C. */
+/** The conventional exit code of a program that was interrupted by Ctrl-C. */
 export const INTERRUPTED = 130;
 const POLL_MS = 500;
 
 /** Adds the options of {@link OperationFlags}. @param options.waits whether `--wait` is the default */
 export function addOperationOptions(command: Command, options: { readonly waits: boolean }): Command {
   return addWaitOptions(command, options)
-    .option('--json', 'Print only the response of the API, as JSON')
+    .option('--json', 'Print only the API response, as JSON')
     .addOption(schedulerOption())
     .addOption(tokenFileOption());
 }
 
-/** Adds `--wait` and `--no-wait`. The help only shows the one that is not the default. */
+/** Adds `--wait` and `--no-wait`. Only the non-default flag appears in the help. */
 export function addWaitOptions(command: Command, { waits }: { readonly waits: boolean }): Command {
-  const wait = new Option('--wait', 'Wait until it is done, and show the progress').hideHelp(waits);
+  const wait = new Option('--wait', 'Wait for the operation to finish, and show progress').hideHelp(waits);
   return command
     .addOption(waits ? wait.default(true) : wait)
-    .addOption(new Option('--no-wait', 'Return when the scheduler has accepted it').hideHelp(!waits));
+    .addOption(
+      new Option('--no-wait', 'Return as soon as the scheduler accepts the request').hideHelp(!waits),
+    );
 }
 
 /** The result of an operation; `null` while it is in progress. */
 export type Result = { readonly isDone: boolean; readonly text: string } | null;
 
-/** The scheduler's response. */
 interface ApiResponse {
   readonly message: string;
-  /** For `--json`. Default: the response as it was received. */
+  /** The text to print with `--json`. Defaults to the raw response body. */
   readonly json?: string;
 }
 
-/** A request to the scheduler, and how to see when it is done. */
+/** Describes a request to the scheduler and how to detect that the operation has finished. */
 export interface Operation<R extends ApiResponse> {
   readonly path: string;
   readonly body: unknown;
   readonly parse: (text: string) => R;
-  /** What to wait for; `null` if nothing is in progress. */
+  /** Returns the condition to wait for, or `null` if nothing is in progress. */
   readonly follow: (before: PublishedView, response: R) => Followed | null;
 }
 
 interface Followed {
-  /** Whose activity to print; `null`: everything. */
+  /** The slots whose activity log lines are printed, or `null` to print all lines. */
   readonly slots: readonly string[] | null;
   readonly resultIn: (view: PublishedView) => Result;
 }
 
-/**
- * Sends a request to the scheduler and prints its response. With `--wait` also prints the progress until it is done.
- */
+/** Sends a request to the scheduler and prints the response. With `--wait`, also prints progress until done. */
 export async function operate<R extends ApiResponse>(
   flags: OperationFlags,
   operation: Operation<R>,
@@ -78,9 +77,9 @@ export async function operate<R extends ApiResponse>(
 async function waitFor(
   client: SchedulerClient,
   options: Followed & {
-    /** The newest line of the activity log before the request. */
+    /** The sequence number of the last activity log line before the request was sent. */
     readonly since: number;
-    /** Prints nothing but a failure. */
+    /** If true, only failures are printed. */
     readonly isQuiet: boolean;
   },
 ): Promise<void> {
@@ -95,7 +94,7 @@ async function waitFor(
     process.stderr.write('\nThe scheduler continues the operation; etcd-mesos status shows the progress.\n');
     process.exit(INTERRUPTED);
   });
-  // If the reader has closed the pipe, nobody needs the rest. The scheduler continues the operation.
+  // Stop polling if stdout is closed. The scheduler continues the operation regardless.
   while (process.stdout.errored === null) {
     const view = await client.view();
     const newLines = view.story.filter((line) => line.sequence > since);
@@ -117,7 +116,7 @@ async function waitFor(
   }
 }
 
-/** The number of the newest line in a view's activity log. */
+/** Returns the sequence number of the newest activity log line. */
 export function newestActivity(view: PublishedView): number {
   return view.story.at(-1)?.sequence ?? -1;
 }

@@ -1,7 +1,7 @@
 import { printableAll } from '../../base/printable-text.ts';
 import type { PublishedPlan } from '../../protocol/api/view.ts';
 
-/** Prints a plan like the command line of DC/OS: its phases and steps as a tree, then its errors. */
+/** Renders a plan as the DC/OS CLI does: a tree of phases and steps, followed by any errors. */
 export function planTree(published: PublishedPlan): string {
   const plan = printableAll(published);
   const { phases, errors, paused } = plan;

@@ -9,7 +9,7 @@ export type PlanFlags = OperationFlags & { readonly force?: true };
 
 const PLAN = ['<plan>', 'The plan, such as update'] as const;
 
-/** `etcd-mesos plan …`: the same commands as for the services of DC/OS. */
+/** Registers `etcd-mesos plan`, which mirrors the plan commands of DC/OS services. */
 export function register(command: Command): void {
   addQueryOptions(command.command('list'))
     .description('List the names of the plans')
@@ -29,7 +29,7 @@ export function register(command: Command): void {
       .aliases(aliases)
       .description(about)
       .argument(...PLAN);
-    for (const part of parts) change.argument(part, 'Its name or ID');
+    for (const part of parts) change.argument(part, 'Name or ID');
     if (verb === 'start') change.option('--force', FORCE);
     addOperationOptions(change, { waits: false }).action(
       async (name: string, ...rest: readonly unknown[]) => {
@@ -44,29 +44,29 @@ export function register(command: Command): void {
 export const FORCE = 'Proceed even if clients cannot write while a member restarts';
 
 const VERBS = [
-  { verb: 'start', aliases: [], about: 'Start a plan that waits for a confirmation', parts: [] },
+  { verb: 'start', aliases: [], about: 'Start a plan that is waiting for confirmation', parts: [] },
   {
     verb: 'pause',
     aliases: ['stop', 'interrupt'],
-    about: 'Finish the current step, and start no other',
+    about: 'Pause a plan after its current step',
     parts: ['[phase]'],
   },
   {
     verb: 'resume',
     aliases: ['continue'],
-    about: 'Continue a plan that was paused, has failed, or waits for a confirmation',
+    about: 'Continue a plan that was paused, has failed, or is waiting for confirmation',
     parts: ['[phase]'],
   },
   {
     verb: 'restart',
     aliases: ['force-restart'],
-    about: 'Repeat steps that have failed or were skipped',
+    about: 'Retry failed or skipped steps',
     parts: ['[phase]', '[step]'],
   },
   {
     verb: 'force-complete',
     aliases: ['force'],
-    about: 'Skip a step: its member stays as it is',
+    about: 'Skip a step and leave the affected member unchanged',
     parts: ['<phase>', '<step>'],
   },
 ] as const;
@@ -74,7 +74,7 @@ type Verb = (typeof VERBS)[number]['verb'];
 
 export async function showPlan(name: string, flags: QueryFlags): Promise<void> {
   const client = await connect(flags);
-  // The plan's own route responds with an error status if the plan has failed. The view has the plan in any case.
+  // Read the plan from `/v1/view`, because `/v1/plans/<name>` returns an HTTP error for a failed plan.
   const { plans } = await client.view();
   const plan = plans.find((candidate) => candidate.name === name);
   if (plan === undefined) {
@@ -108,7 +108,7 @@ export async function commandPlan(
   });
 }
 
-/** A plan that has failed, or waits for a confirmation, does not continue by itself. */
+/** Stops waiting if the plan has failed or needs confirmation, because it will not continue by itself. */
 function resultIn(name: string, { plans }: PublishedView): Result {
   const plan = plans.find((candidate) => candidate.name === name);
   if (plan === undefined) return { isDone: false, text: `the plan ${name} no longer exists` };

@@ -7,7 +7,7 @@ import { addOperationOptions, type OperationFlags, operate, type Result } from '
 
 const MEMBER = 'The member, such as etcd-0';
 
-/** `etcd-mesos pod …`. DC/OS calls a member an instance of a pod. */
+/** Registers `etcd-mesos pod`. In DC/OS terms, each member is a pod instance. */
 export function register(command: Command): void {
   addQueryOptions(command.command('list'))
     .description('List the names of the members')
@@ -47,7 +47,7 @@ type ChangeFlags = OperationFlags & { readonly force?: true };
 const VERBS = [
   {
     verb: 'restart',
-    about: 'Restart a member on its own data',
+    about: 'Restart a member and keep its data',
     done: 'the member is healthy again',
   },
   {
@@ -57,10 +57,10 @@ const VERBS = [
   },
   {
     verb: 'pause',
-    about: 'Stop the etcd of a member, and keep its data and resources',
-    done: 'its etcd has stopped',
+    about: 'Stop a member’s etcd process, but keep its data and resources',
+    done: 'the etcd process has stopped',
   },
-  { verb: 'resume', about: 'Start the etcd of a paused member', done: 'the member is healthy again' },
+  { verb: 'resume', about: 'Start etcd again on a paused member', done: 'the member is healthy again' },
 ] as const;
 type Verb = (typeof VERBS)[number]['verb'];
 
@@ -80,7 +80,7 @@ async function changeMember(verb: Verb, slot: string, flags: ChangeFlags): Promi
 
 interface Change {
   readonly slot: string;
-  /** The members of the slot before the request. */
+  /** The members that had this slot name before the request was sent. */
   readonly before: readonly PublishedMember[];
   readonly disruption: string | null;
 }
@@ -99,7 +99,7 @@ const RESULTS: Readonly<Record<Verb, (change: Change, view: PublishedView) => Re
     if (isInProgress(view, change)) return null;
     const [member, ...more] = membersAt(view, slot);
     const isNew = member !== undefined && !before.some(({ task }) => task === member.task);
-    // Its etcd runs again. Without a quorum it cannot serve before other members run too.
+    // Wait until the restarted member is healthy. If quorum was lost, other members must start first.
     if (isNew && more.length === 0) return isServing(member) ? done(`${slot} was restarted`) : null;
     return disruption === null ? null : failed(`${slot} was not restarted, or is being replaced`);
   },

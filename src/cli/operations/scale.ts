@@ -3,7 +3,6 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { countOf } from '../common/output.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 
-/** `etcd-mesos scale <members>`. */
 export function register(command: Command): void {
   command.argument('<members>', 'The new number of members: 1, 3, 5 or 7', parseSize);
   addOperationOptions(command, { waits: false })
@@ -36,7 +35,7 @@ function resultIn(size: number, view: PublishedView): Result {
   return { isDone: true, text: `the cluster has ${countOf(size, 'member')}${note}` };
 }
 
-/** The scheduler decides which numbers it accepts. */
+/** Checks only the syntax. The scheduler validates the cluster size. */
 function parseSize(text: string): number {
   if (/^\d{1,3}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('It must be 1, 3, 5 or 7.');

@@ -17,15 +17,13 @@ interface Flags extends ConnectionFlags {
 
 const POLL_MS = 500;
 
-/** `etcd-mesos uninstall`. */
 export function register(command: Command): void {
   command
-    .option('--destroy-data', 'Confirm that the data may be destroyed; without this nothing is stopped')
+    .option('--destroy-data', 'Confirm that the data may be destroyed; nothing is stopped without this flag')
     .addOption(
-      new Option(
-        '--cancel',
-        'Keep the cluster after all; possible until the first data is destroyed',
-      ).conflicts('destroyData'),
+      new Option('--cancel', 'Cancel the uninstall; only possible before any data is destroyed').conflicts(
+        'destroyData',
+      ),
     );
   addWaitOptions(command, { waits: true })
     .addOption(schedulerOption())
@@ -33,8 +31,8 @@ export function register(command: Command): void {
     .addHelpText(
       'after',
       `
-Stop the scheduler when this command has ended: without its state, a restarted
-scheduler creates a new cluster.`,
+Stop the scheduler after this command finishes. With no state left, a restarted
+scheduler would create a new cluster.`,
     )
     .action(uninstall);
 }

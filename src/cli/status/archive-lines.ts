@@ -10,8 +10,8 @@ const PROBLEM_STATES: Readonly<
 > = {
   waiting: { text: 'waiting for the cluster to form', colour: 'yellow' },
   starting: { text: 'being opened', colour: 'yellow' },
-  'no-member': { text: 'no member provides its revisions', colour: 'yellow' },
-  away: { text: 'the storage accepts no writes', colour: 'red' },
+  'no-member': { text: 'no member is available to read from', colour: 'yellow' },
+  away: { text: 'the storage is not accepting writes', colour: 'red' },
   refused: { text: 'not used', colour: 'red' },
 };
 
@@ -29,7 +29,7 @@ export function archiveLine(archive: PublishedArchive | null, paint: Paint): str
   return `${place}: ${paint(text, colour)}${cause}${archivedRevision === '0' ? '' : `; ${extent}`}`;
 }
 
-/** Details of the archive; none before it was opened. */
+/** Renders the archive details. Returns no lines until the archive has been opened. */
 export function archiveLines(archive: PublishedArchive, atMs: number, paint: Paint): readonly string[] {
   if (archive.id === null) return [];
   const { seenRevision, archivedRevision, waitingBytes, spooledBytes, fullWanted, nextFullAtMs } = archive;

@@ -3,10 +3,9 @@ import { paintFor } from '../common/colours.ts';
 import { prettyJson } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
-/** `etcd-mesos debug …`. */
 export function register(command: Command): void {
   addQueryOptions(command.command('offers'))
-    .description('Show the newest offers for members that need an agent, and why they do not fit')
+    .description('Show recent offers for unplaced members, and why the offers were rejected')
     .action(async (flags: QueryFlags) => {
       const offers = await (await connect(flags)).offers();
       const { renderOffers } = await import('./offers-table.ts');

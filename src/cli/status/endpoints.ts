@@ -2,21 +2,20 @@ import type { Command } from 'commander';
 import { prettyJson, printLine } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
-/** `etcd-mesos endpoints [kind]`. */
 export function register(command: Command): void {
   addQueryOptions(command)
     .argument(
       '[kind]',
       'client, peer, or etcd-servers (for kube-apiserver); default: client and peer addresses',
     )
-    .addHelpText('after', '\nExit code: 1 while the cluster has not formed, else 0.')
+    .addHelpText('after', '\nExit code: 1 if the cluster has not formed yet, otherwise 0.')
     .action(async (kind: string | undefined, flags: QueryFlags) => {
       const client = await connect(flags);
       if (kind !== undefined) {
         process.stdout.write(await client.text(`/v1/endpoints/${encodeURIComponent(kind)}`));
         return;
       }
-      // This request fails with a reason if there are no addresses yet.
+      // If there are no endpoints yet, this request throws an error that explains why.
       await client.text('/v1/endpoints/client');
       const { endpoints } = await client.view();
       if (flags.json === true) process.stdout.write(`${prettyJson(endpoints)}\n`);

@@ -3,10 +3,10 @@ import type { DebugOffers } from '../../protocol/api/offer-report.ts';
 import type { Paint } from '../common/colours.ts';
 import { countOf } from '../common/output.ts';
 
-/** The newest offers for each member. The JSON has all of them. */
+/** The maximum number of recent offers to show per member. `--json` prints all offers. */
 const SHOWN_MAX = 20;
 
-/** The output of `etcd-mesos debug offers`: for each member the most frequent reasons, then the newest offers. */
+/** Renders each member's most frequent rejection reasons, followed by its most recent offers. */
 export function renderOffers(answer: DebugOffers, paint: Paint): string {
   const { summary, offers } = printableAll(answer);
   if (summary.length === 0) return 'no member has needed an offer recently\n';

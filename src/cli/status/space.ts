@@ -4,14 +4,13 @@ import { type SpaceAnswer, spaceAnswerSchema } from '../../protocol/api/answers.
 import { alignColumns, formatBytes } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
 
-/** `etcd-mesos space`. */
 export function register(command: Command): void {
   addQueryOptions(command)
     .addOption(tokenFileOption())
     .addHelpText(
       'after',
       `
-The sizes of prefixes count current keys and values. The database also has old
+Prefix sizes include only current keys and values. The database also holds old
 revisions that were not compacted yet, and free pages.`,
     )
     .action(async (flags: QueryFlags) => {
@@ -32,7 +31,7 @@ export function renderSpace(answer: SpaceAnswer): string {
     sizeText(member.quotaBytes),
     percentage(member.dbSizeInUseBytes, member.quotaBytes),
     [
-      ...member.alarms.map(({ alarm, memberId }) => `${alarm} of ${memberId}`),
+      ...member.alarms.map(({ alarm, memberId }) => `${alarm} on ${memberId}`),
       ...(member.busy === null ? [] : [member.busy]),
     ].join(', ') || '-',
   ]);
@@ -43,8 +42,8 @@ export function renderSpace(answer: SpaceAnswer): string {
 function prefixLines(prefixes: SpaceAnswer['prefixes']): readonly string[] {
   if ('problem' in prefixes) return [`the largest prefixes are unknown: ${prefixes.problem}`];
   const { report, slot } = prefixes;
-  const total = `${report.keys} keys with ${formatBytes(report.bytes)}, read from ${slot}`;
-  const cut = report.complete ? '' : `; stopped after a time limit at key ${report.lastKey ?? ''}`;
+  const total = `${report.keys} keys totalling ${formatBytes(report.bytes)}, read from ${slot}`;
+  const cut = report.complete ? '' : `; the scan timed out at key ${report.lastKey ?? ''}`;
   const rows = report.prefixes.map(({ prefix, keys, bytes }) => [
     formatBytes(bytes),
     percentage(bytes, report.bytes),

@@ -6,13 +6,13 @@ import { countOf, formatBytes } from '../common/output.ts';
 import { archiveLine, archiveLines } from './archive-lines.ts';
 
 export interface StatusOptions {
-  /** Prints only the health, the members and what is in progress. Default: false. */
+  /** Prints only the health, the members and the operations in progress. Default: false. */
   readonly brief?: boolean;
   /** Explains the warnings instead of listing their codes. Default: false. */
   readonly explainsWarnings?: boolean;
   /** The command that explains the warnings. */
   readonly warningsCommand?: string;
-  /** Characters in a line. Columns of the member table that do not fit are left out. Default: no limit. */
+  /** The terminal width. Member table columns that do not fit are omitted. Default: no limit. */
   readonly columns?: number;
 }
 
@@ -40,7 +40,6 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
 
 const linesOf = (lines: readonly string[]): string => `${lines.join('\n')}\n`;
 
-/** One line of the activity log. */
 export function renderActivityLine(activity: Omit<ActivityLine, 'sequence'>, paint: Paint): string {
   const line = printableAll(activity);
   const time = new Date(line.atMs).toISOString().slice(11);
@@ -91,8 +90,8 @@ function summaryLines(view: PublishedView, paint: Paint): readonly string[] {
   return [
     `cluster    ${cluster}`,
     `framework  ${framework.id ?? 'no ID yet'}, generation ${framework.generation}`,
-    `scheduler  ${scheduler.url}${scheduler.elected ? ' (active; others can be on standby)' : ''}`,
-    `mesos      ${subscription}; it kills the members after ${timeout} without a scheduler`,
+    `scheduler  ${scheduler.url}${scheduler.elected ? ' (active; standbys may exist)' : ''}`,
+    `mesos      ${subscription}; members are killed after ${timeout} without a scheduler`,
     `archive    ${archiveLine(view.archive, paint)}`,
   ];
 }
@@ -113,7 +112,7 @@ function uninstalledLines(
 }
 
 const HEADINGS = ['SLOT', 'MEMBER', 'ROLE', 'ETCD', 'REVISION', 'DB', 'AGENT', 'TASK', 'STATE'] as const;
-/** Columns that are left out if a line is too long, the first one first. */
+/** If the table is too wide, these columns are dropped in this order. */
 const OPTIONAL_HEADINGS: readonly (typeof HEADINGS)[number][] = [
   'TASK',
   'ETCD',
@@ -148,7 +147,7 @@ function memberRow(member: PublishedMember): Row {
 function stateOf(member: PublishedMember): string {
   if (member.seat === null) return 'waiting for an offer';
   if (member.healthy) return 'healthy';
-  return member.phase ?? 'no answer';
+  return member.phase ?? 'no response';
 }
 
 /** Aligns the columns, and colours the last one. */
@@ -183,9 +182,9 @@ function problemLines(view: PublishedView, paint: Paint): readonly string[] {
 }
 
 /**
- * Either the codes of all warnings with the command that explains them, or the explanations. Members with the same
- * version of etcd have the same known defects, so each defect is printed once with all its members.
- * @param command `null`: prints the explanations
+ * Renders the warnings, either as a list of codes or with full explanations. Members on the same etcd version share the
+ * same known defects, so each defect is printed once with the affected members.
+ * @param command the command to suggest for details, or `null` to print the full explanations
  */
 function warningLines(view: PublishedView, command: string | null): readonly string[] {
   const slotsOf = new Map<string, Set<string>>();
@@ -214,7 +213,7 @@ function progressLines(view: PublishedView): readonly string[] {
       ...(defragment === null
         ? []
         : [`  -  defragment ${defragment.slots.join(', ')} (${defragment.reason}, by ${defragment.by})`]),
-      ...(relief === null ? [] : [`  -  resolve the alarm NOSPACE: ${relief.stage}`]),
+      ...(relief === null ? [] : [`  -  resolve the NOSPACE alarm: ${relief.stage}`]),
       ...(intent === null ? [] : [`  ${intent.slot}  ${intent.step} (${intent.reason})`]),
       ...(disruption === null
         ? []
@@ -238,7 +237,7 @@ function endpointsLine({ endpoints: { client } }: PublishedView): string {
   return `endpoints: ${client.length === 0 ? 'none until the cluster has formed' : client.join(',')}`;
 }
 
-/** Plans that are paused, have failed, or may wait for a confirmation. The other sections show the rest. */
+/** Whether a plan is paused, has failed or may need confirmation. Only these plans are listed in the status. */
 function needsAttention({ name, status, paused }: PublishedPlan): boolean {
   return paused !== undefined || (name === 'update' && status !== 'COMPLETE') || status === 'ERROR';
 }

@@ -4,7 +4,6 @@ import { prettyJson } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
-/** `etcd-mesos status`. */
 export function register(command: Command): void {
   addQueryOptions(command)
     .option('--warnings', 'Explain the warnings')
