@@ -83,6 +83,7 @@ process.env['NODE_COMPILE_CACHE'] ??= path.join(import.meta.dirname, '.cache/com
 export default defineConfig({
   test: {
     maxWorkers: 2,
+    globalSetup: 'test/built-program.ts',
     // Sources and tests run as node itself runs them, which takes a quarter less than through vite.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     projects: Object.entries(PROJECTS).map(([name, { timeoutMs, ...files }]) => ({

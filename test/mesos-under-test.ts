@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalCluster, LocalClusterOptions } from '../src/local/cluster/local-cluster.ts';
 import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
+import { PROGRAM } from './built-program.ts';
 import { createApacheMesos, type Isolation } from './real-mesos/apache-mesos.ts';
 
 /** The folder of each Apache Mesos, which contains `sbin/`, `libexec/mesos` and `lib/`. */
@@ -15,10 +16,7 @@ export const isRealMesos = ISOLATION !== '';
 export const hasOwnMounts = ISOLATION === 'linux';
 
 export interface MesosOptions extends LocalClusterOptions {
-  /**
-   * The `etcd-mesos` that runs the local Mesos: a program and its first arguments. Default: that of these
-   * sources.
-   */
+  /** The command that runs the local Mesos. Defaults to the current build. */
   readonly program?: readonly [string, ...string[]];
 }
 
@@ -33,10 +31,11 @@ export async function startMesos(
   environment: Readonly<Record<string, string | undefined>> = process.env,
   home = MESOS_HOMES[0] ?? '',
 ): Promise<LocalCluster> {
-  if (ISOLATION === '') return await startLocalCluster({ ...options, environment });
+  const cluster = { program: [process.execPath, PROGRAM] as const, ...options, environment };
+  if (ISOLATION === '') return await startLocalCluster(cluster);
   if (!existsSync(join(home, 'sbin/mesos-master'))) {
     throw new Error(`MESOS_DIR names no Apache Mesos: '${home}' has no sbin/mesos-master`);
   }
   const programs = createApacheMesos({ home, isolation: ISOLATION, path: environment['PATH'] ?? '' });
-  return await startLocalCluster({ ...options, environment, programs });
+  return await startLocalCluster({ ...cluster, programs });
 }

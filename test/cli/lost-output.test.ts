@@ -1,14 +1,12 @@
 import { execFile } from 'node:child_process';
-import path from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-
-const ENTRY = path.resolve(import.meta.dirname, '../../src/cli/main.ts');
+import { PROGRAM } from '../built-program.ts';
 
 /** Runs `etcd-mesos --help` in a shell. `rest` is the pipe or redirection to append. */
 async function help(rest: string): Promise<{ readonly code: number; readonly stderr: string }> {
   const script = `{ "$0" "$1" --help; echo "code $?" >&2; } ${rest}`;
-  const { stderr } = await promisify(execFile)('sh', ['-c', script, process.execPath, ENTRY]);
+  const { stderr } = await promisify(execFile)('sh', ['-c', script, process.execPath, PROGRAM]);
   return { code: Number(/code (\d+)/.exec(stderr)?.[1]), stderr };
 }
 

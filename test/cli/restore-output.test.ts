@@ -9,10 +9,10 @@ import { takeFull } from '../../src/backup/log/full.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { createFakeMember } from '../backup/fake-member.ts';
 import { never, sampleArchive } from '../backup/sample-log.ts';
+import { PROGRAM } from '../built-program.ts';
 import { clock, until } from '../wait.ts';
 import { runCli } from './run-cli.ts';
 
-const MAIN = path.resolve(import.meta.dirname, '../../src/cli/main.ts');
 const IS_ROOT = process.geteuid?.() === 0;
 /** An arbitrary non-root UID. The user does not need to exist. */
 const ETCD_USER = 4711;
@@ -86,7 +86,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
   const startSlow = async (target: string): Promise<() => Promise<void>> => {
     const ready = path.join(shared, 'slow.ready');
     await rm(ready, { force: true });
-    const child = spawn(process.execPath, [MAIN, ...argumentsFor(target, 'slow')], { stdio: 'ignore' });
+    const child = spawn(process.execPath, [PROGRAM, ...argumentsFor(target, 'slow')], { stdio: 'ignore' });
     await until('etcdutl has written', ENDS_MS_MAX, async () => await stat(ready).catch(() => null));
     return async () => {
       child.kill('SIGKILL');
@@ -97,7 +97,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
   /** Runs a shell script in its own mount namespace, so that the mounts disappear when the script exits. */
   const runWithMount = async (script: string): Promise<{ code: unknown; output: string }> =>
     await new Promise((resolve) => {
-      const environment = { ...process.env, NODE: process.execPath, MAIN };
+      const environment = { ...process.env, NODE: process.execPath, PROGRAM };
       execFile('unshare', ['-m', 'sh', '-c', script], { cwd: directory, env: environment }, (...result) => {
         const [error, stdout, stderr]: [ExecFileException | null, string, string] = result;
         resolve({ code: error?.code ?? 0, output: stdout + stderr });
@@ -110,7 +110,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     const command = argumentsFor('link').join(' ');
     const { code, output } = await runWithMount(
       `mount -t tmpfs -o size=100m none volume && mkdir volume/lost+found &&
-      "$NODE" "$MAIN" ${command} && ls -A volume volume/member`,
+      "$NODE" "$PROGRAM" ${command} && ls -A volume volume/member`,
     );
     expect(output).toContain('volume:\nlost+found\nmember\n\nvolume/member:\nsnap\n');
     expect(code).toBe(0);
@@ -122,7 +122,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     const command = argumentsFor('volume').join(' ');
     const { code, output } = await runWithMount(
       `mount -t tmpfs -o size=20m none volume && ls -A volume &&
-      "$NODE" "$MAIN" ${command}; code=$?; ls -A volume; exit $code`,
+      "$NODE" "$PROGRAM" ${command}; code=$?; ls -A volume; exit $code`,
     );
     expect(output).toMatch(/volume has 20 MiB free, but the restore may need 6\d MiB\n.*--work-dir/);
     expect(output).not.toContain('reading the full backup');
@@ -178,7 +178,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     const target = path.join(directory, 'data');
     await mkdir(target);
     await chown(target, ETCD_USER, ETCD_USER);
-    const child = spawn(process.execPath, [MAIN, ...argumentsFor(target)], {
+    const child = spawn(process.execPath, [PROGRAM, ...argumentsFor(target)], {
       uid: ETCD_USER,
       gid: ETCD_USER,
       env: { PATH: process.env['PATH'], HOME: '/' },

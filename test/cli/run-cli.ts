@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import path from 'node:path';
+import { PROGRAM } from '../built-program.ts';
 
 export interface CliResult {
   readonly code: number | null;
@@ -7,11 +7,6 @@ export interface CliResult {
   readonly stdout: string;
   readonly stderr: string;
 }
-
-const ENTRY = path.resolve(import.meta.dirname, '../../src/cli/main.ts');
-
-/** Makes Node.js start faster. */
-const COMPILE_CACHE = process.env['NODE_COMPILE_CACHE'];
 
 /** Time limit for a command. */
 const COMMAND_TIMEOUT_MS = 15_000;
@@ -31,11 +26,10 @@ export async function runCli(
     | null = null,
   endsMsMax = COMMAND_TIMEOUT_MS,
 ): Promise<CliResult> {
-  const child = spawn(process.execPath, [ENTRY, ...args], {
+  const child = spawn(process.execPath, [PROGRAM, ...args], {
     env: {
       PATH: process.env['PATH'] ?? '',
       HOME: process.env['HOME'] ?? '/',
-      ...(COMPILE_CACHE === undefined ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE }),
       ...environment,
     },
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -8,15 +8,13 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import type { LocalCheckReport } from '../../src/runtime/trial/local-check.ts';
+import { PROGRAM } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { skipWithout } from '../needs.ts';
 import { openSmallDisk } from '../small-disk.ts';
 import { processesIn } from './processes.ts';
 
 const run = promisify(execFile);
-const ROOT = path.resolve(import.meta.dirname, '../..');
-const SOURCE = path.join(ROOT, 'src/cli/main.ts');
-const BUILT = path.join(ROOT, 'dist/etcd-mesos.js');
 /** Limits in milliseconds: until the cluster is healthy, and until every process has ended. */
 const HEALTHY_MS_MAX = 60_000;
 const END_MS_MAX = 30_000;
@@ -42,13 +40,15 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-const startLocalUp = (...args: readonly string[]): RunningLocalUp => startProgram(SOURCE, ...args);
-
-function startProgram(entry: string, ...args: readonly string[]): RunningLocalUp {
-  const child = spawn(process.execPath, [entry, 'local', 'up', '--dir', directory, '--port', '0', ...args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, CLUSTER_SIZE: '5', ZK_PERSIST: 'zk://nowhere/etcd' },
-  });
+function startLocalUp(...args: readonly string[]): RunningLocalUp {
+  const child = spawn(
+    process.execPath,
+    [PROGRAM, 'local', 'up', '--dir', directory, '--port', '0', ...args],
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: { ...process.env, CLUSTER_SIZE: '5', ZK_PERSIST: 'zk://nowhere/etcd' },
+    },
+  );
   let output = '';
   let stdout = '';
   for (const stream of [child.stdout, child.stderr]) {
@@ -89,9 +89,8 @@ const clientUrls = (text: string): string[] =>
 const apiUrl = (text: string): string => /status --scheduler (\S+)/.exec(text)?.[1] ?? '';
 
 describe('etcd-mesos local up', () => {
-  test('--check of the built program causes four failures, reports each, and leaves no process running', async () => {
-    await run(process.execPath, [path.join(ROOT, 'scripts/build.ts')]);
-    const trial = startProgram(BUILT, '--check', '--json');
+  test('--check causes four failures, reports each, and leaves no process running', async () => {
+    const trial = startLocalUp('--check', '--json');
     await once(trial.child, 'close', { signal: AbortSignal.timeout(CHECK_MS_MAX) });
     expect(trial.child.exitCode, trial.output()).toBe(0);
     const report = JSON.parse(trial.stdout()) as LocalCheckReport;

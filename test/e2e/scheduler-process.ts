@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
+import { PROGRAM } from '../built-program.ts';
 import { GiveUp } from '../wait.ts';
 
-const ENTRY = join(import.meta.dirname, '../../src/cli/main.ts');
 /** Milliseconds for a scheduler to end after SIGTERM. */
 const STOP_MS_MAX = 10_000;
 
@@ -41,7 +41,7 @@ export function startScheduler(options: {
   const clusterArgs = ['--master', options.masterUrl, '--state-dir', stateOf(directory)];
   const child = spawn(
     process.execPath,
-    [options.entry ?? ENTRY, 'scheduler', ...addressArgs, ...clusterArgs, ...options.args],
+    [options.entry ?? PROGRAM, 'scheduler', ...addressArgs, ...clusterArgs, ...options.args],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...options.environment },

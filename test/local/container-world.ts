@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import type { ContainerEvent, ContainerSpec } from '../../src/local/containers/container-runtime.ts';
 import type { ProcessContainerRuntime } from '../../src/local/containers/process-container-runtime.ts';
 import { createProcessContainerRuntime } from '../../src/local/containers/process-container-runtime.ts';
-import { endAll, processesWithVariable } from '../../src/local/containers/process-table.ts';
+import { killUntilGone, processesWithVariable } from '../../src/local/containers/process-table.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createSystemIds } from '../../src/runtime/machine/ids.ts';
+import { PROGRAM } from '../built-program.ts';
 
 import { silentLogger } from '../silent-logger.ts';
 import { clock, until as untilWithin } from '../wait.ts';
@@ -14,8 +15,6 @@ import { clock, until as untilWithin } from '../wait.ts';
 export { clock };
 
 const ids = createSystemIds();
-
-export const ENTRY = join(import.meta.dirname, '../../src/cli/main.ts');
 
 /** Polls until `check` returns a value. The timeout is generous enough for a busy machine. */
 export async function until<T>(what: string, check: () => T | null | undefined | false): Promise<T> {
@@ -33,7 +32,7 @@ export function createContainerWorld() {
     const events: { containerId: string; event: ContainerEvent; atMs: number }[] = [];
     const runtime = createProcessContainerRuntime({
       workDirectory: directory,
-      executorCommand: [process.execPath, ENTRY, 'local', 'executor'],
+      executorCommand: [process.execPath, PROGRAM, 'local', 'executor'],
       environment: { PATH: process.env['PATH'], ETCD_MESOS_LOCAL_HOST: marker },
       clock,
       ids,
@@ -59,7 +58,7 @@ export function createContainerWorld() {
       processesWithVariable(table, `ETCD_MESOS_LOCAL_HOST=${marker}`),
     async end() {
       for (const runtime of runtimes) runtime.close();
-      const left = await endAll(
+      const left = await killUntilGone(
         (table) => processesWithVariable(table, `ETCD_MESOS_LOCAL_HOST=${marker}`),
         () => clock.sleep(5),
       );

@@ -10,6 +10,7 @@ import type { OrderBody, Receipt } from '../../src/protocol/orders.ts';
 import { createOrderKey, signOrder } from '../../src/protocol/signature.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createMembersHttp } from '../../src/runtime/http/members-http.ts';
+import { PROGRAM } from '../built-program.ts';
 import { freePorts, until } from '../wait.ts';
 
 /** A member whose volume and ports stay the same while supervisors are started and stopped. */
@@ -51,7 +52,6 @@ export interface Ended {
   readonly stderr: string;
 }
 
-const ENTRY = join(import.meta.dirname, '..', '..', 'src', 'cli', 'etcd-mesos.ts');
 export const TOKEN = 'token-1';
 
 /** An order to resume the member with its existing data. */
@@ -109,7 +109,7 @@ export async function createSupervisedMember(etcdBinary: string): Promise<Superv
   const spawnNext = (changes: { launch?: Partial<Launch>; env?: Record<string, string> } = {}) => {
     tasks += 1;
     launch = { ...base, task: `etcd-0__${tasks}`, ...changes.launch };
-    const child = spawn(process.execPath, [ENTRY, 'run-member'], {
+    const child = spawn(process.execPath, [PROGRAM, 'run-member'], {
       cwd: sandbox,
       env: { PATH: process.env['PATH'] ?? '', [LAUNCH_VARIABLE]: JSON.stringify(launch), ...changes.env },
       stdio: ['ignore', 'pipe', 'pipe'],

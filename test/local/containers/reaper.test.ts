@@ -2,7 +2,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { afterEach, expect, test } from 'vitest';
 import { identify, isAlive, type ProcessIdentity } from '../../../src/local/containers/process-table.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
-import { clock, ENTRY, until } from '../container-world.ts';
+import { PROGRAM } from '../../built-program.ts';
+import { clock, until } from '../container-world.ts';
 
 const started: ChildProcess[] = [];
 afterEach(() => {
@@ -26,7 +27,7 @@ const identityOf = (child: ChildProcess): ProcessIdentity => {
 
 test('after its parent exits, the reaper kills only that cluster’s processes, even if paused', async () => {
   const mark = createSystemIds().uuid();
-  const reaper = run(process.execPath, [ENTRY, 'local', 'reaper', '--cluster', mark], {});
+  const reaper = run(process.execPath, [PROGRAM, 'local', 'reaper', '--cluster', mark], {});
   const marked = { ETCD_MESOS_LOCAL_CLUSTER: mark };
   const ours = [run('sleep', ['600'], marked), run('sh', ['-c', 'trap "" TERM; sleep 600; true'], marked)];
   const other = identityOf(run('sleep', ['600'], { ETCD_MESOS_LOCAL_CLUSTER: createSystemIds().uuid() }));
