@@ -28,7 +28,7 @@ export function printableJson(json: string): string {
 const escapeOf = (unit: number): string => `\\u${unit.toString(16).padStart(4, '0')}`;
 
 /** Shortens a server's response to one line. If the response is HTML, returns its first line of text. */
-export function answerExcerpt(answer: string): string {
+export function responseExcerpt(answer: string): string {
   const isPage = /^\s*<(!doctype|html)/i.test(answer);
   const lines = isPage ? answer.replace(/<[^<>]*>/g, ' ').split('\n') : [answer];
   return excerpt((lines.find((line) => /\w/.test(line)) ?? '').replace(/\s+/g, ' ').trim());

@@ -2,7 +2,7 @@ import { Command, CommanderError } from 'commander';
 import { BUILD_ID, VERSION } from '../base/build.ts';
 import { printable } from '../base/printable-text.ts';
 import { COMMANDS, type CommandEntry } from './commands.ts';
-import { withPlainSwitches } from './switches.ts';
+import { normalizeBooleanFlags } from './switches.ts';
 
 process.on('uncaughtException', (error) => void fail(error));
 await main(process.argv, COMMANDS);
@@ -30,7 +30,7 @@ async function main(argv: readonly string[], entries: readonly CommandEntry[]): 
   const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
   surviveLostOutput(isService);
   try {
-    await program.parseAsync(withPlainSwitches(argv, program));
+    await program.parseAsync(normalizeBooleanFlags(argv, program));
   } catch (error) {
     // Commander has already printed the message. It also throws after printing help, with exit code 0.
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
  * Lets users write boolean flags as `--wait=true` or `--wait=false`, as etcdctl and kubectl do. A flag is left
  * unchanged if any command defines it as taking a value.
  */
-export function withPlainSwitches(argv: readonly string[], program: Command): readonly string[] {
+export function normalizeBooleanFlags(argv: readonly string[], program: Command): readonly string[] {
   const options = commandsIn(program).flatMap((command) => command.options);
   const isSwitch = (name: string): boolean => {
     const sameName = options.filter(({ long }) => long === name);

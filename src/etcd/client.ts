@@ -104,7 +104,7 @@ export function createEtcdClient(
     compact: async (revision, physical, signal) =>
       void (await call(compactMethod, { revision, physical }, signal, LONG_CALL_MS_MAX)),
     disarm: async (memberId, alarm, signal) => void (await call(disarmMethod, { memberId, alarm }, signal)),
-    hashKv: (revision, signal) => askHashKv(call, revision, signal),
+    hashKv: (revision, signal) => requestHashKv(call, revision, signal),
     keySizes: async (from, countMax, signal) =>
       await (countMax === 1 ? callUnlimited : call)(keySizesMethod, { from, countMax }, signal),
     close: () => {
@@ -115,7 +115,7 @@ export function createEtcdClient(
 }
 
 /** Implements {@link EtcdClient.hashKv}. */
-export async function askHashKv(call: Call, revision: string, signal: AbortSignal): Promise<KvHash> {
+export async function requestHashKv(call: Call, revision: string, signal: AbortSignal): Promise<KvHash> {
   const hashAt = async (at: string) => await call(hashKvMethod, at, signal, LONG_CALL_MS_MAX);
   try {
     return hashOf(await hashAt(revision));

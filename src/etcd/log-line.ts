@@ -5,33 +5,33 @@ const LOG_TEXT_MAX = 500;
  * Whether the log line reports that the member was removed from the cluster. etcd then exits with code 0, but it can
  * never rejoin with this data directory.
  */
-export function saysRemoved(line: string): boolean {
+export function reportsRemoval(line: string): boolean {
   return line.includes('the member has been permanently removed from the cluster');
 }
 
 /** Whether etcd reports that it accepts peer connections. 3.4 and 3.5 log the first message, 3.6 the second. */
-export function saysServesPeers(line: string): boolean {
+export function reportsServingPeers(line: string): boolean {
   return line.includes('serving peer traffic') || line.includes('cmux::serve');
 }
 
 /** Whether etcd reports that it refuses to serve because its data is inconsistent with its peers. */
-export function saysDiffers(line: string): boolean {
+export function reportsInconsistency(line: string): boolean {
   return line.includes('found data inconsistency with peers');
 }
 
 /** Whether etcd reports a full file system, which is fatal. Exceeding the backend quota is not fatal. */
-export function saysDiskFull(line: string): boolean {
+export function reportsDiskFull(line: string): boolean {
   return line.includes('no space left on device');
 }
 
 /** Tracks the log line that best explains why a process exited: the first fatal line, or else the last line. */
-export interface LastWords {
+export interface ExitReasonTracker {
   add(line: string): void;
   /** Returns an empty string if the process logged nothing. */
   text(): string;
 }
 
-export function createLastWords(): LastWords {
+export function createExitReasonTracker(): ExitReasonTracker {
   let last = '';
   let fatal: string | null = null;
   return {

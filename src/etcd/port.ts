@@ -10,7 +10,7 @@ export interface EtcdClient {
   /** Returns the cluster version from `GET /version`, e.g. `3.5.0`, or `null` if the member does not know it. */
   clusterVersion(signal: AbortSignal): Promise<string | null>;
   /** Performs a linearizable read to confirm that the member can reach a quorum. Learners reject this call. */
-  confirmQuorum(signal: AbortSignal): Promise<QuorumAnswer>;
+  confirmQuorum(signal: AbortSignal): Promise<QuorumResult>;
   /** Cluster.MemberList, from local state. Call {@link confirmQuorum} first to see all committed changes. */
   members(signal: AbortSignal): Promise<readonly EtcdMember[]>;
   /** Maintenance.Alarm GET, which needs a quorum. */
@@ -51,7 +51,7 @@ export interface EtcdClient {
   close(): void;
 }
 
-export interface QuorumAnswer {
+export interface QuorumResult {
   /**
    * True if etcd confirmed the quorum but then rejected the read because authentication is enabled. In that case etcd
    * also rejects some other calls, depending on its version.
@@ -105,7 +105,7 @@ export interface StreamClient {
    * Watches all keys from `startRevision`. Yields the raw responses, including fragments and progress notifications,
    * until etcd cancels the watch. Throws an {@link EtcdError} if the stream fails or the member loses its leader.
    */
-  watchAll(startRevision: bigint, signal: AbortSignal): AsyncIterable<WatchAnswer>;
+  watchAll(startRevision: bigint, signal: AbortSignal): AsyncIterable<WatchResponse>;
   /** Returns the granted TTL of a lease in seconds, or `null` if the lease does not exist. */
   leaseTtl(leaseId: bigint, signal: AbortSignal): Promise<bigint | null>;
   /** See {@link EtcdClient.hashKv}. */
@@ -120,7 +120,7 @@ export interface StreamClient {
 }
 
 /** One `WatchResponse`. */
-export interface WatchAnswer {
+export interface WatchResponse {
   readonly clusterId: string;
   readonly memberId: string;
   /** The member's store revision. It indicates the watch's position only in a progress notification. */

@@ -6,10 +6,10 @@ import {
   status,
 } from '@grpc/grpc-js';
 import type { Clock } from '../base/ports.ts';
-import { askHashKv, type EtcdEndpoint, openChannel } from './client.ts';
+import { type EtcdEndpoint, openChannel, requestHashKv } from './client.ts';
 import { etcdErrorOf } from './error-texts.ts';
 import { headerOf, hexOf, statusMethod, type UnaryMethod } from './messages.ts';
-import { EtcdError, type StreamClient, type WatchAnswer } from './port.ts';
+import { EtcdError, type StreamClient, type WatchResponse } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
 /**
@@ -49,7 +49,7 @@ export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): Stream
         // Without `hasleader`, the watch would silently stall when the member loses its leader.
         const metadata = new Metadata();
         metadata.set('hasleader', 'true');
-        const stream: ClientDuplexStream<Buffer, WatchAnswer> = client.makeBidiStreamRequest(
+        const stream: ClientDuplexStream<Buffer, WatchResponse> = client.makeBidiStreamRequest(
           WATCH_PATH,
           (request: Buffer) => request,
           decodeWatchAnswer,
@@ -63,7 +63,7 @@ export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): Stream
     },
     // The result is wrapped in an object, because grpc-js treats null as a missing response.
     leaseTtl: async (leaseId, signal) => (await call(leaseTtlMethod, leaseId, signal)).grantedSeconds,
-    hashKv: (revision, signal) => askHashKv(call, revision, signal),
+    hashKv: (revision, signal) => requestHashKv(call, revision, signal),
     authRevision: async (signal) => {
       try {
         return (await call(authStatusMethod, null, signal)).authRevision;
@@ -110,7 +110,7 @@ function decodeBlob(bytes: Buffer): Uint8Array {
   return bytesOf(decodeFields(bytes), 3).at(-1) ?? new Uint8Array();
 }
 
-function decodeWatchAnswer(bytes: Buffer): WatchAnswer {
+function decodeWatchAnswer(bytes: Buffer): WatchResponse {
   const fields = decodeFields(bytes);
   const header = headerOf(fields);
   return {
@@ -128,8 +128,8 @@ function decodeWatchAnswer(bytes: Buffer): WatchAnswer {
 
 /** Stops after the watch is cancelled, because etcd keeps the stream open for other watches. */
 async function* untilCancelled(
-  responses: AsyncIterable<WatchAnswer>,
-): AsyncGenerator<WatchAnswer, void, undefined> {
+  responses: AsyncIterable<WatchResponse>,
+): AsyncGenerator<WatchResponse, void, undefined> {
   for await (const response of responses) {
     yield response;
     if (response.cancelled) return;

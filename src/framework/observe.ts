@@ -1,10 +1,10 @@
 import type { Clock, Ids } from '../base/ports.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import {
-  type ArchiveSight,
   ELAPSED_MS_MAX,
   type MemberView,
   type Observation,
+  type ObservedArchive,
 } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { withForgotten, withSeatsFromOffers } from './adoption/seats-found-in-offers.ts';
@@ -53,7 +53,7 @@ export interface ObserverParts {
   readonly keeper: Pick<RecordKeeper, 'current'>;
   readonly mesos: Pick<MesosDriver, 'view'>;
   readonly watch: Pick<StatusWatch, 'views'>;
-  readonly archiving: Pick<Archiving, 'claimed' | 'sight'>;
+  readonly archiving: Pick<Archiving, 'claimed' | 'observe'>;
   readonly firstStartCheck: Pick<FirstStartCheck, 'isConfirmed'>;
 }
 
@@ -98,7 +98,7 @@ export function createObserver(parts: ObserverParts): Observer {
         monotonicMs: atMs,
         elapsedMs: lastMs === null ? null : atMs - lastMs,
         freshId: ids.uuid(),
-        archive: archiving.sight(),
+        archive: archiving.observe(),
         expiredRevision: history.expiredRevision(members),
       });
       return { before, record, view, offers, foreign: strays.foreign, seen, releases: state, atMs };
@@ -161,7 +161,7 @@ export function observe(input: {
   /** The uncapped time since the previous observation, or `null` for the first observation. */
   readonly elapsedMs: number | null;
   readonly freshId: string;
-  readonly archive: ArchiveSight | null;
+  readonly archive: ObservedArchive | null;
   readonly expiredRevision: string | null;
 }): Observation {
   const { record, view, offers, wallMs } = input;

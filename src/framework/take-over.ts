@@ -15,7 +15,7 @@ export interface TakeOverInput {
   readonly keeper: RecordKeeper;
   readonly firstStartCheck: FirstStartCheck;
   readonly monitor: Pick<Monitor, 'report'>;
-  readonly archiving: Pick<Archiving, 'assertNothingThere'>;
+  readonly archiving: Pick<Archiving, 'assertNoArchive'>;
 }
 
 /**
@@ -43,7 +43,7 @@ async function startOf(
     // A missing record means that the uninstall has finished, so there is no need to register with Mesos.
     if (config.uninstall !== null) return null;
     const first = await firstStart(input, signal);
-    if (first.record.epoch.phase === 'preparing') await input.archiving.assertNothingThere(signal);
+    if (first.record.epoch.phase === 'preparing') await input.archiving.assertNoArchive(signal);
     await refuseFrozen(null, { config, store: ports.store, log });
     return { ...first, reason: 'no cluster record is stored' };
   }

@@ -4,7 +4,7 @@ import { type EtcdClient, EtcdError, type EtcdStatus } from '../etcd/port.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../protocol/member-status.ts';
 
 /** The result of one successful poll of etcd. */
-export interface Look {
+export interface PollResult {
   readonly status: EtcdStatus;
   readonly members: readonly EtcdMember[];
   /** True if a linearizable read succeeded before the status was requested. */
@@ -15,7 +15,7 @@ export interface EtcdMonitorOptions {
   readonly clock: Clock;
   readonly client: EtcdClient;
   /** Called after every successful poll. The next poll waits for this callback. */
-  readonly onLook: (look: Look) => Promise<void>;
+  readonly onPoll: (look: PollResult) => Promise<void>;
   /** Called when etcd rejects a poll because authentication is enabled. In that case etcd is still serving. */
   readonly onRefused: () => void;
   /** Called when anything about the probe may have changed. */
@@ -149,7 +149,7 @@ export class EtcdMonitor {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    const { clock, client, onLook, onRefused, onChange } = this.#options;
+    const { clock, client, onPoll, onRefused, onChange } = this.#options;
     const atMs = clock.monotonicMs();
     const confirmed = this.#confirmed !== null;
     try {
@@ -158,7 +158,7 @@ export class EtcdMonitor {
         return { status, members: status.isLearner ? [] : await client.members(within) };
       });
       this.#note({ kind: 'answered', failures: 0, atMs, ...answer });
-      await onLook({ ...answer, confirmed });
+      await onPoll({ ...answer, confirmed });
     } catch (error) {
       if (signal.aborted) return;
       if (isRefusal(error)) {

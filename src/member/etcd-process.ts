@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
 import { describeError } from '../base/errors.ts';
 import { type Clock, ProcessError, type Processes, type RunningProcess } from '../base/ports.ts';
-import { createLastWords, saysRemoved, saysServesPeers } from '../etcd/log-line.ts';
+import { createExitReasonTracker, reportsRemoval, reportsServingPeers } from '../etcd/log-line.ts';
 import { type ExitDecision, judgeExit } from './member-decisions.ts';
 
 export interface StartPlan {
@@ -53,7 +53,7 @@ interface Run {
   readonly startedAtMs: number;
   servingSinceMs: number | null;
   saidServesPeers: boolean;
-  saidRemoved: boolean;
+  loggedRemoval: boolean;
 }
 
 /** How long to wait for etcd to exit after SIGKILL. A process that is stuck in the kernel may never exit. */
@@ -154,12 +154,12 @@ export class EtcdProcess {
         startedAtMs: clock.monotonicMs(),
         servingSinceMs: null,
         saidServesPeers: false,
-        saidRemoved: false,
+        loggedRemoval: false,
       };
       const exit = await this.#runOnce(session, run, started);
       const servedMs = run.servingSinceMs === null ? 0 : clock.monotonicMs() - run.servingSinceMs;
-      const { saidRemoved } = run;
-      const decision = judgeExit({ exit, saidRemoved, stopping: session.stopping, servedMs, failures });
+      const { loggedRemoval } = run;
+      const decision = judgeExit({ exit, loggedRemoval, stopping: session.stopping, servedMs, failures });
       this.#lastExit = exit;
       this.#state = { kind: decision.kind === 'restart' ? 'backing-off' : 'down' };
       await onEnded(exit, decision);
@@ -175,7 +175,7 @@ export class EtcdProcess {
   /** Runs etcd once and waits for it to exit. Settles `started` as soon as the start has succeeded or failed. */
   async #runOnce(session: Session, run: Run, started: PromiseWithResolvers<void>): Promise<LastExit> {
     const { plan } = session;
-    const words = createLastWords();
+    const words = createExitReasonTracker();
     try {
       const process = await this.#options.processes.start({
         ...plan,
@@ -202,8 +202,8 @@ export class EtcdProcess {
   }
 
   #noteLine(run: Run, line: string): void {
-    run.saidRemoved ||= saysRemoved(line);
-    if (!run.saidServesPeers && saysServesPeers(line)) {
+    run.loggedRemoval ||= reportsRemoval(line);
+    if (!run.saidServesPeers && reportsServingPeers(line)) {
       run.saidServesPeers = true;
       this.#options.onChange();
     }

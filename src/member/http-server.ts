@@ -4,7 +4,7 @@ import { jsonOf, readBody } from '../base/body.ts';
 import { CodedError, describeError } from '../base/errors.ts';
 import type { Logger } from '../base/ports.ts';
 import { PREVIOUS_PROTOCOL_VERSION } from '../protocol/launch.ts';
-import { inProtocol } from '../protocol/member-status.ts';
+import { toProtocolVersion } from '../protocol/member-status.ts';
 import { STATUS_WAIT_MS_MAX } from '../protocol/members-port.ts';
 import { signedOrderSchema } from '../protocol/orders.ts';
 import { limitConnections } from './connection-limit.ts';
@@ -77,7 +77,7 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
       return respond(response, 400, { error });
     }
     if (wait.after === null || waiting >= WAITING_MAX) {
-      return respond(response, 200, inProtocol(supervisor.status(), clientProtocol));
+      return respond(response, 200, toProtocolVersion(supervisor.status(), clientProtocol));
     }
     const gone = new AbortController();
     request.once('close', () => gone.abort());
@@ -86,7 +86,7 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
     try {
       const signal = AbortSignal.any([gone.signal, closing]);
       const next = await supervisor.waitStatus(wait.after, wait.waitMs, signal);
-      respond(response, 200, inProtocol(next, clientProtocol));
+      respond(response, 200, toProtocolVersion(next, clientProtocol));
     } finally {
       waiting -= 1;
     }

@@ -272,7 +272,7 @@ export type ExitDecision =
 export function judgeExit(seen: {
   readonly exit: ProcessExit;
   /** True if etcd logged that this member was removed from the cluster. */
-  readonly saidRemoved: boolean;
+  readonly loggedRemoval: boolean;
   /** True if the supervisor asked etcd to stop. */
   readonly stopping: boolean;
   /** How long etcd had been serving before it exited. */
@@ -281,14 +281,14 @@ export function judgeExit(seen: {
   readonly failures: number;
 }): ExitDecision {
   // etcd exits with code 0 only if the member was removed. On SIGTERM, etcd re-raises the signal instead.
-  if (seen.exit.code === 0 || seen.saidRemoved) return { kind: 'removed' };
+  if (seen.exit.code === 0 || seen.loggedRemoval) return { kind: 'removed' };
   if (seen.stopping) return { kind: 'down' };
   const failures = seen.servedMs >= STABLE_MS ? 0 : seen.failures;
   const afterMs = backoffMs(failures, RESTART_FIRST_MS, RESTART_MAX_MS);
   return { kind: 'restart', afterMs, failures: failures + 1 };
 }
 
-export type LookVerdict =
+export type PollVerdict =
   | { readonly kind: 'fine' }
   /** etcd reported its cluster ID and member ID for the first time. The caller must store them. */
   | { readonly kind: 'learned'; readonly identity: StoredIdentity }
@@ -309,7 +309,7 @@ export function judgeLook(
     readonly members: readonly EtcdMember[];
     readonly confirmed: boolean;
   },
-): LookVerdict {
+): PollVerdict {
   const { identity, floor } = view;
   const { status } = look;
   if (identity === null) return { kind: 'fine' };

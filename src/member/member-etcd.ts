@@ -1,10 +1,10 @@
 import { type Clock, type Logger, ProcessError, type Processes } from '../base/ports.ts';
-import { saysDiffers, saysDiskFull } from '../etcd/log-line.ts';
+import { reportsDiskFull, reportsInconsistency } from '../etcd/log-line.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import type { EtcdVersion } from '../protocol/etcd-versions.ts';
 import { clientUrlOf, peerUrlOf } from '../protocol/launch.ts';
 import { type EtcdCommandOptions, startPlanOf } from './etcd-command.ts';
-import { EtcdMonitor, type Look, UNSETTLED_MS } from './etcd-monitor.ts';
+import { EtcdMonitor, type PollResult, UNSETTLED_MS } from './etcd-monitor.ts';
 import { EtcdProcess, type LastExit } from './etcd-process.ts';
 import { type ExitDecision, judgeLook, type MemberView, type Work } from './member-decisions.ts';
 import { describeHolder, type Orphans, type PortHolder } from './orphans.ts';
@@ -84,7 +84,7 @@ export class MemberEtcd {
       needsUser: this.#running?.monitor.needsUser() ?? null,
       program: version,
       portsTaken: this.#portHolders.map(({ port }) => port),
-      differs: state === 'backing-off' && saysDiffers(lastExit?.line ?? ''),
+      differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
     };
   }
 
@@ -152,7 +152,7 @@ export class MemberEtcd {
     const monitor = new EtcdMonitor({
       clock,
       client,
-      onLook: async (look) => await this.#noteLook(look),
+      onPoll: async (look) => await this.#noteLook(look),
       onRefused: () => this.#noteServing(),
       onChange: this.#onChange,
     });
@@ -179,7 +179,7 @@ export class MemberEtcd {
     this.#portHolders = [];
   }
 
-  async #noteLook(look: Look): Promise<void> {
+  async #noteLook(look: PollResult): Promise<void> {
     this.#noteServing();
     const verdict = judgeLook(this.view(), look);
     switch (verdict.kind) {
@@ -218,7 +218,9 @@ export class MemberEtcd {
     if (decision.kind === 'removed') await this.#volume.markRemoved();
     if (decision.kind !== 'restart') return;
     const how = code === null ? `with ${signal ?? 'no signal'}` : `with code ${code}`;
-    const full = saysDiskFull(line) ? 'the volume’s disk is full (free up space or use a larger disk); ' : '';
+    const full = reportsDiskFull(line)
+      ? 'the volume’s disk is full (free up space or use a larger disk); '
+      : '';
     this.#exitTrouble = `${full}etcd exited ${how}: ${line}`;
   }
 

@@ -2,7 +2,11 @@ import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { type EtcdClient, EtcdError } from '../etcd/port.ts';
-import { type MemberStatus, NOTHING_DONE, type SpaceDone } from '../protocol/member-status.ts';
+import {
+  type MaintenanceResults,
+  type MemberStatus,
+  NO_MAINTENANCE_RESULTS,
+} from '../protocol/member-status.ts';
 import type { Order, OrderProblem, Receipt } from '../protocol/orders.ts';
 import { CLUSTER_ORDER_MS_MAX, changeCluster, VotersError } from './cluster-orders.ts';
 import { REFUSAL_OF, type Work, workFor } from './member-decisions.ts';
@@ -25,7 +29,7 @@ export interface OrderWorkOptions {
 export class OrderWork {
   readonly #options: OrderWorkOptions;
   #busy: MemberStatus['busy'] = null;
-  #space: SpaceDone = NOTHING_DONE;
+  #space: MaintenanceResults = NO_MAINTENANCE_RESULTS;
 
   constructor(options: OrderWorkOptions) {
     this.#options = options;

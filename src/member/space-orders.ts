@@ -1,7 +1,7 @@
 import type { Clock } from '../base/ports.ts';
 import { type EtcdClient, EtcdError } from '../etcd/port.ts';
 import { compareUint64 } from '../protocol/identifiers.ts';
-import type { SpaceDone } from '../protocol/member-status.ts';
+import type { MaintenanceResults } from '../protocol/member-status.ts';
 import type { Finding, OrderBody, Receipt } from '../protocol/orders.ts';
 import { measureSpace } from './space-measure.ts';
 
@@ -20,7 +20,11 @@ const HASH_MS_MAX = 60_000;
 const PAGE_MS_MAX = 5_000;
 
 /** Adds the result of a completed order to the member's space status. */
-export function withDone(before: SpaceDone, { kind, args }: SpaceOrder, { finding }: Receipt): SpaceDone {
+export function withDone(
+  before: MaintenanceResults,
+  { kind, args }: SpaceOrder,
+  { finding }: Receipt,
+): MaintenanceResults {
   if (kind === 'defragment') return { ...before, defragmented: args.run };
   if (kind === 'compact') {
     const isHigher = before.compacted === null || compareUint64(args.revision, before.compacted) > 0;

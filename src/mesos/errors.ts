@@ -43,7 +43,7 @@ export function isFinal(error: MesosError): boolean {
 }
 
 /** Whether the master denied access (status 401 or 403). */
-export function isHidden(error: unknown): boolean {
+export function isAccessDenied(error: unknown): boolean {
   return (
     error instanceof MesosError &&
     (error.code === 'refused-forbidden' || error.code === 'refused-unauthenticated')

@@ -5,7 +5,7 @@ import { describeError } from '../base/errors.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import type { MasterHeaders } from './credentials.ts';
 import { MesosError } from './errors.ts';
-import { loginToken, type ServiceAccount, tokenEndMs } from './service-account.ts';
+import { loginToken, type ServiceAccount, tokenExpiryMs } from './service-account.ts';
 
 /** The default DC/OS login URL, used if the secret has no `login_endpoint`. */
 export const DCOS_LOGIN_URL = 'http://master.mesos/acs/api/v1/auth/login';
@@ -19,9 +19,9 @@ const LIFE_MS_MIN = 60_000;
 const LIFE_MS_MAX = 7 * 86_400_000;
 const LIFE_MS_DEFAULT = 300_000;
 /** Minimum delay before a failed login is retried. */
-export const LOGIN_APART_MS = 1_000;
+export const LOGIN_RETRY_MS = 1_000;
 /** A rejected token is not renewed if it is younger than this, because a new token would be rejected too. */
-export const RENEW_APART_MS = 10_000;
+export const RENEW_INTERVAL_MS_MIN = 10_000;
 const RESPONSE_BYTES_MAX = 64 * 1024;
 /** With more clock skew than this, the server may consider a login request expired or not yet valid. */
 const SKEW_MS_MAX = 30_000;
@@ -67,7 +67,7 @@ export function createIamHeaders({ transport, clock, account }: IamOptions): Mas
   };
 
   const renewed = async (): Promise<Token> => {
-    if (login === null && failed !== null && clock.monotonicMs() - failed.atMs < LOGIN_APART_MS) {
+    if (login === null && failed !== null && clock.monotonicMs() - failed.atMs < LOGIN_RETRY_MS) {
       throw failed.error as Error;
     }
     login ??= logIn();
@@ -90,7 +90,7 @@ export function createIamHeaders({ transport, clock, account }: IamOptions): Mas
     renew(refused: Readonly<Record<string, string>>): boolean {
       // Another request has already renewed the token.
       if (token === null || refused['authorization'] !== headerOf(token)) return true;
-      if (clock.monotonicMs() - token.gotAtMs < RENEW_APART_MS) return false;
+      if (clock.monotonicMs() - token.gotAtMs < RENEW_INTERVAL_MS_MIN) return false;
       token = null;
       return true;
     },
@@ -101,7 +101,7 @@ const headerOf = ({ text }: Token): string => `token=${text}`;
 
 /** Computes the token's lifetime, which is clamped in case the expiry time or the local clock is wrong. */
 function tokenOf(text: string, clock: Clock): Token {
-  const endMs = tokenEndMs(text);
+  const endMs = tokenExpiryMs(text);
   const statedMs = endMs === null ? LIFE_MS_DEFAULT : endMs - clock.wallMs();
   const lifeMs = Math.min(Math.max(statedMs, LIFE_MS_MIN), LIFE_MS_MAX);
   const gotAtMs = clock.monotonicMs();

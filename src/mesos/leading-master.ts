@@ -78,7 +78,7 @@ export function combinedError(failed: readonly MesosError[]): MesosError {
 }
 
 /** Closes the session when another master is elected, because the old leader may keep its connections open. */
-export async function dropWhenDeposed(
+export async function dropOnLeaderChange(
   clock: Clock,
   masters: MasterSource,
   master: string,

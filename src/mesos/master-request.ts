@@ -34,7 +34,7 @@ export interface MasterRequest {
   readonly redirectsMax?: number;
 }
 
-export interface MasterAnswer extends HttpResponse {
+export interface MasterResponse extends HttpResponse {
   /** The base URL of the master that responded. */
   readonly base: string;
   /** Closes the connection. The caller must always call this, even if it did not read the body. */
@@ -49,7 +49,7 @@ export async function requestMaster(
   link: MasterLink,
   request: MasterRequest,
   signal: AbortSignal,
-): Promise<MasterAnswer> {
+): Promise<MasterResponse> {
   const redirectsMax = request.redirectsMax ?? REDIRECTS_MAX;
   let base = request.base;
   for (let redirects = 0; redirects <= redirectsMax; redirects += 1) {
@@ -73,7 +73,7 @@ export async function requestMaster(
  * @throws MesosError `body-too-large` unless `mayTruncate` is set, or any error listed at {@link requestMaster}
  */
 export async function readText(
-  answer: MasterAnswer,
+  answer: MasterResponse,
   bytesMax: number,
   signal: AbortSignal,
   mayTruncate = false,
@@ -91,7 +91,7 @@ export async function readText(
 /** Reads the body of an error response and closes the connection. Returns an empty string if reading fails. */
 export async function readRefusal(
   link: MasterLink,
-  answer: MasterAnswer,
+  answer: MasterResponse,
   signal: AbortSignal,
 ): Promise<string> {
   try {
@@ -138,7 +138,7 @@ async function requestAuthenticated(
   link: MasterLink,
   request: MasterRequest,
   signal: AbortSignal,
-): Promise<MasterAnswer> {
+): Promise<MasterResponse> {
   const { answer, credentials } = await requestOnce(link, request, signal);
   if (answer.status !== 401 || link.headers?.renew?.(credentials) !== true) return answer;
   answer.close();
@@ -149,7 +149,7 @@ async function requestOnce(
   link: MasterLink,
   request: MasterRequest,
   signal: AbortSignal,
-): Promise<{ readonly answer: MasterAnswer; readonly credentials: Readonly<Record<string, string>> }> {
+): Promise<{ readonly answer: MasterResponse; readonly credentials: Readonly<Record<string, string>> }> {
   const deadline = startDeadline(link.clock, HEAD_DEADLINE_MS, signal);
   try {
     const credentials = await orAborted(deadline.signal, link.headers?.() ?? Promise.resolve({}));

@@ -23,7 +23,7 @@ import {
   tasksShape,
 } from './operator-types.ts';
 import { refusalOf } from './refusal.ts';
-import { isRecord, Misfit, parseMasterJson, type Shape } from './shape.ts';
+import { isRecord, parseMasterJson, type Shape, ShapeMismatch } from './shape.ts';
 
 /** Overall timeout for one call, including redirects, reading the body, and trying other masters. */
 export const OPERATOR_DEADLINE_MS = 30_000;
@@ -133,7 +133,7 @@ function parseObject(what: string, body: string): Record<string, unknown> {
 
 function checked<T>(what: string, value: unknown, shape: Shape): T {
   const read = shape(value);
-  if (!(read instanceof Misfit)) return read as T;
+  if (!(read instanceof ShapeMismatch)) return read as T;
   throw new MesosError(
     'malformed-record',
     `invalid response to ${what}: ${read.problem.replace(/^[. ]/, '')}`,

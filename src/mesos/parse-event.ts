@@ -4,11 +4,11 @@ import {
   anyOf,
   anything,
   isRecord,
-  Misfit,
   number,
   parseMasterJson,
   record,
   type Shape,
+  ShapeMismatch,
   text,
 } from './shape.ts';
 import type { Offer, SchedulerEvent, UnreadableOffer, Value } from './wire.ts';
@@ -35,7 +35,8 @@ export function parseEvent(bytes: Uint8Array): SchedulerEvent {
   const shape = EVENT_SHAPES.get(name);
   if (shape === undefined) return { type: 'UNKNOWN', name };
   const read = shape(event);
-  if (!(read instanceof Misfit)) return name === 'OFFERS' ? withReadOffers(event) : (event as SchedulerEvent);
+  if (!(read instanceof ShapeMismatch))
+    return name === 'OFFERS' ? withReadOffers(event) : (event as SchedulerEvent);
   const problem = `in an event of type ${name}, ${read.problem.slice(1)}`;
   if (name === 'SUBSCRIBED') throw new MesosError('malformed-record', problem);
   return { type: 'UNKNOWN', name, problem };
@@ -71,10 +72,10 @@ function eventWith(name: string, fields: Parameters<typeof record>[0]): Shape {
 /** Validates an offer. Returns an {@link UnreadableOffer} with the reason if the offer is malformed. */
 export function readOffer(offer: unknown): Offer | UnreadableOffer {
   const read = offerShape(offer);
-  if (!(read instanceof Misfit)) return read as Offer;
+  if (!(read instanceof ShapeMismatch)) return read as Offer;
   const id = isRecord(offer) ? valueShape(offer['id']) : null;
   return {
-    id: id instanceof Misfit ? null : (id as Value | null),
+    id: id instanceof ShapeMismatch ? null : (id as Value | null),
     problem: read.problem.replace(/^[. ]/, ''),
   };
 }

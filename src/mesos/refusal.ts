@@ -1,4 +1,4 @@
-import { answerExcerpt } from '../base/printable-text.ts';
+import { responseExcerpt } from '../base/printable-text.ts';
 import { MesosError } from './errors.ts';
 
 export const NOT_A_MASTER_HINT =
@@ -6,7 +6,7 @@ export const NOT_A_MASTER_HINT =
 
 /** Converts an HTTP error response to a MesosError. The message quotes an excerpt of `body`. */
 export function refusalOf(base: string, status: number, body: string): MesosError {
-  const text = answerExcerpt(body);
+  const text = responseExcerpt(body);
   const message = `${base} returned status ${status}${text === '' ? '' : `: ${text}`}`;
   switch (status) {
     case 400:

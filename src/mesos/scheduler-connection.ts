@@ -2,7 +2,12 @@ import { backoffMs } from '../base/backoff.ts';
 import type { Clock, HttpTransport, Logger, Random } from '../base/ports.ts';
 import type { MasterHeaders } from './credentials.ts';
 import { isFinal, MesosError } from './errors.ts';
-import { candidateMasters, combinedError, dropWhenDeposed, sleepUntilNewLeader } from './leading-master.ts';
+import {
+  candidateMasters,
+  combinedError,
+  dropOnLeaderChange,
+  sleepUntilNewLeader,
+} from './leading-master.ts';
 import type { MasterLink } from './master-request.ts';
 import type { MasterSource } from './master-source.ts';
 import { errorOfEvent } from './refusal.ts';
@@ -158,7 +163,7 @@ export class SchedulerConnection {
             session,
             lifetime: signal,
           });
-          void dropWhenDeposed(clock, masters, master, session);
+          void dropOnLeaderChange(clock, masters, master, session);
         }
         this.#report(event, master);
         if (event.type === 'OFFERS') this.#subscription?.declineUnreadable(event.unreadable ?? [], log);

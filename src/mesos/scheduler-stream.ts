@@ -2,8 +2,8 @@ import type { Clock } from '../base/ports.ts';
 import { MesosError } from './errors.ts';
 import { createEventSink } from './event-sink.ts';
 import {
-  type MasterAnswer,
   type MasterLink,
+  type MasterResponse,
   mesosErrorOf,
   readRefusal,
   requestMaster,
@@ -20,7 +20,7 @@ export const SCHEDULER_PATH = '/api/v1/scheduler';
 export const RECORD_MS_MAX = 300_000;
 
 export interface EventStream {
-  readonly answer: MasterAnswer;
+  readonly answer: MasterResponse;
   /** Every call on this subscription must include this ID. */
   readonly streamId: string;
 }
@@ -69,7 +69,7 @@ export async function openEventStream(
  * the very first record is invalid
  */
 export async function* readEvents(
-  response: MasterAnswer,
+  response: MasterResponse,
   clock: Clock,
   session: Session,
 ): AsyncGenerator<SchedulerEvent> {

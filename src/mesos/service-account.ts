@@ -1,7 +1,7 @@
 import { createPrivateKey, type KeyObject, sign } from 'node:crypto';
 import * as z from 'zod';
 import { CodedError } from '../base/errors.ts';
-import { JsonError, parseWrittenJson } from '../text/json-text.ts';
+import { JsonError, parseLenientJson } from '../text/json-text.ts';
 
 /** A DC/OS service account, parsed from a secret created by `dcos security secrets create-sa-secret`. */
 export interface ServiceAccount {
@@ -55,7 +55,7 @@ function accountIn(text: string): ServiceAccount {
 function jsonIn(text: string): unknown {
   if (text.length > TEXT_CHARS_MAX) throw malformed(`they have more than ${TEXT_CHARS_MAX} characters`);
   try {
-    return parseWrittenJson(text);
+    return parseLenientJson(text);
   } catch (error) {
     if (!(error instanceof JsonError)) throw error;
     throw malformed(error.message);
@@ -96,7 +96,7 @@ export function loginToken({ uid, privateKey }: ServiceAccount, wallMs: number):
 const base64url = (value: object): string => Buffer.from(JSON.stringify(value), 'utf8').toString('base64url');
 
 /** Returns a token's expiry time in Unix milliseconds, or `null` if it has none. Does not verify the signature. */
-export function tokenEndMs(token: string): number | null {
+export function tokenExpiryMs(token: string): number | null {
   try {
     const payload: unknown = JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString('utf8'));
     const exp = (payload as { exp?: unknown } | null)?.exp;

@@ -4,11 +4,11 @@
  * place, which measured four times faster than zod.
  */
 
-/** A validator. Returns the validated value (usually the input itself), or a {@link Misfit} if it is invalid. */
+/** A validator. Returns the validated value (usually the input itself), or a {@link ShapeMismatch} if it is invalid. */
 export type Shape = (value: unknown) => unknown;
 
 /** A validation failure. */
-export class Misfit {
+export class ShapeMismatch {
   /** The message, prefixed with the value's path, such as `.id.value must be a string, but is 7`. */
   readonly problem: string;
 
@@ -16,8 +16,8 @@ export class Misfit {
     this.problem = problem;
   }
 
-  within(path: string): Misfit {
-    return new Misfit(path + this.problem);
+  within(path: string): ShapeMismatch {
+    return new ShapeMismatch(path + this.problem);
   }
 }
 
@@ -42,7 +42,7 @@ export function listOf(item: Shape, mayOmit: (item: unknown) => boolean = () => 
     let kept: unknown[] | null = null;
     for (let index = 0; index < value.length; index += 1) {
       const read = item(value[index]);
-      if (read instanceof Misfit) {
+      if (read instanceof ShapeMismatch) {
         if (!mayOmit(value[index])) return read.within(`[${index}]`);
         kept ??= value.slice(0, index);
       } else if (kept === null) value[index] = read;
@@ -79,7 +79,7 @@ export function record(fields: Fields): Shape {
   return (value) => {
     if (!isRecord(value)) return mismatch('an object', value);
     for (const [name, shape] of required) {
-      if (value[name] === undefined) return new Misfit(`.${name} is missing`);
+      if (value[name] === undefined) return new ShapeMismatch(`.${name} is missing`);
       const problem = readField(value, name, shape);
       if (problem !== null) return problem;
     }
@@ -102,10 +102,10 @@ export function record(fields: Fields): Shape {
   };
 }
 
-function readField(object: Record<string, unknown>, name: string, shape: Shape): Misfit | null {
+function readField(object: Record<string, unknown>, name: string, shape: Shape): ShapeMismatch | null {
   const before = object[name];
   const read = shape(before);
-  if (read instanceof Misfit) return read.within(`.${name}`);
+  if (read instanceof ShapeMismatch) return read.within(`.${name}`);
   if (read !== before) object[name] = read;
   return null;
 }
@@ -117,10 +117,10 @@ export function isRecord(value: unknown): value is Record<string, unknown> {
 /** How much of an invalid value is quoted in an error message. */
 const SHOWN_CHARS_MAX = 60;
 
-function mismatch(expected: string, value: unknown): Misfit {
+function mismatch(expected: string, value: unknown): ShapeMismatch {
   const shown = value === undefined ? 'missing' : JSON.stringify(value);
   const cut = shown.length > SHOWN_CHARS_MAX ? `${shown.slice(0, SHOWN_CHARS_MAX)}…` : shown;
-  return new Misfit(` must be ${expected}, but is ${cut}`);
+  return new ShapeMismatch(` must be ${expected}, but is ${cut}`);
 }
 
 /** Matches `NaN` and `Infinity`. Also matches string literals, so that their contents can be skipped. */

@@ -47,6 +47,6 @@ export function compareUint64(left: string, right: string): number {
 }
 
 /** Makes a framework name usable as a directory, role or znode name: `/team/etcd` becomes `team__etcd`. */
-export function foldedName(frameworkName: string): string {
+export function flattenFrameworkName(frameworkName: string): string {
   return frameworkName.replace(/^\//, '').replaceAll('/', '__');
 }

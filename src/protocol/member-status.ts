@@ -5,7 +5,7 @@ import { PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './launch.ts';
 /*
  * The response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. It uses the highest
  * protocol version that both sides support. New versions may only add fields, which older readers ignore. If you add an
- * enum value, {@link inProtocol} must translate it for older readers.
+ * enum value, {@link toProtocolVersion} must translate it for older readers.
  */
 
 const position = z.object(logPosition.shape);
@@ -87,9 +87,9 @@ const spaceSchema = z.object({
   compacted: uint64Text.nullable(),
   hash: kvHashSchema.nullable(),
 });
-export type SpaceDone = z.infer<typeof spaceSchema>;
+export type MaintenanceResults = z.infer<typeof spaceSchema>;
 /** The initial value, before any maintenance order has run. */
-export const NOTHING_DONE: SpaceDone = { defragmented: null, compacted: null, hash: null };
+export const NO_MAINTENANCE_RESULTS: MaintenanceResults = { defragmented: null, compacted: null, hash: null };
 
 export const memberStatusSchema = z.object({
   protocol: z.number().int().min(1).max(PROTOCOL_VERSION),
@@ -159,7 +159,7 @@ export const memberStatusSchema = z.object({
   /** The member's ports that another process is already listening on. Absent if there are none. */
   portsTaken: z.array(z.number().int()).readonly().optional(),
   /** Added in protocol version 2. */
-  space: spaceSchema.default(NOTHING_DONE),
+  space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
 });
 export type MemberStatus = z.infer<typeof memberStatusSchema>;
 export type SupervisorPhase = MemberStatus['phase'];
@@ -169,7 +169,7 @@ export type LogPosition = z.infer<typeof position>;
  * Converts a status to a protocol version that the reader supports. This lets a scheduler from the previous release,
  * which rejects newer status formats, take over supervisors from this release.
  */
-export function inProtocol(status: MemberStatus, readerVersion: number): unknown {
+export function toProtocolVersion(status: MemberStatus, readerVersion: number): unknown {
   if (readerVersion >= PROTOCOL_VERSION) return status;
   const { busy: _, needsUser: __, differs: ___, space: ____, program: _____, ...known } = status;
   return { ...known, protocol: PREVIOUS_PROTOCOL_VERSION };

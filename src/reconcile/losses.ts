@@ -9,13 +9,13 @@ import type { DraftSeat } from './pass.ts';
 export type Loss = NonNullable<Seat['lost']>;
 
 /** Abandons a seat so that its slot gets a new one. Overwrites any earlier cause. */
-export function giveUp(seat: DraftSeat, loss: Loss): void {
+export function abandonSeat(seat: DraftSeat, loss: Loss): void {
   const writable: { lost: Loss | null } = seat;
   writable.lost = loss;
 }
 
 /** Reinstates an abandoned seat. */
-export function takeBack(seat: DraftSeat): void {
+export function reinstateSeat(seat: DraftSeat): void {
   const writable: { lost: Loss | null } = seat;
   writable.lost = null;
 }

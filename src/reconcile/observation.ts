@@ -104,13 +104,13 @@ export interface Observation {
   /** Keyed by seat ID. */
   readonly members: ReadonlyMap<string, MemberView>;
   /** `null` if no archive is configured. */
-  readonly archive: ArchiveSight | null;
+  readonly archive: ObservedArchive | null;
   /** The newest revision outside the retention period, or `null` if it is unknown or all history is kept. */
   readonly expiredRevision: string | null;
 }
 
 /** The observed state of the cluster's archive. */
-export interface ArchiveSight {
+export interface ObservedArchive {
   /** The last archived revision, or `0` if unknown. Later revisions must not be compacted. */
   readonly archivedRevision: string;
   /** The completion time of the latest verified full backup, or `null` if none is known. */

@@ -27,7 +27,7 @@ export type Draft<T> = T extends readonly (infer U)[]
     : T extends object
       ? { -readonly [K in keyof T]: Draft<T[K]> }
       : T;
-/** Only `giveUp` and `takeBack` in losses.ts change `lost`. */
+/** Only `abandonSeat` and `reinstateSeat` in losses.ts change `lost`. */
 export type DraftSeat = Draft<Omit<Seat, 'lost'>> & { readonly lost: Seat['lost'] };
 
 /** The interval between passes while the scheduler is idle. */

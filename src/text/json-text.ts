@@ -12,7 +12,7 @@ const KEY_CHARACTERS_SHOWN = 100;
  * Parses hand-written JSON, allowing comments and trailing commas. Throws a {@link JsonError} if the text is malformed,
  * is nested too deeply, or contains a duplicate key.
  */
-export function parseWrittenJson(text: string): unknown {
+export function parseLenientJson(text: string): unknown {
   let document: DocumentNode;
   try {
     document = parse(text, { mode: 'jsonc', allowTrailingCommas: true });

@@ -7,8 +7,8 @@ import {
   authenticateRequest,
   connectFrame,
   type Request,
-  readAnswer,
-  readConnectAnswer,
+  readConnectResponse,
+  readResponse,
   readWatchEvent,
   requestFrame,
   type SessionTicket,
@@ -69,7 +69,7 @@ interface Pending {
   readonly xid: number;
   readonly sentMs: number;
   readonly sizeBytes: number;
-  settle(error: ZooKeeperError | null, frame: ReturnType<typeof readAnswer> | null): void;
+  settle(error: ZooKeeperError | null, frame: ReturnType<typeof readResponse> | null): void;
 }
 
 /**
@@ -94,7 +94,7 @@ export async function openConnection(
     if (first.done === true) {
       throw new ZooKeeperError('not-connected', `${server} closed the connection during the handshake`);
     }
-    const granted = readConnectAnswer(first.value);
+    const granted = readConnectResponse(first.value);
     if (granted === null) {
       socket.close();
       return null;
@@ -260,7 +260,7 @@ export class Connection {
   }
 
   #receive(frame: Uint8Array): void {
-    const response = readAnswer(frame);
+    const response = readResponse(frame);
     if (response.xid === XID_EVENT) {
       const event = readWatchEvent(response);
       if (event !== null) this.watches.fire(event);
@@ -299,7 +299,7 @@ const XID_MAX = 2 ** 31 - 1;
 
 function outcomeOf<T>(
   request: Request<T>,
-  response: ReturnType<typeof readAnswer> | null,
+  response: ReturnType<typeof readResponse> | null,
 ): { readonly value: T } | ZooKeeperError {
   if (response === null)
     return new ZooKeeperError('connection-lost', `${request.path}: no response received`);

@@ -70,7 +70,7 @@ export function connectFrame(ticket: SessionTicket, timeoutMs: number): Uint8Arr
 }
 
 /** Returns `null` if the session has expired. */
-export function readConnectAnswer(frame: Uint8Array): { ticket: SessionTicket; timeoutMs: number } | null {
+export function readConnectResponse(frame: Uint8Array): { ticket: SessionTicket; timeoutMs: number } | null {
   const reader = createJuteReader(frame);
   reader.int();
   const timeoutMs = reader.int();
@@ -97,7 +97,7 @@ export interface Answer {
   /** A reader positioned just after the response header. */
   readonly reader: JuteReader;
 }
-export function readAnswer(frame: Uint8Array): Answer {
+export function readResponse(frame: Uint8Array): Answer {
   const reader = createJuteReader(frame);
   const xid = reader.int();
   reader.long();

@@ -21,10 +21,10 @@ export interface FrameworkNodes {
 
 /**
  * @param path the path from the `zk://` address, or `/` for the root
- * @param foldedName the framework name, flattened to a single path component
+ * @param flatName the framework name, flattened to a single path component
  */
-export function frameworkNodes(path: string, foldedName: string, isProtected = false): FrameworkNodes {
-  const base = childPath(path, foldedName);
+export function frameworkNodes(path: string, flatName: string, isProtected = false): FrameworkNodes {
+  const base = childPath(path, flatName);
   const below = (name: string): string => childPath(base, name);
   return {
     base,

@@ -54,7 +54,7 @@ export async function forgetFramework(session: ZooKeeperSession, nodes: Framewor
  * Restricts `path` and its descendants to our credentials. Returns the nodes that were accessible to others. Rejects
  * with the `ZooKeeperError` `no-auth` if we lack permission to change their ACLs.
  */
-export async function tightenTree(session: ZooKeeperSession, path: string): Promise<readonly string[]> {
+export async function restrictTree(session: ZooKeeperSession, path: string): Promise<readonly string[]> {
   const open: string[] = [];
   // Restrict each node before listing its children, so that nobody can add a child that we would miss.
   await nodesBelow(session, path, async (node) => {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
-import { EtcdError, type KvHash, type StreamClient, type WatchAnswer } from '../../src/etcd/port.ts';
+import { EtcdError, type KvHash, type StreamClient, type WatchResponse } from '../../src/etcd/port.ts';
 import { sampleRevision } from './sample-log.ts';
 import { smallestBackend } from './smallest-backend.ts';
 import { watchAnswer } from './watch-answer.ts';
@@ -14,7 +14,7 @@ export interface FakeMember {
   /** Breaks all watches. */
   breakAll(): void;
   /** Intercepts each watch response. By default, the response is passed through. */
-  tell: (answer: WatchAnswer) => readonly WatchAnswer[];
+  tell: (answer: WatchResponse) => readonly WatchResponse[];
   connect(url: string): StreamClient;
   /** `null` simulates a member that does not report an auth revision. */
   authRevision: bigint | null;
@@ -32,10 +32,10 @@ export function createFakeMember({ answerRevisions = 7 } = {}): FakeMember {
   const wakes = new Set<() => void>();
   let breaks = 0;
 
-  const answer = (events: readonly Uint8Array[], more?: Partial<WatchAnswer>): WatchAnswer =>
+  const answer = (events: readonly Uint8Array[], more?: Partial<WatchResponse>): WatchResponse =>
     watchAnswer({ clusterId: FAKE_CLUSTER, memberId: 'f', revision }, events, more);
 
-  async function* watch(start: bigint, signal: AbortSignal): AsyncGenerator<WatchAnswer, void, undefined> {
+  async function* watch(start: bigint, signal: AbortSignal): AsyncGenerator<WatchResponse, void, undefined> {
     const life = breaks;
     yield* member.tell(answer([], { created: true }));
     let next = start;

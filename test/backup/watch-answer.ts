@@ -1,11 +1,11 @@
-import type { WatchAnswer } from '../../src/etcd/port.ts';
+import type { WatchResponse } from '../../src/etcd/port.ts';
 
 /** Builds a watch response with the given events. @param more the fields to override */
 export function watchAnswer(
-  member: Pick<WatchAnswer, 'clusterId' | 'memberId' | 'revision'>,
+  member: Pick<WatchResponse, 'clusterId' | 'memberId' | 'revision'>,
   events: readonly Uint8Array[],
-  more: Partial<WatchAnswer> = {},
-): WatchAnswer {
+  more: Partial<WatchResponse> = {},
+): WatchResponse {
   return {
     created: false,
     cancelled: false,

@@ -1,10 +1,10 @@
 import { describe, expect, it, test } from 'vitest';
 import {
-  answerExcerpt,
   excerpt,
   printable,
   printableAll,
   printableJson,
+  responseExcerpt,
 } from '../../src/base/printable-text.ts';
 
 describe('printable replaces', () => {
@@ -51,5 +51,5 @@ test.for([
   ['two lines', 'Failed to validate\n  scheduler::Call', 'Failed to validate scheduler::Call'],
   ['nothing', ' \n', ''],
 ] as const)('the excerpt of a response with %s is one line of text', ([, answer, expected]) => {
-  expect(answerExcerpt(answer)).toBe(expected);
+  expect(responseExcerpt(answer)).toBe(expected);
 });

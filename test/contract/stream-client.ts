@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createWatchAssembly } from '../../src/backup/archiver/watch-assembly.ts';
 import { openBackend } from '../../src/backup/backend/backend.ts';
-import type { StreamClient, WatchAnswer } from '../../src/etcd/port.ts';
+import type { StreamClient, WatchResponse } from '../../src/etcd/port.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { codeOf } from './etcd-client.ts';
 
@@ -55,7 +55,7 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
 
   test('a watch first reports that it was created, then all changes from its revision on, including new ones', async () => {
     const last = await revisionNow();
-    const answers: WatchAnswer[] = [];
+    const answers: WatchResponse[] = [];
     for await (const answer of client.watchAll(last - 5n, within(10_000))) {
       answers.push(answer);
       if (answer.events.length > 0) break;
@@ -136,7 +136,7 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     await subject.compact(compacted);
     expect((await client.hashKv(String(last), within(5000))).compactRevision).toBe(String(compacted));
     expect(await codeOf(client.hashKv(String(compacted - 1n), within(5000)))).toBe('compacted');
-    const answers: WatchAnswer[] = [];
+    const answers: WatchResponse[] = [];
     for await (const answer of client.watchAll(compacted - 1n, within(5000))) answers.push(answer);
     expect(answers.at(-1)).toMatchObject({ cancelled: true, compactRevision: compacted });
     expect(await watched(compacted + 1n, last)).toEqual([last - 3n, last - 2n, last - 1n, last]);

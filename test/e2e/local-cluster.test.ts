@@ -58,7 +58,8 @@ async function taskOf(index: number, taskId: string) {
   if (identity === null) throw new Error(`task ${taskId} has no process`);
   return { ...task, identity };
 }
-const awaitEnd = (identity: ProcessIdentity) => until(`the end of ${identity.pid}`, () => !isAlive(identity));
+const awaitExit = (identity: ProcessIdentity) =>
+  until(`the end of ${identity.pid}`, () => !isAlive(identity));
 
 test('offers show the agents as configured', async () => {
   await start();
@@ -174,7 +175,7 @@ test('an agent that is marked gone exits, and its tasks end', async () => {
   const { identity } = await taskOf(0, 't1');
   await cluster.markGone(0);
   await scheduler.awaitUpdate('t1', { state: 'TASK_GONE_BY_OPERATOR' });
-  await awaitEnd(identity);
+  await awaitExit(identity);
 });
 
 test('an agent that is shut down kills its tasks and unregisters', async () => {
@@ -184,7 +185,7 @@ test('an agent that is shut down kills its tasks and unregisters', async () => {
   const { identity } = await taskOf(0, 't1');
   await cluster.shutDownAgent(0);
   await scheduler.awaitUpdate('t1', { state: 'TASK_LOST', reason: 'REASON_AGENT_REMOVED' });
-  await awaitEnd(identity);
+  await awaitExit(identity);
 });
 
 test('a restarted master knows its agents, framework and task again', async () => {

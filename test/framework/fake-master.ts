@@ -1,7 +1,7 @@
 import type { HttpTransport } from '../../src/base/ports.ts';
 import type { Call, FrameworkInfo, Operation, SchedulerEvent, TaskInfo } from '../../src/mesos/wire.ts';
 import { PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
-import { type MemberStatus, NOTHING_DONE, type Probe } from '../../src/protocol/member-status.ts';
+import { type MemberStatus, NO_MAINTENANCE_RESULTS, type Probe } from '../../src/protocol/member-status.ts';
 import { type Members, MembersError } from '../../src/protocol/members-port.ts';
 import { type Order, orderSchema, type Receipt } from '../../src/protocol/orders.ts';
 import { type ByteStream, createByteStream, createMemoryTransport } from '../sim/memory-transport.ts';
@@ -205,7 +205,7 @@ export function status(changes: Partial<MemberStatus>): MemberStatus {
     program: null,
     busy: null,
     differs: false,
-    space: NOTHING_DONE,
+    space: NO_MAINTENANCE_RESULTS,
     ...changes,
   };
 }

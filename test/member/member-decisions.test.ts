@@ -305,7 +305,7 @@ test('the stored term and index never decrease', () => {
   expect(raiseFloor(floor, { term: '2', index: '1000' })).toEqual({ term: '3', index: '1000' });
 });
 
-const died = { exit: { code: null, signal: 'SIGKILL' }, saidRemoved: false, stopping: false, servedMs: 0 };
+const died = { exit: { code: null, signal: 'SIGKILL' }, loggedRemoval: false, stopping: false, servedMs: 0 };
 
 test('etcd is restarted immediately, then with a backoff that resets once etcd is stable', () => {
   const pauses: number[] = [];
@@ -329,7 +329,7 @@ test('exit code 0 or a removal log line marks the member as removed, even during
   const exited = { ...died, exit: { code: 0, signal: null }, failures: 0 };
   expect(judgeExit(exited)).toEqual({ kind: 'removed' });
   expect(judgeExit({ ...exited, stopping: true })).toEqual({ kind: 'removed' });
-  expect(judgeExit({ ...died, saidRemoved: true, failures: 0 })).toEqual({ kind: 'removed' });
+  expect(judgeExit({ ...died, loggedRemoval: true, failures: 0 })).toEqual({ kind: 'removed' });
   expect(judgeExit({ ...died, stopping: true, failures: 0 })).toEqual({ kind: 'down' });
 });
 

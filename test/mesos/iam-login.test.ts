@@ -4,12 +4,12 @@ import type { MasterHeaders } from '../../src/mesos/credentials.ts';
 import {
   createIamHeaders,
   DCOS_LOGIN_URL,
-  LOGIN_APART_MS,
   LOGIN_DEADLINE_MS,
+  LOGIN_RETRY_MS,
   RENEW_AHEAD_MS,
-  RENEW_APART_MS,
+  RENEW_INTERVAL_MS_MIN,
 } from '../../src/mesos/iam-login.ts';
-import { type ServiceAccount, tokenEndMs } from '../../src/mesos/service-account.ts';
+import { type ServiceAccount, tokenExpiryMs } from '../../src/mesos/service-account.ts';
 import type { MemoryHandler, MemoryResponse } from '../sim/memory-transport.ts';
 import { createVirtualClock, type VirtualClock } from '../sim/virtual-clock.ts';
 import { createNetwork, type Network } from './network.ts';
@@ -82,7 +82,7 @@ describe('a login', () => {
     const serverMs = made.clock.wallMs() - hours * HOUR_MS;
     made.answer = (login) => {
       const { token } = JSON.parse(made.network.requests.at(-1)?.body ?? '') as { token: string };
-      const leftMs = (tokenEndMs(token) ?? 0) - serverMs;
+      const leftMs = (tokenExpiryMs(token) ?? 0) - serverMs;
       if (leftMs > 0 && leftMs <= 300_000) return granted(`token-${login}`, serverMs + HOUR_MS);
       return { status: 401, headers: { date: new Date(serverMs).toUTCString() }, body: 'expired' };
     };
@@ -167,7 +167,7 @@ describe('a login that fails', () => {
     for (let at = 0; at < 5; at += 1)
       await expect(made.token()).rejects.toMatchObject({ code: 'login-failed' });
     expect(made.logins()).toBe(1);
-    await made.clock.advance(LOGIN_APART_MS);
+    await made.clock.advance(LOGIN_RETRY_MS);
     await expect(made.token()).rejects.toMatchObject({ code: 'login-failed' });
     expect(made.logins()).toBe(2);
   });
@@ -197,7 +197,7 @@ describe('a token that a master refuses', () => {
   it('is renewed unless it was just issued', async () => {
     const { clock, headers, token, logins } = world();
     const refused = await clock.during(headers());
-    await clock.advance(RENEW_APART_MS);
+    await clock.advance(RENEW_INTERVAL_MS_MIN);
     expect(headers.renew?.(refused)).toBe(true);
     expect(await token()).toMatch(/^token=token-2\./);
     expect(headers.renew?.(await clock.during(headers()))).toBe(false);
@@ -207,7 +207,7 @@ describe('a token that a master refuses', () => {
   it('is not renewed again if another request has renewed it', async () => {
     const { clock, headers, logins } = world();
     const refused = await clock.during(headers());
-    await clock.advance(RENEW_APART_MS);
+    await clock.advance(RENEW_INTERVAL_MS_MIN);
     for (let at = 0; at < 3; at += 1) {
       expect(headers.renew?.(refused)).toBe(true);
       await clock.during(headers());

@@ -8,7 +8,7 @@ import {
 } from '../../src/local/master/access/authentication.ts';
 import { createMasterMachine, type MasterMachine } from '../../src/local/master/master-machine.ts';
 import { basicHeaders, type MasterHeaders } from '../../src/mesos/credentials.ts';
-import { createIamHeaders, RENEW_APART_MS } from '../../src/mesos/iam-login.ts';
+import { createIamHeaders, RENEW_INTERVAL_MS_MIN } from '../../src/mesos/iam-login.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import type { ConnectionEvent } from '../../src/mesos/scheduler-connection.ts';
 import { SchedulerConnection } from '../../src/mesos/scheduler-connection.ts';
@@ -153,7 +153,7 @@ describe('a master that requires credentials', () => {
     await clock.settle();
     expect(events[0]).toMatchObject({ kind: 'subscribed' });
     tokens.clear();
-    await clock.advance(RENEW_APART_MS);
+    await clock.advance(RENEW_INTERVAL_MS_MIN);
     await connection.call({ type: 'SUPPRESS' });
     expect(network.requests.filter(({ url }) => url.startsWith(IAM))).toHaveLength(2);
     expect(tokens.size).toBe(1);

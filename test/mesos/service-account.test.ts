@@ -4,7 +4,7 @@ import {
   loginToken,
   parseServiceAccount,
   ServiceAccountError,
-  tokenEndMs,
+  tokenExpiryMs,
 } from '../../src/mesos/service-account.ts';
 
 const PEM = { type: 'pkcs8', format: 'pem' } as const;
@@ -83,11 +83,11 @@ describe('the signed request for a login', () => {
   });
 
   it('has an expiry time, which other tokens may lack', () => {
-    expect(tokenEndMs(token)).toBe(1_700_000_120_000);
+    expect(tokenExpiryMs(token)).toBe(1_700_000_120_000);
     const payload = (value: unknown): string =>
       `h.${Buffer.from(JSON.stringify(value)).toString('base64url')}.s`;
     for (const none of ['', 'a.b.c', payload({}), payload({ exp: 'soon' }), payload(null)]) {
-      expect(tokenEndMs(none)).toBeNull();
+      expect(tokenExpiryMs(none)).toBeNull();
     }
   });
 });

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
 import {
-  inProtocol,
   memberStatusSchema,
-  NOTHING_DONE,
+  NO_MAINTENANCE_RESULTS,
   SUPERVISOR_PHASES,
+  toProtocolVersion,
 } from '../../src/protocol/member-status.ts';
 import { status } from '../framework/fake-master.ts';
 import { launch } from '../member/model-member.ts';
@@ -12,7 +12,7 @@ import { launchOf1, statusOf1 } from './protocol-1.ts';
 
 test('a scheduler of the previous release can read all statuses', () => {
   for (const phase of SUPERVISOR_PHASES) {
-    const sent = inProtocol(status({ phase, busy: 'defragmenting' }), PREVIOUS_PROTOCOL_VERSION);
+    const sent = toProtocolVersion(status({ phase, busy: 'defragmenting' }), PREVIOUS_PROTOCOL_VERSION);
     expect(statusOf1.parse(sent)).toMatchObject({ protocol: PREVIOUS_PROTOCOL_VERSION, phase });
   }
 });
@@ -31,14 +31,14 @@ test('the status of a supervisor of the previous release gets defaults for new f
     busy: null,
     needsUser: null,
     differs: false,
-    space: NOTHING_DONE,
+    space: NO_MAINTENANCE_RESULTS,
     program: null,
   });
 });
 
 test('a newer reader receives the status unchanged', () => {
   const current = status({ busy: 'defragmenting' });
-  expect(inProtocol(current, PROTOCOL_VERSION + 1)).toBe(current);
+  expect(toProtocolVersion(current, PROTOCOL_VERSION + 1)).toBe(current);
   expect(memberStatusSchema.safeParse({ ...current, protocol: PROTOCOL_VERSION + 1 }).success).toBe(false);
 });
 

@@ -3,7 +3,7 @@ import { PROTOCOL_VERSION, peerUrlOf } from '../../src/protocol/launch.ts';
 import {
   type EtcdMember,
   type MemberStatus,
-  NOTHING_DONE,
+  NO_MAINTENANCE_RESULTS,
   type Probe,
 } from '../../src/protocol/member-status.ts';
 import { type ClusterRecord, newRecord } from '../../src/protocol/record/cluster-record.ts';
@@ -403,7 +403,7 @@ export class SmallWorld {
       dataProblem: null,
       servesPeers: this.servePeers,
       protocol: PROTOCOL_VERSION,
-      space: NOTHING_DONE,
+      space: NO_MAINTENANCE_RESULTS,
       differs: false,
       sizeBytes: 1_000,
       inUseBytes: 900,

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import type { Clock } from '../../src/base/ports.ts';
-import { EtcdError, type StreamClient, type WatchAnswer } from '../../src/etcd/port.ts';
+import { EtcdError, type StreamClient, type WatchResponse } from '../../src/etcd/port.ts';
 import { encodeFields } from '../../src/etcd/protobuf.ts';
 import { smallestBackend } from '../backup/smallest-backend.ts';
 import { watchAnswer } from '../backup/watch-answer.ts';
@@ -78,7 +78,7 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
       for (const set of sets) set.delete(resolve);
     };
 
-    async function* watch(start: bigint, signal: AbortSignal): AsyncGenerator<WatchAnswer> {
+    async function* watch(start: bigint, signal: AbortSignal): AsyncGenerator<WatchResponse> {
       await clock.sleep(2 * network.latencyMs(fromHost, host));
       const process = server();
       const { store } = process.data;
@@ -171,8 +171,8 @@ export function eventsOf({ revision, key, value }: Change): RevisionEvents {
 function answerOf(
   { data }: EtcdProcess,
   events: readonly Uint8Array[],
-  more: Partial<WatchAnswer> = {},
-): WatchAnswer {
+  more: Partial<WatchResponse> = {},
+): WatchResponse {
   const { clusterId, memberId, store } = data;
   return watchAnswer({ clusterId, memberId, revision: BigInt(store.revision) }, events, more);
 }

@@ -7,7 +7,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     name: 'upgrade-without-full',
     about: 'a member gets another minor version of etcd without a full backup before it',
     isQuick: true,
-    replace: { 'src/reconcile/versions/upgrade-backup.ts': { lacksFull: () => () => false } },
+    replace: { 'src/reconcile/versions/upgrade-backup.ts': { needsFullBackup: () => () => false } },
   },
   {
     name: 'full-of-another-rollout',
@@ -15,7 +15,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     isQuick: true,
     replace: {
       'src/reconcile/versions/upgrade-backup.ts': {
-        fullFor: (original) => (pass, rollout) => original(pass, { ...rollout, openedAtMs: 0 }),
+        fullBackupTimeOf: (original) => (pass, rollout) => original(pass, { ...rollout, openedAtMs: 0 }),
       },
     },
   },
@@ -41,7 +41,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     replace: {
       'src/framework/take-over.ts': {
         takeOver: (original) => (input, signal) =>
-          original({ ...input, archiving: { assertNothingThere: async () => {} } }, signal),
+          original({ ...input, archiving: { assertNoArchive: async () => {} } }, signal),
       },
     },
   },

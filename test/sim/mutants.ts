@@ -23,7 +23,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'promote-without-catching-up',
     about: 'a learner is promoted as soon as it is listed',
     isQuick: true,
-    replace: { 'src/reconcile/members/membership.ts': { isLevelWithLeader: () => () => true } },
+    replace: { 'src/reconcile/members/membership.ts': { hasCaughtUp: () => () => true } },
   },
   {
     name: 'remove-without-quorum',
@@ -75,7 +75,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: {
       'src/member/member-decisions.ts': {
         judgeExit: (original) => (seen) =>
-          original({ ...seen, exit: { ...seen.exit, code: 1 }, saidRemoved: false }),
+          original({ ...seen, exit: { ...seen.exit, code: 1 }, loggedRemoval: false }),
       },
     },
   },

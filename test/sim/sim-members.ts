@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/base/ports.ts';
 import { PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
-import { inProtocol, memberStatusSchema } from '../../src/protocol/member-status.ts';
+import { memberStatusSchema, toProtocolVersion } from '../../src/protocol/member-status.ts';
 import { type Members, MembersError, STATUS_WAIT_MS_MAX } from '../../src/protocol/members-port.ts';
 import { type SignedOrder, signedOrderSchema } from '../../src/protocol/orders.ts';
 import type { Network } from './network.ts';
@@ -89,7 +89,7 @@ export function createSimMembers(options: SimMembersOptions): Members {
         const status = await member.status(wait, signal);
         // Parse the status again only if fields must be left out, because this is called very often.
         return understood < PROTOCOL_VERSION
-          ? memberStatusSchema.parse(inProtocol(status, understood))
+          ? memberStatusSchema.parse(toProtocolVersion(status, understood))
           : status;
       });
     },

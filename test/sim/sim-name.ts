@@ -29,9 +29,9 @@ export function startSimName(options: {
   };
   const watch = async (): Promise<void> => {
     let closed = 0;
-    while (closed < NAME_WATCH.closedLooksMax) {
+    while (closed < NAME_WATCH.failuresMax) {
       closed = options.listens(port) ? 0 : closed + 1;
-      await clock.sleep(NAME_WATCH.lookS * 1000, over.signal);
+      await clock.sleep(NAME_WATCH.intervalS * 1000, over.signal);
       if (over.signal.aborted) return;
     }
     end({ code: 1, signal: null });

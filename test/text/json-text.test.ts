@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { parseWrittenJson } from '../../src/text/json-text.ts';
+import { parseLenientJson } from '../../src/text/json-text.ts';
 
 describe('hand-written JSON', () => {
   it('is parsed', () => {
-    expect(parseWrittenJson('{"a": [1, {"b": "c"}, null], "b": {"a": 1}}')).toEqual({
+    expect(parseLenientJson('{"a": [1, {"b": "c"}, null], "b": {"a": 1}}')).toEqual({
       a: [1, { b: 'c' }, null],
       b: { a: 1 },
     });
@@ -11,7 +11,7 @@ describe('hand-written JSON', () => {
 
   it('may contain comments and trailing commas', () => {
     const text = '{ // a name\n "a": "http://b", /* and\n more */ "c": [1, 2,], }';
-    expect(parseWrittenJson(text)).toEqual({ a: 'http://b', c: [1, 2] });
+    expect(parseLenientJson(text)).toEqual({ a: 'http://b', c: [1, 2] });
   });
 
   it.each([
@@ -20,7 +20,7 @@ describe('hand-written JSON', () => {
     ['{"a": 1, "\\u0061": 2}', 'it contains "a" twice, in line 1'],
     ['[{"a": 1}, {"a": 1, "a": 2}]', 'it contains "a" twice, in line 1'],
   ])('is rejected if it contains a key twice: %s', (text, message) => {
-    expect(() => parseWrittenJson(text)).toThrow(message);
+    expect(() => parseLenientJson(text)).toThrow(message);
   });
 
   it.each([
@@ -33,13 +33,13 @@ describe('hand-written JSON', () => {
     ['{"a": 1', 'it ends in line 1, but'],
     ['\n', 'it is empty'],
   ])('is rejected with the position of the mistake: %j', (text, message) => {
-    expect(() => parseWrittenJson(text)).toThrow(`it is not JSON: ${message}`);
+    expect(() => parseLenientJson(text)).toThrow(`it is not JSON: ${message}`);
   });
 
   it('is rejected quickly if it is nested too deeply', () => {
     for (const depth of [60, 100_000]) {
       const text = `${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`;
-      expect(() => parseWrittenJson(text)).toThrow('nested deeper than 50 levels');
+      expect(() => parseLenientJson(text)).toThrow('nested deeper than 50 levels');
     }
   });
 });

@@ -22,7 +22,7 @@ import { LogQueue, type Spooling } from './log-queue.ts';
 import { ProofTaker } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
 import { Shutdown } from './shutdown.ts';
-import type { SpoolPlace } from './spool.ts';
+import type { SpoolStorage } from './spool.ts';
 import { openSpool } from './spool-recovery.ts';
 import { StoreRetry } from './store-retry.ts';
 
@@ -72,7 +72,7 @@ export interface ArchiverOptions {
    * Opens the storage for the on-disk spool. If the spool is unavailable, revisions are buffered only in memory. An
    * {@link ArchiveStoreError} disables the spool and is reported in the status.
    */
-  readonly spool: (() => Promise<SpoolPlace | null>) | null;
+  readonly spool: (() => Promise<SpoolStorage | null>) | null;
   /** If `null`, full backups are taken only when they are needed or requested. */
   readonly fullSchedule: Schedule | null;
   /** Prunes old backups after each full backup. Errors are reported but not fatal. `null` disables pruning. */

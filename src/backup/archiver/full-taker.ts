@@ -6,7 +6,7 @@ import type { Schedule } from '../../protocol/options/schedule.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
-import { dropFull, type Full, lookAtFulls, revisionOf, takeFull, verifyFull } from '../log/full.ts';
+import { dropFull, type Full, revisionOf, scanFulls, takeFull, verifyFull } from '../log/full.ts';
 
 export interface KnownFull extends Full {
   /** When the backup was verified by reading it back, or `null` if this archiver has not verified it. */
@@ -89,7 +89,7 @@ export class FullTaker {
   /** Loads the existing full backups. Schedules a new backup if they all predate `base`, where the log starts. */
   async load(base: bigint, signal: AbortSignal): Promise<void> {
     const { archive, epoch } = this.#options;
-    const { sound: fulls } = await lookAtFulls(archive, epoch, signal);
+    const { sound: fulls } = await scanFulls(archive, epoch, signal);
     const newest = fulls.at(-1);
     this.#lastFull = newest === undefined ? null : { ...newest, verifiedAtMs: null };
     const isMet = (full: Full): boolean => revisionOf(full) >= base;

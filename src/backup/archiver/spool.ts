@@ -13,14 +13,14 @@ import type { LogEntry } from '../log/log-writer.ts';
 import { type ArchiveStore, ArchiveStoreError, type GrowingObject } from '../store/store-port.ts';
 
 /** The storage that backs a spool. */
-export interface SpoolPlace {
+export interface SpoolStorage {
   /** A dedicated local store that supports appending. The store is encrypted if the archive is encrypted. */
   readonly store: ArchiveStore;
   readonly bytesMax: number;
 }
 
 export interface SpoolOptions extends SegmentAuthor {
-  readonly place: SpoolPlace;
+  readonly place: SpoolStorage;
   readonly logger: Logger;
 }
 

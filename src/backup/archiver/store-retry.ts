@@ -38,7 +38,7 @@ export class StoreRetry {
       const pauseMs = backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS);
       const answered = new AbortController();
       const over = AbortSignal.any([answered.signal, ended]);
-      void afterSilence(clock, silenceMsMax, over, (problem) => this.#noteProblem(problem));
+      void reportIfUnresponsive(clock, silenceMsMax, over, (problem) => this.#noteProblem(problem));
       try {
         const result = await work();
         if (this.#problem !== null) logger.info('the archive is writable again', { what });
@@ -67,7 +67,7 @@ export class StoreRetry {
  * Calls `onProblem` unless the `answered` signal fires within `silenceMsMax`. A store request can hang for minutes
  * before it fails, and a mounted file system can hang forever.
  */
-export async function afterSilence(
+export async function reportIfUnresponsive(
   clock: Clock,
   silenceMsMax: number,
   answered: AbortSignal,

@@ -1,4 +1,4 @@
-import type { WatchAnswer } from '../../etcd/port.ts';
+import type { WatchResponse } from '../../etcd/port.ts';
 import { type RevisionEvents, readEvent } from '../format/events.ts';
 
 /**
@@ -7,7 +7,7 @@ import { type RevisionEvents, readEvent } from '../format/events.ts';
  */
 export interface WatchAssembly {
   /** Processes the next watch response. Must not be called again once a result has `ending` set. */
-  take(response: WatchAnswer): WatchStep;
+  take(response: WatchResponse): WatchStep;
   /** The first incomplete revision. A new watch must resume from this revision. */
   readonly next: bigint;
   /** The events of revision `next - 1`, or an empty array if they are unknown. */
@@ -46,7 +46,7 @@ export function createWatchAssembly(
   let open: Uint8Array[] = [];
   let lastEvents = before;
 
-  const take = (response: WatchAnswer): WatchStep => {
+  const take = (response: WatchResponse): WatchStep => {
     const revisions: RevisionEvents[] = [];
     const leases = new Set<bigint>();
     const closeRevision = (): void => {
@@ -79,7 +79,7 @@ export function createWatchAssembly(
     return endedBy(endingOf(response));
   };
 
-  const endingOf = (response: WatchAnswer): WatchEnding | null => {
+  const endingOf = (response: WatchResponse): WatchEnding | null => {
     const { cancelled, created, compactRevision, cancelReason, revision, events } = response;
     if (cancelled && compactRevision > 0n) return { kind: 'compacted', compactRevision };
     if (cancelled)

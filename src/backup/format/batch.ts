@@ -70,10 +70,10 @@ export function batchSizeBytes(batch: Batch): number {
 }
 
 /** When a revision of a batch was received. */
-export const cameAtMs = (batch: Batch, revision: ArchivedRevision): number => revision.atMs ?? batch.atMs;
+export const receivedAtMs = (batch: Batch, revision: ArchivedRevision): number => revision.atMs ?? batch.atMs;
 
 const laterMs = (batch: Batch, revision: ArchivedRevision): number =>
-  Math.min(LATER_MS_MAX, Math.max(0, Math.round(cameAtMs(batch, revision) - batch.atMs)));
+  Math.min(LATER_MS_MAX, Math.max(0, Math.round(receivedAtMs(batch, revision) - batch.atMs)));
 const hasTimes = (batch: Batch): boolean =>
   batch.revisions.some((revision) => laterMs(batch, revision) !== 0);
 

@@ -155,13 +155,13 @@ async function readOrDamage<T>(
   }
 }
 
-export type EpochBirth = Pick<EpochDocument, 'epoch' | 'clusterId' | 'parent'> & { readonly atMs: number };
+export type NewEpoch = Pick<EpochDocument, 'epoch' | 'clusterId' | 'parent'> & { readonly atMs: number };
 
 /**
  * Creates an epoch, or opens it if it exists. Rejects with {@link ArchiveError} (`other-owner`) if the epoch belongs
  * to another cluster, so that two clusters never write to the same log.
  */
-export async function beginEpoch(archive: Archive, birth: EpochBirth, signal: AbortSignal): Promise<Epoch> {
+export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: AbortSignal): Promise<Epoch> {
   const { store, id: archiveId, owner, createdAtMs } = archive;
   const { epoch, clusterId, parent, atMs } = birth;
   if (archive.damage !== null) {
@@ -221,7 +221,7 @@ const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes)
 
 /** Lists all epochs, oldest first. Rejects with an {@link ArchiveError} if any `epoch.json` is unrecoverable. */
 export async function listEpochs(archive: Archive, signal: AbortSignal): Promise<readonly Epoch[]> {
-  const { sound, damaged } = await lookAtEpochs(archive, signal);
+  const { sound, damaged } = await scanEpochs(archive, signal);
   const [first] = damaged;
   if (first !== undefined) throw first.error;
   return sound;
@@ -234,7 +234,7 @@ export interface Epochs {
   readonly damaged: readonly { readonly number: number; readonly error: ArchiveError }[];
 }
 
-export async function lookAtEpochs(archive: Archive, signal: AbortSignal): Promise<Epochs> {
+export async function scanEpochs(archive: Archive, signal: AbortSignal): Promise<Epochs> {
   const sound: Epoch[] = [];
   const damaged: { number: number; error: ArchiveError }[] = [];
   for await (const number of epochNumbers(archive.store, signal)) {

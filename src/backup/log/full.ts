@@ -154,7 +154,7 @@ export interface DamagedFull {
   readonly error: ArchiveError;
 }
 
-export async function lookAtFulls(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<Fulls> {
+export async function scanFulls(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<Fulls> {
   const sound: Full[] = [];
   const damaged: DamagedFull[] = [];
   const number = epoch.document.epoch;
@@ -183,7 +183,7 @@ export async function listFulls(
   epoch: Epoch,
   signal: AbortSignal,
 ): Promise<readonly Full[]> {
-  const { sound, damaged } = await lookAtFulls(archive, epoch, signal);
+  const { sound, damaged } = await scanFulls(archive, epoch, signal);
   const [first] = damaged;
   if (first === undefined) return sound;
   throw new ArchiveError('corrupt', first.error.message, {

@@ -1,5 +1,5 @@
 import { ArchiveError } from '../errors.ts';
-import { cameAtMs } from '../format/batch.ts';
+import { receivedAtMs } from '../format/batch.ts';
 import type { SegmentHeader } from '../format/documents.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { type Moment, revisionByTime } from './log-moments.ts';
@@ -109,7 +109,7 @@ export async function timeOf(
   for await (const item of readLog(archive, epoch, { from: revision, end, signal })) {
     if (item.kind !== 'batch' || item.position.lastRevision < revision) continue;
     const wanted = item.batch.revisions.find((one) => one.revision === revision);
-    return wanted === undefined ? item.batch.atMs : cameAtMs(item.batch, wanted);
+    return wanted === undefined ? item.batch.atMs : receivedAtMs(item.batch, wanted);
   }
   return null;
 }

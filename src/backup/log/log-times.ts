@@ -1,5 +1,5 @@
 import { ArchiveError } from '../errors.ts';
-import { cameAtMs } from '../format/batch.ts';
+import { receivedAtMs } from '../format/batch.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { isFromFuture, type Moment, SKEW_MS } from './log-moments.ts';
 import { readLog } from './log-reader.ts';
@@ -131,7 +131,7 @@ async function* momentsIn(
   for await (const item of readLog(archive, epoch, { from, end, signal })) {
     if (item.kind !== 'batch') continue;
     for (const one of item.batch.revisions) {
-      yield { revision: one.revision, atMs: cameAtMs(item.batch, one) };
+      yield { revision: one.revision, atMs: receivedAtMs(item.batch, one) };
     }
     if (item.position.sequence > sequence) return;
   }

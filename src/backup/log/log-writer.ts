@@ -1,5 +1,5 @@
 import { ArchiveError } from '../errors.ts';
-import { type Batch, batchSizeBytes, cameAtMs } from '../format/batch.ts';
+import { type Batch, batchSizeBytes, receivedAtMs } from '../format/batch.ts';
 import type { Gap, Proof, SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
 import {
@@ -156,7 +156,7 @@ export class LogWriter {
   #missingOf(batch: Batch): Batch | null {
     const revisions = batch.revisions.filter(({ revision }) => revision > this.#position.lastRevision);
     const [first] = revisions;
-    return first === undefined ? null : { ...batch, atMs: cameAtMs(batch, first), revisions };
+    return first === undefined ? null : { ...batch, atMs: receivedAtMs(batch, first), revisions };
   }
 
   async #write(encode: Encode, sizeBytes: number): Promise<void> {

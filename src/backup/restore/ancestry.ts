@@ -1,5 +1,5 @@
-import { type Archive, type Epoch, type Epochs, lookAtEpochs } from '../log/archive.ts';
-import { byRevision, type DamagedFull, type Full, lookAtFulls, revisionOf } from '../log/full.ts';
+import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
+import { byRevision, type DamagedFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
 import type { Moment } from '../log/log-moments.ts';
 import { type LogItem, readLog } from '../log/log-reader.ts';
@@ -44,7 +44,7 @@ export async function findAncestry(
   number: number | null,
   signal: AbortSignal,
 ): Promise<Ancestry> {
-  const epochs = await lookAtEpochs(archive, signal);
+  const epochs = await scanEpochs(archive, signal);
   const epoch = chooseEpoch(archive, epochs, number);
   const { header, position } = await findLogEnd(archive, epoch, signal);
   const branches = branchesOf(epoch, epochs.sound, header === null ? null : position);
@@ -55,7 +55,7 @@ export async function findAncestry(
     if (branch.end !== null) {
       addRuns(runs, branch, await listRuns(archive, branch.epoch, branch.end, signal));
     }
-    const found = await lookAtFulls(archive, branch.epoch, signal);
+    const found = await scanFulls(archive, branch.epoch, signal);
     fulls.push(...found.sound.filter((full) => revisionOf(full) <= branch.limit));
     damaged.push(...found.damaged);
   }

@@ -1,5 +1,6 @@
 import { CodedError, describeError } from '../../base/errors.ts';
 
+/** A restore from the archive failed. */
 export class RestoreError extends CodedError<
   /** The revision, time or epoch to restore is invalid. */
   | 'bad-target'

@@ -29,7 +29,8 @@ export interface RestoreReport {
 }
 
 /** The raw result of a splice or replay, from which the report is built. */
-export interface Made extends Pick<RestoreReport, 'method' | 'segments' | 'proofs' | 'events' | 'sizeBytes'> {
+export interface RestoreOutcome
+  extends Pick<RestoreReport, 'method' | 'segments' | 'proofs' | 'events' | 'sizeBytes'> {
   readonly fullRevision: bigint;
   readonly skipped: readonly SkippedFull[];
   readonly revision: bigint;
@@ -40,7 +41,7 @@ export interface Made extends Pick<RestoreReport, 'method' | 'segments' | 'proof
 export function reportOf(
   { archive, plan }: RestoreOptions,
   { name, document }: Full,
-  outcome: Made,
+  outcome: RestoreOutcome,
 ): RestoreReport {
   const { epoch, clusterId } = plan.ancestry.epoch.document;
   return {

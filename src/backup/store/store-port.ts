@@ -66,6 +66,7 @@ export interface GrowingObject {
   close(): Promise<void>;
 }
 
+/** A request to the archive storage failed. */
 export class ArchiveStoreError extends CodedError<
   | 'not-found'
   /** An object with this key already exists. */

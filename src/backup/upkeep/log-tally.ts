@@ -1,4 +1,4 @@
-import { type Batch, cameAtMs } from '../format/batch.ts';
+import { type Batch, receivedAtMs } from '../format/batch.ts';
 import type { Gap } from '../format/documents.ts';
 import type { LogItem } from '../log/log-reader.ts';
 
@@ -39,7 +39,7 @@ export class LogTally {
   #addBatch(batch: Batch): void {
     const [first, newest] = [batch.revisions[0], batch.revisions.at(-1)];
     if (first === undefined || newest === undefined) return;
-    const [from, to, toMs] = [first.revision, newest.revision, cameAtMs(batch, newest)];
+    const [from, to, toMs] = [first.revision, newest.revision, receivedAtMs(batch, newest)];
     const last = this.runs.at(-1);
     if (this.#isAfterGap || last === undefined) this.runs.push({ from, to, fromMs: batch.atMs, toMs });
     else [last.to, last.toMs] = [to, toMs];

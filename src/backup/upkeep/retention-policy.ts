@@ -22,10 +22,10 @@ export interface EpochHoldings {
 export interface HeldFull {
   readonly full: Full;
   /** Whether the backup's data exists and has the expected size. */
-  readonly isThere: boolean;
+  readonly isStored: boolean;
 }
 
-export interface Keeping {
+export interface RetentionDecision {
   readonly fulls: ReadonlySet<Full>;
   /** Maps each epoch to the first log revision to keep (0 keeps the entire log). Unlisted epochs are deleted. */
   readonly logs: ReadonlyMap<number, bigint>;
@@ -51,7 +51,7 @@ export function whatToKeep(
   epochs: readonly EpochHoldings[],
   policy: RetentionPolicy,
   nowMs: number,
-): Keeping | null {
+): RetentionDecision | null {
   assert(policy.keepFulls >= 1 && policy.keepMs >= 0, 'invalid retention policy');
   const sinceMs = nowMs - policy.keepMs;
   const newest = epochs.at(-1);
@@ -59,7 +59,7 @@ export function whatToKeep(
   const branches = branchesOf(newest, epochs, null);
   const history = branches
     .flatMap(({ epoch, limit }) => epoch.fulls.filter(({ full }) => revisionOf(full) <= limit))
-    .flatMap(({ full, isThere }) => (isThere ? [full] : []))
+    .flatMap(({ full, isStored }) => (isStored ? [full] : []))
     .toSorted(byRevision);
   const { base, document } = newest;
   const anchor = history.findLastIndex(
@@ -104,7 +104,7 @@ function logsToKeep(
     const start = parent === null ? undefined : starts.get(parent.epoch);
     const isContinued = start !== undefined && start <= BigInt(parent?.forkRevision ?? 0);
     const own = fulls
-      .filter(({ full, isThere }) => isThere && kept.has(full))
+      .filter(({ full, isStored }) => isStored && kept.has(full))
       .map(({ full }) => revisionOf(full))
       .toSorted((left, right) => (left < right ? -1 : 1));
     const lowest = isContinued ? 0n : own[0];

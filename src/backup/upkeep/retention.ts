@@ -18,7 +18,7 @@ import { boundedStore } from '../store/bounded-store.ts';
 import {
   type EpochHoldings,
   type HeldFull,
-  type Keeping,
+  type RetentionDecision,
   type RetentionPolicy,
   takenMs,
   whatToKeep,
@@ -107,7 +107,7 @@ async function holdingsOf(archive: Archive, epoch: Epoch, signal: AbortSignal): 
   const fulls: HeldFull[] = [];
   for (const full of await listFulls(archive, epoch, signal)) {
     const stored = await archive.store.head(fullDataKey(epoch.document.epoch, full.name), signal);
-    fulls.push({ full, isThere: stored?.sizeBytes === full.document.sizeBytes });
+    fulls.push({ full, isStored: stored?.sizeBytes === full.document.sizeBytes });
   }
   const { header, position } = await findLogEnd(archive, epoch, signal);
   const base = header === null ? null : await baseOfLog(archive, epoch, header, position, signal);
@@ -137,7 +137,7 @@ async function segmentsToRemove(
   archive: Archive,
   epoch: Epoch,
   epochs: readonly Epoch[],
-  keeping: Keeping,
+  keeping: RetentionDecision,
   signal: AbortSignal,
 ): Promise<LogBounds | null> {
   const number = epoch.document.epoch;

@@ -1,8 +1,8 @@
 import { ArchiveError } from '../errors.ts';
 import type { EpochDocument, FullDocument } from '../format/documents.ts';
 import { epochKey } from '../format/object-keys.ts';
-import { type Archive, type Epoch, type Epochs, lookAtEpochs } from '../log/archive.ts';
-import { lookAtFulls } from '../log/full.ts';
+import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
+import { scanFulls } from '../log/full.ts';
 import { findLogEnd, type TornTail } from '../log/log-end.ts';
 import { baseOfLog } from '../log/log-runs.ts';
 import { findAncestry } from '../restore/ancestry.ts';
@@ -61,7 +61,7 @@ export interface Problem {
 
 /** Summarizes an archive from its metadata. Rejects with an {@link ArchiveError} if the metadata is inconsistent. */
 export async function surveyArchive(archive: Archive, signal: AbortSignal): Promise<ArchiveSurvey> {
-  const found = await lookAtEpochs(archive, signal);
+  const found = await scanEpochs(archive, signal);
   const epochs: EpochSurvey[] = [];
   for (const epoch of found.sound) {
     const log = await surveyLog(archive, epoch, signal);
@@ -71,7 +71,7 @@ export async function surveyArchive(archive: Archive, signal: AbortSignal): Prom
       from: String(range.from),
       to: String(range.to),
     }));
-    const { sound, damaged } = await lookAtFulls(archive, epoch, signal);
+    const { sound, damaged } = await scanFulls(archive, epoch, signal);
     epochs.push({
       document: epoch.document,
       fulls: sound,
@@ -103,8 +103,8 @@ export const damagedEpoch = ({ number, error }: Epochs['damaged'][number]): Prob
 
 /** Finds a full backup by name. Rejects with an {@link ArchiveError} if the backup is `missing` or `corrupt`. */
 export async function findFull(archive: Archive, name: string, signal: AbortSignal): Promise<FullSurvey> {
-  for (const epoch of (await lookAtEpochs(archive, signal)).sound) {
-    const { sound, damaged } = await lookAtFulls(archive, epoch, signal);
+  for (const epoch of (await scanEpochs(archive, signal)).sound) {
+    const { sound, damaged } = await scanFulls(archive, epoch, signal);
     const full = sound.find((candidate) => candidate.name === name);
     if (full !== undefined) return full;
     const unreadable = damaged.find((candidate) => candidate.name === name);

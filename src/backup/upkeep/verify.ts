@@ -1,8 +1,8 @@
 import { describeError } from '../../base/errors.ts';
 import type { Gap } from '../format/documents.ts';
 import { ARCHIVE_KEY, epochKey, fullKey, logPrefix } from '../format/object-keys.ts';
-import { type Archive, type Epoch, type Epochs, lookAtEpochs } from '../log/archive.ts';
-import { type Full, lookAtFulls, readFull, revisionOf } from '../log/full.ts';
+import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
+import { type Full, readFull, revisionOf, scanFulls } from '../log/full.ts';
 import type { TornTail } from '../log/log-end.ts';
 import { readLog } from '../log/log-reader.ts';
 import { findAncestry } from '../restore/ancestry.ts';
@@ -76,7 +76,7 @@ export interface VerifyProgress {
 export async function verifyArchive(archive: Archive, options: VerifyOptions): Promise<Verification> {
   const { signal } = options;
   const verifier = new Verifier(archive, options);
-  const epochs = await lookAtEpochs(archive, signal);
+  const epochs = await scanEpochs(archive, signal);
   verifier.addProblems([...epochs.damaged.map(damagedEpoch), ...rebuiltDocuments(archive, epochs)]);
   for (const epoch of epochs.sound) await verifier.verifyEpoch(epoch);
   const known = new Set(epochs.sound.map(({ document }) => document.epoch));
@@ -112,7 +112,7 @@ class Verifier {
     const { signal } = this.#options;
     const fulls = await this.#check(
       epochKey(number),
-      async () => await lookAtFulls(this.#archive, epoch, signal),
+      async () => await scanFulls(this.#archive, epoch, signal),
     );
     this.addProblems(
       (fulls?.damaged ?? []).map(({ name, error }) => ({

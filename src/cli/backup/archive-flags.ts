@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
-import { ARCHIVE_OPTIONS, placeKind } from '../../protocol/options/archive-options.ts';
-import type { ArchivePlace } from '../../runtime/archive/archive-place.ts';
+import { ARCHIVE_OPTIONS, archiveLocationKind } from '../../protocol/options/archive-options.ts';
+import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 
-export interface ArchiveFlags extends ArchivePlace {
+export interface ArchiveFlags extends ArchiveLocation {
   readonly json?: true;
 }
 
@@ -13,7 +13,7 @@ export function addArchiveOptions(command: Command): Command {
     .addOption(
       new Option('--archive <place>', 'Directory or s3://bucket/prefix of the archive')
         .env('ETCD_MESOS_ARCHIVE')
-        .argParser(parserOf(placeKind))
+        .argParser(parserOf(archiveLocationKind))
         .makeOptionMandatory(),
     )
     .option('--s3-endpoint <url>', 'S3 server, such as https://s3.example.com:9000; default: Amazon S3')

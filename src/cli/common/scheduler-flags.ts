@@ -44,5 +44,5 @@ export function tokenFileOption(): Option {
 export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promise<SchedulerClient> {
   const { createSchedulerClient, readToken } = await import('../../runtime/http/scheduler-client.ts');
   const token = tokenFile === undefined ? null : await readToken(tokenFile);
-  return createSchedulerClient(scheduler, { outlastRestart: true, token });
+  return createSchedulerClient(scheduler, { retryDuringRestart: true, token });
 }

@@ -1,5 +1,5 @@
 import { formatAge } from '../../base/duration.ts';
-import { gapsWithin, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+import { gapsAfterFirstBackup, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { Colour, Paint } from '../common/colours.ts';
 import { countOf, formatBytes } from '../common/output.ts';
 
@@ -45,7 +45,7 @@ export function archiveLines(archive: PublishedArchive, atMs: number, paint: Pai
     ['next full backup', nextFullAtMs === null ? '' : timeOf(nextFullAtMs)],
     ['last hash', lastHashOf(archive, atMs)],
     ['last test restore', lastTestOf(archive, atMs, paint)],
-    ...gapsWithin(archive).map(
+    ...gapsAfterFirstBackup(archive).map(
       ({ reason, from, to }) => ['missing', `revisions ${from} to ${to} (${reason})`] as const,
     ),
   ];

@@ -2,8 +2,8 @@ import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import {
-  atRest,
   type ClusterRecord,
+  idleRecordFields,
   newEpoch,
   RECORD_SCHEMA_VERSION,
 } from '../../protocol/record/cluster-record.ts';
@@ -66,7 +66,7 @@ export function adoptRecord(input: AdoptionInput): ClusterRecord {
     cluster: clusterOf(findings),
     framework: { name: config.framework.name, id },
     generation: 1 + Math.max(0, ...[...statuses.values()].map(({ fence }) => fence.generation)),
-    ...atRest(),
+    ...idleRecordFields(),
     ...sizeOf(config.spec.size ?? DEFAULT_CLUSTER_SIZE, staying),
     ...parts,
   };

@@ -1,5 +1,5 @@
 import { describeError } from '../../base/errors.ts';
-import { isFinal, isHidden, MesosError } from '../../mesos/errors.ts';
+import { isAccessDenied, isFinal, MesosError } from '../../mesos/errors.ts';
 import { createOperatorClient } from '../../mesos/operator-client.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { SchedulerConfig } from '../config.ts';
@@ -99,7 +99,7 @@ async function canSeeOwnFramework(
       const { frameworks } = await client.getFrameworks(signal);
       return frameworks.some(({ framework_info: info }) => info.id?.value === frameworkId);
     } catch (error) {
-      if (isHidden(error)) return false;
+      if (isAccessDenied(error)) return false;
       if (!(error instanceof MesosError) || isFinal(error) || signal.aborted) throw error;
       log.warn('no Mesos master has responded yet', { error: describeError(error) });
     }

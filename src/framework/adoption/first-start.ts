@@ -1,6 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
-import { isFinal, isHidden, MesosError } from '../../mesos/errors.ts';
+import { isAccessDenied, isFinal, MesosError } from '../../mesos/errors.ts';
 import {
   createOperatorClient,
   type OperatorClient,
@@ -142,7 +142,7 @@ async function findInMesos(input: FirstStartInput, signal: AbortSignal): Promise
       }
       log.info('waiting for agents to register with the master again', { agents: findings.agentsAwaited });
     } catch (error) {
-      if (isHidden(error)) return null;
+      if (isAccessDenied(error)) return null;
       if (!(error instanceof MesosError) || isFinal(error) || signal.aborted) throw error;
       const waitedMs = clock.monotonicMs() - startMs;
       if (config.masterTimeoutMs > 0 && waitedMs >= config.masterTimeoutMs) throw noMaster(error, waitedMs);

@@ -9,7 +9,15 @@ import {
   submitAndRespond,
   submitOrExplain,
 } from './api-commands.ts';
-import { type ApiContext, type ApiRoute, change, json, problem, status, thereAre } from './api-routes.ts';
+import {
+  type ApiContext,
+  type ApiRoute,
+  change,
+  json,
+  problem,
+  status,
+  validNamesHint,
+} from './api-routes.ts';
 
 /** Serves the DC/OS-compatible `/v1/plans` routes, and the routes that start or cancel an uninstall. */
 export function planRoutes(source: CommandSource): readonly ApiRoute[] {
@@ -117,12 +125,17 @@ function partOf(
       context,
       404,
       `Phase ${phaseName} not found`,
-      thereAre(plan.phases.map(({ name }) => name)),
+      validNamesHint(plan.phases.map(({ name }) => name)),
     );
   if (stepName !== undefined) {
     const found = phase.steps.find(isNamed(stepName));
     return found === undefined
-      ? problem(context, 404, `Step ${stepName} not found`, thereAre(phase.steps.map(({ name }) => name)))
+      ? problem(
+          context,
+          404,
+          `Step ${stepName} not found`,
+          validNamesHint(phase.steps.map(({ name }) => name)),
+        )
       : { step: found.name };
   }
   if (verb === 'forceComplete') {
@@ -169,5 +182,5 @@ const unknownPlan = (context: ApiContext, plans: readonly PublishedPlan[]): Resp
     context,
     404,
     `Plan ${context.req.param('plan') ?? ''} not found`,
-    thereAre(plans.map(({ name }) => name)),
+    validNamesHint(plans.map(({ name }) => name)),
   );

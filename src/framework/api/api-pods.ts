@@ -9,7 +9,7 @@ import {
   json,
   problem,
   status,
-  thereAre,
+  validNamesHint,
   withView,
 } from './api-routes.ts';
 
@@ -101,7 +101,7 @@ export function unknownPod(
   view: PublishedView,
   slot = context.req.param('slot') ?? '',
 ): Response {
-  return problem(context, 404, `Pod ${slot} not found`, thereAre(slotsOf(view)));
+  return problem(context, 404, `Pod ${slot} not found`, validNamesHint(slotsOf(view)));
 }
 
 /** Describes a slot in the format of a DC/OS pod instance. */

@@ -61,7 +61,7 @@ export type ProblemStatus = 400 | 401 | 403 | 404 | 405 | 409 | 413 | 500 | 502 
 export type PlanAnswerStatus = 202 | 417;
 
 /** A hint that lists the valid names. */
-export function thereAre(names: readonly string[]): string {
+export function validNamesHint(names: readonly string[]): string {
   if (names.length === 0) return 'None exist at the moment.';
   return names.length === 1 ? `There is only ${names[0]}.` : `There are ${names.join(', ')}.`;
 }

@@ -22,7 +22,7 @@ import {
   json,
   problem,
   status,
-  thereAre,
+  validNamesHint,
   withView,
 } from './api-routes.ts';
 import { scaleRoute } from './api-scale.ts';
@@ -88,7 +88,7 @@ function endpointRoutes({ view }: ApiOptions): readonly ApiRoute[] {
       withView(view, (context, current) => {
         const name = context.req.param('name') ?? '';
         if (!ENDPOINT_NAMES.some((known) => known === name)) {
-          return problem(context, 404, `Endpoint ${name} not found`, thereAre(ENDPOINT_NAMES));
+          return problem(context, 404, `Endpoint ${name} not found`, validNamesHint(ENDPOINT_NAMES));
         }
         if (current.endpoints.client.length === 0) return notFormed(context, current);
         if (name === 'etcd-servers') return context.text(`${current.endpoints.client.join(',')}\n`);

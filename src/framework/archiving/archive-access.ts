@@ -1,5 +1,5 @@
 import type { ArchiverLimits, ArchiverOptions } from '../../backup/archiver/archiver.ts';
-import type { SpoolPlace } from '../../backup/archiver/spool.ts';
+import type { SpoolStorage } from '../../backup/archiver/spool.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { ArchiveVerification } from '../../backup/upkeep/scheduled-verification.ts';
@@ -18,7 +18,7 @@ export interface ArchiveAccess {
    * Opens the spool, which buffers data while the store is unavailable. Resolves with `null` if data is buffered only
    * in memory. Rejects with an `ArchiveStoreError`.
    */
-  readonly openSpool: () => Promise<SpoolPlace | null>;
+  readonly openSpool: () => Promise<SpoolStorage | null>;
   readonly limits: Partial<ArchiverLimits>;
   /** The full backup schedule. If `null`, full backups are taken only when needed or requested. */
   readonly fullSchedule: Schedule | null;

@@ -1,6 +1,6 @@
 import { ARCHIVER_LIMITS, type Archiver, startArchiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiveSource } from '../../backup/archiver/follower.ts';
-import { afterSilence } from '../../backup/archiver/store-retry.ts';
+import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Full } from '../../backup/log/full.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
@@ -12,7 +12,7 @@ import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { clientUrlOf } from '../../protocol/launch.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
-import type { ArchiveSight } from '../../reconcile/observation.ts';
+import type { ObservedArchive } from '../../reconcile/observation.ts';
 import { votersToRead } from '../members/voters-to-read.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import { type ArchivePass, ClaimStore } from './archive-claim.ts';
@@ -37,19 +37,19 @@ export interface Archiving {
   /** Called after every pass. */
   passed(pass: ArchivePass): void;
   /** Called before a new cluster is created. See {@link assertNothingArchived}. */
-  assertNothingThere(signal: AbortSignal): Promise<void>;
+  assertNoArchive(signal: AbortSignal): Promise<void>;
   /**
    * Takes a full backup and verifies it by reading it back. Does not retry on failure. Rejects with an `ArchiveError`
    * (`missing`) if the archiver is not running.
    */
   fullNow(reason: string): Promise<Full>;
   /** Returns `null` if no archive is configured. */
-  sight(): ArchiveSight | null;
+  observe(): ObservedArchive | null;
   /** Returns `null` if no archive is configured. */
   view(): PublishedArchive | null;
 }
 export interface ConfiguredArchiving extends Archiving {
-  sight(): ArchiveSight;
+  observe(): ObservedArchive;
   view(): PublishedArchive;
 }
 
@@ -68,9 +68,9 @@ export const NO_ARCHIVING: Archiving = {
   run: () => Promise.resolve(),
   claimed: (record) => record,
   passed: () => undefined,
-  assertNothingThere: () => Promise.resolve(),
+  assertNoArchive: () => Promise.resolve(),
   fullNow: () => Promise.reject(new ArchiveError('missing', 'no archive is configured')),
-  sight: () => null,
+  observe: () => null,
   view: () => null,
 };
 
@@ -165,14 +165,14 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
       const { fullWanted } = pass.decision;
       if (fullWanted !== null && isCurrent) fulls.want(fullWanted);
     },
-    assertNothingThere: async (signal) => {
+    assertNoArchive: async (signal) => {
       const onProblem = (problem: string | null): void => {
         status.state = { kind: problem === null ? 'waiting' : 'away', problem };
       };
       await assertNothingArchived({ access, clock, log, onProblem }, signal);
     },
     fullNow: fulls.now,
-    sight: () => ({
+    observe: () => ({
       archivedRevision: String(status.numbers()?.archivedRevision ?? 0n),
       verifiedFullAtMs: fulls.newestNoLaterThanNow(),
     }),
@@ -195,7 +195,7 @@ async function openStore(
 ): Promise<ArchiveStore> {
   const { silenceMsMax } = { ...ARCHIVER_LIMITS, ...access.limits };
   const opened = new AbortController();
-  void afterSilence(clock, silenceMsMax, AbortSignal.any([signal, opened.signal]), onSilence);
+  void reportIfUnresponsive(clock, silenceMsMax, AbortSignal.any([signal, opened.signal]), onSilence);
   try {
     return await access.open(signal);
   } finally {

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts';
 import type { Logger } from '../../base/ports.ts';
-import { isHidden } from '../../mesos/errors.ts';
+import { isAccessDenied } from '../../mesos/errors.ts';
 import { createOperatorClient, type OperatorClientOptions } from '../../mesos/operator-client.ts';
 import type { Labels } from '../../mesos/wire.ts';
 import { clusterLabel } from './labels.ts';
@@ -34,7 +34,7 @@ export async function findRegistration(
     if (frameworkId !== null) log.info('the framework is already registered', { frameworkId });
     return frameworkId;
   } catch (error) {
-    if (isHidden(error)) return null;
+    if (isAccessDenied(error)) return null;
     throw error;
   }
 }

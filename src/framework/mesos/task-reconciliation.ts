@@ -22,7 +22,7 @@ export const NOT_RECONCILED: ReconciliationState = {
   openWaitMs: 0,
 };
 
-export const ASK_ALL_MS = 600_000;
+export const RECONCILE_ALL_MS = 600_000;
 const ASK_OPEN_FIRST_MS = 1_000;
 /** Must be much shorter than the timeouts for absent tasks, because those timeouts rely on a recent task status. */
 const ASK_OPEN_MAX_MS = 5_000;
@@ -45,7 +45,7 @@ export function nextReconciliation(
   if (before.subscription !== view.subscriptions || nowMs >= before.nextAllMs) {
     const state = {
       subscription: view.subscriptions,
-      nextAllMs: nowMs + ASK_ALL_MS,
+      nextAllMs: nowMs + RECONCILE_ALL_MS,
       nextOpenMs: nowMs + ASK_OPEN_FIRST_MS,
       openWaitMs: ASK_OPEN_FIRST_MS,
     };

@@ -3,13 +3,13 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { PlacementRules } from '../config.ts';
 import { type AgentOffer, traitsOf } from './agent-offers.ts';
 import { type AgentTraits, fieldValue } from './agent-traits.ts';
-import { type CutInput, cutSeat, type Placement, requirementsOf, roomOf } from './new-seat.ts';
+import { type AllocationInput, allocateSeat, type Placement, requirementsOf, roomOf } from './new-seat.ts';
 import { isMet, ruleRequirement } from './offer-requirements.ts';
 import { type ConstraintChecks, constraintChecks, isOpenGroup, type SeenValues } from './placement-rules.ts';
 
 /** Chooses the agent for a new member. Prefers agents with few members nearby and the most free resources. Pure. */
 
-export interface PlacementInput extends CutInput {
+export interface PlacementInput extends AllocationInput {
   readonly slot: string;
   readonly rules: PlacementRules;
   /** `null` if the master has no region. */
@@ -19,7 +19,7 @@ export interface PlacementInput extends CutInput {
 }
 
 /** The result of evaluating an offer for a slot. */
-export interface JudgedOffer {
+export interface EvaluatedOffer {
   readonly slot: string;
   readonly offer: AgentOffer;
   readonly fits: boolean;
@@ -29,7 +29,7 @@ export interface JudgedOffer {
 /** Places the seat on the best suitable agent. `placement` is `null` if no agent is suitable. */
 export function choosePlacement(input: PlacementInput): {
   readonly placement: Placement | null;
-  readonly judged: readonly JudgedOffer[];
+  readonly judged: readonly EvaluatedOffer[];
 } {
   const checks = constraintChecks(input.rules, otherMembers(input));
   const judged = judgeAll(input, checks);
@@ -37,7 +37,7 @@ export function choosePlacement(input: PlacementInput): {
     .filter(({ fits }) => fits)
     .map((fitting) => ({ offer: fitting.offer, rank: rankOf(fitting, input, checks) }))
     .sort((a, b) => compareRanks(a.rank, b.rank))[0];
-  return { placement: best === undefined ? null : cutSeat(best.offer, input), judged };
+  return { placement: best === undefined ? null : allocateSeat(best.offer, input), judged };
 }
 
 /**
@@ -48,7 +48,7 @@ function otherMembers({ record, slot }: PlacementInput): readonly Seat[] {
   return record.seats.filter((seat) => seat.lost === null && seat.slot !== slot);
 }
 
-function judgeAll(input: PlacementInput, checks: ConstraintChecks): readonly JudgedOffer[] {
+function judgeAll(input: PlacementInput, checks: ConstraintChecks): readonly EvaluatedOffer[] {
   const { slot } = input;
   const regionAndMaintenance = regionAndMaintenanceCheck(input);
   const judged = input.offers.map((offer) => {
@@ -121,7 +121,7 @@ function regionAndMaintenanceCheck({
 
 /** Ranks an offer; lower is better. Ties are broken by hostname, because the offers are already sorted that way. */
 function rankOf(
-  { offer, requirements }: JudgedOffer,
+  { offer, requirements }: EvaluatedOffer,
   input: PlacementInput,
   checks: ConstraintChecks,
 ): readonly number[] {

@@ -11,12 +11,12 @@ import { createId, destroyId, reserveId, unreserveId } from '../mesos/recorded-t
 import { artifactOf, memberTaskInfoOf } from '../tasks/member-task.ts';
 import { NAME_SHARE, nameTaskInfoOf } from '../tasks/name-task.ts';
 import type { AgentOffer } from './agent-offers.ts';
-import { choosePlacement, type JudgedOffer, type PlacementInput } from './choose-agent.ts';
+import { choosePlacement, type EvaluatedOffer, type PlacementInput } from './choose-agent.ts';
 import { needOf, type Placement } from './new-seat.ts';
 import { labelledFor, offeredNameShare, offeredSeat } from './offered-seats.ts';
 import type { SeenValues } from './placement-rules.ts';
 import { NO_PORT_HISTORY, type PortHistory } from './port-history.ts';
-import { claimOf, returnOf, walVolumeId } from './seat-reservation.ts';
+import { claimOf, resourcesToRelease, walVolumeId } from './seat-reservation.ts';
 import { resizedSeat } from './seat-resize.ts';
 
 /** Matches resource requests to offers. The caller must store the returned record before sending the ACCEPT calls. */
@@ -48,7 +48,7 @@ export interface Match {
   readonly unused: readonly string[];
   /** The IDs of suitable offers that cannot be used until the port history has been fetched. */
   readonly awaitHistory: ReadonlySet<string>;
-  readonly judged: readonly JudgedOffer[];
+  readonly judged: readonly EvaluatedOffer[];
 }
 export interface Accept {
   readonly call: Call & { type: 'ACCEPT' };
@@ -96,7 +96,7 @@ interface Matching {
   /** Keyed by agent ID. */
   readonly agents: Map<string, AgentOperations>;
   readonly awaitHistory: Set<string>;
-  readonly judged: JudgedOffer[];
+  readonly judged: EvaluatedOffer[];
 }
 interface AgentOperations {
   readonly offerIds: readonly string[];
@@ -251,7 +251,7 @@ function releaseSeat(matching: Matching, { seat: id }: Want & { kind: 'release' 
   const seat = { id, volumeId: leaving?.volumeId ?? id };
   const offer = matching.offers.find(({ resources }) => labelledFor(resources, seat).length > 0);
   if (offer === undefined) return false;
-  const { destroy, unreserve } = returnOf(labelledFor(offer.resources, seat));
+  const { destroy, unreserve } = resourcesToRelease(labelledFor(offer.resources, seat));
   const { freshId } = matching.input;
   const agent = operationsOn(matching, offer);
   if (destroy.length > 0) {

@@ -6,11 +6,11 @@ import { NAME_SHARE } from '../tasks/name-task.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import { amountRequirement, isMet, ruleRequirement } from './offer-requirements.ts';
 import {
+  allocateScalar,
   atLeast,
-  cutScalar,
+  largestAmount,
   minusPorts,
   minusScalar,
-  most,
   type Pool,
   portsResource,
   rounded,
@@ -52,7 +52,7 @@ export interface Placement {
   readonly rest: AgentOffer;
 }
 
-export interface CutInput extends PortInput {
+export interface AllocationInput extends PortInput {
   readonly need: SeatNeed;
   readonly role: string;
 }
@@ -68,12 +68,12 @@ export function reservedShare({ resources, storage }: Pick<SeatNeed, 'resources'
 }
 
 /** Compares what a seat needs with what the agent offers. */
-export function requirementsOf(offer: AgentOffer, input: CutInput): readonly OfferRequirement[] {
+export function requirementsOf(offer: AgentOffer, input: AllocationInput): readonly OfferRequirement[] {
   const { need } = input;
   const share = reservedShare(need);
   return [
-    amountRequirement('cpus', { needed: share.cpus, offered: most(offer.pools, 'cpus') }),
-    amountRequirement('mem', { needed: share.memMb, offered: most(offer.pools, 'mem'), unit: 'MB' }),
+    amountRequirement('cpus', { needed: share.cpus, offered: largestAmount(offer.pools, 'cpus') }),
+    amountRequirement('mem', { needed: share.memMb, offered: largestAmount(offer.pools, 'mem'), unit: 'MB' }),
     ...diskRequirements(offer, need),
     ...portRequirements(offer, input),
     ...preReservation(offer, need),
@@ -100,7 +100,7 @@ function preReservation(offer: AgentOffer, { preReservedRole }: SeatNeed): reado
 }
 
 /** Allocates a seat from the offer. Returns `null` if the offer has insufficient resources. */
-export function cutSeat(offer: AgentOffer, input: CutInput): Placement | null {
+export function allocateSeat(offer: AgentOffer, input: AllocationInput): Placement | null {
   const { need, role } = input;
   const taken = takePorts(offer, input);
   const disks = cutDisks(offer, need, role);
@@ -167,7 +167,7 @@ function cutDisks(
       pieces.push({ task: 'member', volume, resource: mount.resource });
       continue;
     }
-    const cut = cutScalar(pools, 'disk', disk.diskMb, role);
+    const cut = allocateScalar(pools, 'disk', disk.diskMb, role);
     if (cut === null) return null;
     pools = cut.pools;
     pieces.push({ task: 'member', volume, resource: cut.resource });
@@ -180,7 +180,7 @@ function diskRequirements(offer: AgentOffer, need: SeatNeed): readonly OfferRequ
   const amounts = disksOf(need).map(({ volume, type, diskMb }) => {
     const what = volume === 'data' ? 'disk' : 'log disk';
     const [name, offered] =
-      type === 'mount' ? [`MOUNT ${what}`, largestMountMb] : [what, most(offer.pools, 'disk')];
+      type === 'mount' ? [`MOUNT ${what}`, largestMountMb] : [what, largestAmount(offer.pools, 'disk')];
     return amountRequirement(name, { needed: diskMb, offered, unit: 'MB' });
   });
   if (amounts.length === 1 || !isMet(amounts) || cutDisks(offer, need, '') !== null) return amounts;

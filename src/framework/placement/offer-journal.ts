@@ -5,12 +5,12 @@ import {
   type OfferExplanation,
   type OfferSummary,
 } from '../../protocol/api/offer-report.ts';
-import type { JudgedOffer } from './choose-agent.ts';
+import type { EvaluatedOffer } from './choose-agent.ts';
 import { describeRequirements } from './offer-requirements.ts';
 
 /** Records why each offer was or was not suitable, for `etcd-mesos debug offers`. Does not affect placement. */
 export interface OfferJournal {
-  note(judged: readonly JudgedOffer[], atMs: number): void;
+  note(judged: readonly EvaluatedOffer[], atMs: number): void;
   /** The results for the most recent offers, in evaluation order. */
   explanations(nowMs: number): readonly OfferExplanation[];
   /** Returns a summary for each slot that recently waited for a seat. */
@@ -29,7 +29,7 @@ interface Tally {
 }
 
 export function createOfferJournal(): OfferJournal {
-  const entries = new Map<string, { readonly atMs: number; readonly judged: JudgedOffer }>();
+  const entries = new Map<string, { readonly atMs: number; readonly judged: EvaluatedOffer }>();
   const tallies = new Map<string, Tally>();
   const rejections: Record<string, number> = {};
 
@@ -42,7 +42,7 @@ export function createOfferJournal(): OfferJournal {
   };
 
   /** @param before the previous result for the same offer, or `null` if the offer is new. */
-  const count = (judged: JudgedOffer, atMs: number, before: JudgedOffer | null): void => {
+  const count = (judged: EvaluatedOffer, atMs: number, before: EvaluatedOffer | null): void => {
     const tally = tallyOf(judged.slot, atMs);
     const failedBefore = before === null ? [] : failedBy(before);
     tally.lastMs = atMs;
@@ -84,7 +84,7 @@ export function createOfferJournal(): OfferJournal {
   };
 }
 
-function failedBy({ requirements }: JudgedOffer): readonly string[] {
+function failedBy({ requirements }: EvaluatedOffer): readonly string[] {
   return requirements.filter(({ ok }) => !ok).map(({ requirement }) => requirement);
 }
 
@@ -95,7 +95,7 @@ function mostFirst(failed: ReadonlyMap<string, number>): OfferSummary['failed'] 
     .sort((a, b) => b.offers - a.offers);
 }
 
-function explanationOf({ slot, offer, fits, requirements }: JudgedOffer, atMs: number): OfferExplanation {
+function explanationOf({ slot, offer, fits, requirements }: EvaluatedOffer, atMs: number): OfferExplanation {
   return {
     atMs,
     slot,

@@ -5,7 +5,7 @@ import type { OfferedSeat } from '../../reconcile/observation.ts';
 import { type Ownership, ownerOf } from '../mesos/labels.ts';
 import { NAME_SHARE } from '../tasks/name-task.ts';
 import type { AgentOffer } from './agent-offers.ts';
-import { atLeast, cutPorts, cutScalar, hasPort, type Pool, sumOf, upTo } from './resources.ts';
+import { allocatePorts, allocateScalar, atLeast, hasPort, type Pool, sumOf, upTo } from './resources.ts';
 import { walVolumeId } from './seat-reservation.ts';
 
 /** Finds our seats in the offers, and the resources that their tasks can use. Pure. */
@@ -119,8 +119,8 @@ function freeNameShare(
   offer: AgentOffer,
   role: string,
 ): { readonly task: readonly Resource[]; readonly rest: AgentOffer } | null {
-  const cpus = cutScalar(offer.pools, 'cpus', NAME_SHARE.cpus, role);
-  const mem = cpus === null ? null : cutScalar(cpus.pools, 'mem', NAME_SHARE.memMb, role);
+  const cpus = allocateScalar(offer.pools, 'cpus', NAME_SHARE.cpus, role);
+  const mem = cpus === null ? null : allocateScalar(cpus.pools, 'mem', NAME_SHARE.memMb, role);
   if (cpus === null || mem === null) return null;
   return { task: [cpus.resource, mem.resource], rest: { ...offer, pools: mem.pools } };
 }
@@ -143,7 +143,7 @@ function take(
       task.push(...upTo(labelled, name, amount));
       continue;
     }
-    const cut = cutScalar(left, name, amount, role);
+    const cut = allocateScalar(left, name, amount, role);
     if (cut === null) return null;
     left = cut.pools;
     task.push(cut.resource);
@@ -153,7 +153,7 @@ function take(
   if (part.ports.every((port) => held.some((one) => hasPort(one.ranges?.range ?? [], port)))) {
     task.push(...held);
   } else {
-    const cut = cutPorts(left, part.ports, role);
+    const cut = allocatePorts(left, part.ports, role);
     if (cut === null) return null;
     left = cut.pools;
     task.push(cut.resource);

@@ -178,12 +178,12 @@ export function portsResource(
 }
 
 /** Returns the largest amount in any single pool, because an allocation never spans several pools. */
-export function most(pools: readonly Pool[], name: ScalarName): number {
+export function largestAmount(pools: readonly Pool[], name: ScalarName): number {
   return Math.max(0, ...pools.map((pool) => pool[name]));
 }
 
 /** Allocates `amount` from the first pool that has enough. */
-export function cutScalar(
+export function allocateScalar(
   pools: readonly Pool[],
   name: ScalarName,
   amount: number,
@@ -198,7 +198,7 @@ export function cutScalar(
 }
 
 /** Allocates the given ports from the first pool that contains all of them. */
-export function cutPorts(
+export function allocatePorts(
   pools: readonly Pool[],
   ports: readonly number[],
   role: string,

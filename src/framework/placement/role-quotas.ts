@@ -1,6 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { isHidden } from '../../mesos/errors.ts';
+import { isAccessDenied } from '../../mesos/errors.ts';
 import type { OperatorClient } from '../../mesos/operator-client.ts';
 import type { MasterRole } from '../../mesos/operator-types.ts';
 import type { Blocked } from '../../reconcile/decision.ts';
@@ -103,7 +103,7 @@ export function createQuotaWatch({ client, clock, log, onChange }: QuotaWatchOpt
       quotas = { kind: 'shown', roles: await client.getRoles(signal) };
     } catch (error) {
       if (signal.aborted) return;
-      if (isHidden(error)) quotas = { kind: 'hidden' };
+      if (isAccessDenied(error)) quotas = { kind: 'hidden' };
       log.debug('failed to fetch role quotas from the master', { error: describeError(error) });
     }
     onChange();

@@ -72,7 +72,7 @@ function topRole(piece: Piece): string | undefined {
 }
 
 /** Returns the volumes to destroy and the resources to unreserve when releasing a seat. */
-export function returnOf(labelled: readonly Resource[]): {
+export function resourcesToRelease(labelled: readonly Resource[]): {
   readonly destroy: readonly Resource[];
   readonly unreserve: readonly Resource[];
 } {

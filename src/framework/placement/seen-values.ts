@@ -2,7 +2,7 @@ import { describeConstraint } from '../../protocol/options/placement-constraint.
 import type { PlacementRules } from '../config.ts';
 import { traitsOf } from './agent-offers.ts';
 import { fieldValue } from './agent-traits.ts';
-import type { JudgedOffer } from './choose-agent.ts';
+import type { EvaluatedOffer } from './choose-agent.ts';
 import { isOpenGroup, type SeenValues } from './placement-rules.ts';
 
 /** Tracks which groups (such as racks) appear in recent offers, for GROUP_BY constraints without a count. Pure. */
@@ -23,7 +23,7 @@ export function seenValuesOf(sightings: ValueSightings, nowMs: number): SeenValu
 /** Records the field values of agents that meet all requirements, ignoring GROUP_BY constraints without a count. */
 export function withSightings(
   before: ValueSightings,
-  judged: readonly JudgedOffer[],
+  judged: readonly EvaluatedOffer[],
   rules: PlacementRules,
   nowMs: number,
 ): ValueSightings {

@@ -4,7 +4,7 @@ import type { Blocked } from '../../reconcile/decision.ts';
 import type { PlacementRules } from '../config.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import { reservedShare, type SeatNeed } from './new-seat.ts';
-import { countPorts, most } from './resources.ts';
+import { countPorts, largestAmount } from './resources.ts';
 import { SEAT_PORTS } from './seat-ports.ts';
 
 /** Explains to operators why a slot has no seat yet. Pure. */
@@ -29,9 +29,9 @@ export function withCapacity(
     const before = known.get(agent.id);
     next.set(agent.id, {
       hostname: agent.hostname,
-      cpus: Math.max(before?.cpus ?? 0, most(pools, 'cpus')),
-      memMb: Math.max(before?.memMb ?? 0, most(pools, 'mem')),
-      diskMb: Math.max(before?.diskMb ?? 0, most(pools, 'disk')),
+      cpus: Math.max(before?.cpus ?? 0, largestAmount(pools, 'cpus')),
+      memMb: Math.max(before?.memMb ?? 0, largestAmount(pools, 'mem')),
+      diskMb: Math.max(before?.diskMb ?? 0, largestAmount(pools, 'disk')),
       mountMb: Math.max(before?.mountMb ?? 0, ...mounts.map(({ sizeMb }) => sizeMb)),
       ports: Math.max(before?.ports ?? 0, ...pools.map((pool) => countPorts(pool.ports)), 0),
     });

@@ -18,8 +18,8 @@ export interface NameTaskInput {
   readonly resources: readonly Resource[];
 }
 
-/** The task checks the client port every `lookS` seconds, and exits after `closedLooksMax` consecutive failures. */
-export const NAME_WATCH = { lookS: 5, closedLooksMax: 6 } as const;
+/** The task checks the client port every `intervalS` seconds, and exits after `failuresMax` consecutive failures. */
+export const NAME_WATCH = { intervalS: 5, failuresMax: 6 } as const;
 
 /**
  * Builds the Mesos task that publishes a member's client port in DNS. See
@@ -64,9 +64,9 @@ function commandOf(port: number): string {
   const listens = `grep -qs ': [0-9A-F]*:${local} [0-9A-F]*:0000 0A ' /proc/net/tcp /proc/net/tcp6`;
   return [
     'closed=0',
-    `while [ "$closed" -lt ${NAME_WATCH.closedLooksMax} ]`,
+    `while [ "$closed" -lt ${NAME_WATCH.failuresMax} ]`,
     `do if ${listens}; then closed=0; else closed=$((closed + 1)); fi`,
-    `sleep ${NAME_WATCH.lookS}`,
+    `sleep ${NAME_WATCH.intervalS}`,
     'done',
     `echo 'nobody listens at port ${port} any more' >&2`,
     'exit 1',

@@ -17,9 +17,9 @@ interface ChangedPass {
   readonly decision: Decision;
 }
 /** The previous pass, or `null` during the first pass. */
-export type PassBefore = Pick<ChangedPass, 'seen' | 'decision'> | null;
+export type PreviousPass = Pick<ChangedPass, 'seen' | 'decision'> | null;
 
-export function changesInPass(pass: ChangedPass, last: PassBefore): readonly Activity[] {
+export function changesInPass(pass: ChangedPass, last: PreviousPass): readonly Activity[] {
   const { before, match, seen, decision } = pass;
   return [
     ...before.seats.flatMap((seat) =>

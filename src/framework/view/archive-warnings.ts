@@ -1,5 +1,5 @@
 import { formatAge } from '../../base/duration.ts';
-import { gapsWithin, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+import { gapsAfterFirstBackup, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
 
 /** How long a full backup may be overdue before a warning is raised. */
@@ -14,7 +14,7 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
   }
   return [
     ...stateWarnings(archive),
-    ...gapsWithin(archive)
+    ...gapsAfterFirstBackup(archive)
       .slice(-1)
       .map(({ reason, from, to }) => ({
         code: 'archive-gap',

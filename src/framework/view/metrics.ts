@@ -1,5 +1,9 @@
 import { Counter, Gauge, Registry } from 'prom-client';
-import { ARCHIVE_STATES, gapsWithin, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+import {
+  ARCHIVE_STATES,
+  gapsAfterFirstBackup,
+  type PublishedArchive,
+} from '../../protocol/api/archive-view.ts';
 import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from '../../protocol/api/view.ts';
 
 /** The scheduler's metrics, which are computed from the published view on every scrape. */
@@ -266,7 +270,7 @@ export const SERIES: readonly Series[] = [
   archive(
     'gaps',
     'Gaps in the revision log found by the current archiver. Only the most recent gaps are counted.',
-    (one) => gapsWithin(one).length,
+    (one) => gapsAfterFirstBackup(one).length,
   ),
 ];
 

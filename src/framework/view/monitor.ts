@@ -10,7 +10,7 @@ import type { MesosDriver } from '../mesos/driver.ts';
 import type { Ownership } from '../mesos/labels.ts';
 import type { LaunchedTask } from '../placement/match-offers.ts';
 import { createOfferJournal } from '../placement/offer-journal.ts';
-import { changesInPass, type PassBefore } from './activities.ts';
+import { changesInPass, type PreviousPass } from './activities.ts';
 import { type BlockedInput, explainBlocked } from './blocked.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
@@ -65,7 +65,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
   let counters = ZERO_COUNTERS;
   let lines: readonly ActivityLine[] = [];
   let record: ClusterRecord | null = null;
-  let last: PassBefore = null;
+  let last: PreviousPass = null;
   let blocked: readonly Blocked[] = [];
   let foreign: readonly Ownership[] = [];
   let isMasterLost = false;
@@ -158,7 +158,11 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
   };
 }
 
-function withPass(counters: typeof ZERO_COUNTERS, pass: PassReport, last: PassBefore): typeof ZERO_COUNTERS {
+function withPass(
+  counters: typeof ZERO_COUNTERS,
+  pass: PassReport,
+  last: PreviousPass,
+): typeof ZERO_COUNTERS {
   const { before, match, decision, tookMs } = pass;
   const ended = match.record.seats.filter((seat) => {
     const old = before.seats.find(({ id }) => id === seat.id);

@@ -9,7 +9,7 @@ import { decommissionPhases } from './decommission-plan.ts';
 import { type Phase, phaseOf, planOf, type Step, step } from './plan-parts.ts';
 import { recoveryPhases } from './recovery-plan.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
-import { heldPlan, updatePlan } from './update-plan.ts';
+import { updatePlan, withPauseStatus } from './update-plan.ts';
 
 /**
  * Presents the scheduler's work as DC/OS plans, phases and steps. Plans are not stored, but derived from the cluster
@@ -30,7 +30,7 @@ export function plansOf(
     planOf('recovery', 'parallel', recoveryPhases(record, snapshot)),
     updatePlan(record, observation, spec),
     planOf('decommission', 'serial', decommissionPhases(record, observation)),
-  ].map((plan) => heldPlan(plan, record));
+  ].map((plan) => withPauseStatus(plan, record));
 }
 
 /** The phases to show while an uninstall is awaiting confirmation, or `null` otherwise. */

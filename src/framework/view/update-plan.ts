@@ -12,7 +12,12 @@ import {
   stepName,
   targetOf,
 } from '../../reconcile/updates/update-target.ts';
-import { FULL_STEP, fullFor, fullWaived, getsOtherMinor } from '../../reconcile/versions/upgrade-backup.ts';
+import {
+  FULL_STEP,
+  fullBackupTimeOf,
+  fullBackupWaiver,
+  getsOtherMinor,
+} from '../../reconcile/versions/upgrade-backup.ts';
 import { phaseOf, planOf, type Step, step } from './plan-parts.ts';
 
 /**
@@ -67,13 +72,13 @@ interface PlanContext {
 function backupStep(record: ClusterRecord, { pass, target, waits }: PlanContext): Step[] {
   if (pass === null || pass.seen.archive === null) return [];
   if (!pass.record.seats.some((seat) => seat.lost === null && getsOtherMinor(pass, seat, target))) return [];
-  const waived = fullWaived(record);
+  const waived = fullBackupWaiver(record);
   if (waived !== undefined) {
     const when = new Date(waived.atMs).toISOString();
     return [step(FULL_STEP, 'COMPLETE', `skipped by ${waived.by} at ${when}`)];
   }
   const { rollout } = record;
-  const atMs = rollout?.scope === 'all' ? fullFor(pass, rollout) : null;
+  const atMs = rollout?.scope === 'all' ? fullBackupTimeOf(pass, rollout) : null;
   if (atMs !== null)
     return [step(FULL_STEP, 'COMPLETE', `keeping the full backup from ${new Date(atMs).toISOString()}`)];
   if (rollout?.scope === 'all' && waits === null) {
@@ -124,7 +129,7 @@ function errorsOf(record: ClusterRecord, pass: Pass | null, target: Target): str
 }
 
 /** Marks a plan that an operator has paused. The status becomes WAITING unless it is COMPLETE or ERROR. */
-export function heldPlan(plan: PublishedPlan, record: ClusterRecord): PublishedPlan {
+export function withPauseStatus(plan: PublishedPlan, record: ClusterRecord): PublishedPlan {
   const pause = record.plans.paused.find((one) => one.plan === plan.name);
   if (pause === undefined) return plan;
   const { by, atMs } = pause;

@@ -2,7 +2,7 @@ import type { PublishedMember, ViewWarning } from '../../protocol/api/view.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
-import { COMFORTABLE } from '../../reconcile/space/space.ts';
+import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
 import { describeDifference } from '../members/data-comparison.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
@@ -13,7 +13,7 @@ export function warningsOf(snapshot: SchedulerSnapshot, members: readonly Publis
   return [
     ...storeWarnings(snapshot),
     ...(record === null ? [] : concentrationsOf(record)),
-    ...fullMembersOf(members, snapshot.uncompactedMs),
+    ...quotaWarningsOf(members, snapshot.uncompactedMs),
     ...defectiveMembersOf(members),
     ...differenceWarnings(snapshot),
     ...archiveWarningsOf(snapshot.archive, snapshot.atMs),
@@ -83,7 +83,7 @@ const DAY_MS = 86_400_000;
  * @param uncompactedMs the time since the last compaction. Kubernetes compacts every 5 minutes, and most other
  * applications compact at least once a day.
  */
-export function fullMembersOf(
+export function quotaWarningsOf(
   members: readonly PublishedMember[],
   uncompactedMs: number,
 ): readonly ViewWarning[] {
@@ -93,7 +93,7 @@ export function fullMembersOf(
     const used = `${slot} uses ${Math.round(100 * share)} % of its quota`;
     const isGrowing = share >= UNCOMPACTED_WARN_SHARE && uncompactedMs >= DAY_MS;
     const growth = `its history has not been compacted for ${Math.floor(uncompactedMs / 3_600_000)} hours: set --auto-compaction-retention`;
-    if (share >= COMFORTABLE) {
+    if (share >= QUOTA_WARNING_RATIO) {
       const cause = isGrowing ? `, and ${growth}` : '';
       const message = `${used}; at 100 % etcd rejects writes: see etcd-mesos space${cause}`;
       return [{ code: 'nearly-full', message }];

@@ -196,7 +196,7 @@ function agentActions(hostAt: (index: number) => LocalHost) {
     },
     shutDownAgent: async (index) => {
       hostAt(index).signal('SIGUSR1');
-      await hostAt(index).awaitEnd();
+      await hostAt(index).awaitExit();
     },
     tasks: (index) => hostAt(index).tasks(),
   } satisfies Partial<LocalCluster>;

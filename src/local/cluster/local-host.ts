@@ -1,15 +1,20 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Random } from '../../base/ports.ts';
-import { endAll, isAlive, type ProcessIdentity, type ProcessTable } from '../containers/process-table.ts';
+import {
+  isAlive,
+  killUntilGone,
+  type ProcessIdentity,
+  type ProcessTable,
+} from '../containers/process-table.ts';
 import { HOST_VARIABLE, markedProcesses } from '../containers/reaper.ts';
 import { LocalMesosError } from '../processes/local-error.ts';
 import type { LocalAgent, LocalAgentOptions } from './local-cluster.ts';
 import type { LocalMasters } from './local-masters.ts';
 import {
-  awaitEnd,
+  awaitExit,
   awaitStart,
-  LOOK_MS,
+  POLL_MS,
   type RoleWorld,
   signalRole,
   startRole,
@@ -42,7 +47,7 @@ export interface LocalHost {
   /** Terminates the agent process but leaves its tasks running. */
   terminate(signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
   /** Waits for the agent process to exit. */
-  awaitEnd(): Promise<void>;
+  awaitExit(): Promise<void>;
   /** Kills all processes of the host. */
   kill(): Promise<void>;
   /** Deletes the agent's work directory. The agent process must have exited. */
@@ -93,7 +98,7 @@ export async function createLocalHost(
     },
     signal: (signal) => signalRole(identity, signal),
     terminate: (signal) => terminate(clock, identity, signal),
-    awaitEnd: () => awaitEnd(clock, identity),
+    awaitExit: () => awaitExit(clock, identity),
     kill: async () => {
       await killAll(world, (table) => markedProcesses(table, HOST_VARIABLE, mark));
       programs.release?.(directory);
@@ -121,7 +126,7 @@ export async function killAll(
   { clock }: RoleWorld,
   find: (table: ProcessTable) => ReadonlySet<number>,
 ): Promise<void> {
-  const left = await endAll(find, () => clock.sleep(LOOK_MS));
+  const left = await killUntilGone(find, () => clock.sleep(POLL_MS));
   if (left.size === 0) return;
   throw new LocalMesosError('processes-left', `processes ${[...left].join(', ')} could not be killed`);
 }

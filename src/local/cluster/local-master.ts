@@ -32,7 +32,7 @@ export interface LocalMasterWorld extends RoleWorld {
   readonly variables: Readonly<Record<string, string>>;
 }
 
-export interface MasterAnswer {
+export interface MasterResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -45,7 +45,7 @@ export interface LocalMaster {
   signal(signal: NodeJS.Signals): void;
   terminate(signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
   isLeading(): Promise<boolean>;
-  ask(method: 'GET' | 'POST', path: string, body: object | null): Promise<MasterAnswer>;
+  ask(method: 'GET' | 'POST', path: string, body: object | null): Promise<MasterResponse>;
   /** Disables automatic restarts. */
   abandon(): void;
 }
@@ -103,7 +103,7 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
     isLeading: async () => {
       if (identity === null || !isAlive(identity)) return false;
       const answer = await ask('GET', '/slaves', null, LEADING_MS_MAX).catch(() => null);
-      return answer !== null && isOfLeader(answer);
+      return answer !== null && isFromLeader(answer);
     },
     ask,
     abandon: () => {
@@ -113,7 +113,7 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
 }
 
 /** Whether the leader sent the response. A standby responds with a redirect, or with 503 if there is no leader. */
-export function isOfLeader({ status }: MasterAnswer): boolean {
+export function isFromLeader({ status }: MasterResponse): boolean {
   return status !== 307 && status !== 503;
 }
 
@@ -126,7 +126,7 @@ async function request(
     readonly body: object | null;
     readonly limitMs: number;
   },
-): Promise<MasterAnswer> {
+): Promise<MasterResponse> {
   const { method, url, body } = given;
   const deadline = new AbortController();
   const answered = new AbortController();

@@ -5,10 +5,10 @@ import type { Realm } from '../master/access/authentication.ts';
 import { LocalMesosError } from '../processes/local-error.ts';
 import {
   createLocalMaster,
-  isOfLeader,
+  isFromLeader,
   type LocalMaster,
   type LocalMasterWorld,
-  type MasterAnswer,
+  type MasterResponse,
 } from './local-master.ts';
 import type { MasterAccessFiles, MesosPrograms } from './mesos-programs.ts';
 import { findFreePort } from './port-range.ts';
@@ -68,7 +68,7 @@ export interface LocalMasters {
   terminate(index: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
   restart(index: number): Promise<void>;
   /** Sends a request to the leading master. */
-  ask(method: 'GET' | 'POST', path: string, body: object | null): Promise<MasterAnswer>;
+  ask(method: 'GET' | 'POST', path: string, body: object | null): Promise<MasterResponse>;
   /** Disables automatic restarts for all masters. */
   close(): void;
 }
@@ -130,7 +130,7 @@ export async function createLocalMasters(
       const response = await masterAt(leader)
         .ask(method, path, body)
         .catch(() => null);
-      if (response !== null && isOfLeader(response)) return response;
+      if (response !== null && isFromLeader(response)) return response;
       return await masterAt(await awaitLeader()).ask(method, path, body);
     },
     close: () => {

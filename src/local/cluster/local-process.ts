@@ -10,7 +10,7 @@ import type { Command } from './mesos-programs.ts';
 const START_MS_MAX = 30_000;
 /** The grace period between SIGTERM and SIGKILL. */
 const STOP_MS_MAX = 3000;
-export const LOOK_MS = 10;
+export const POLL_MS = 10;
 
 export interface RoleWorld {
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -57,7 +57,7 @@ export async function awaitStart(
   while (!(await isUp())) {
     const waitedMs = clock.monotonicMs() - startedMs;
     if (isAlive(identity) && waitedMs < START_MS_MAX) {
-      await clock.sleep(LOOK_MS);
+      await clock.sleep(POLL_MS);
       continue;
     }
     const how = isAlive(identity) ? `is not up after ${Math.round(waitedMs)} ms` : 'exited during startup';
@@ -84,17 +84,17 @@ export async function terminate(
       sendSignal(identity.pid, 'SIGCONT');
       sent = wanted;
     }
-    await clock.sleep(LOOK_MS);
+    await clock.sleep(POLL_MS);
   }
 }
 
-export async function awaitEnd(clock: Clock, identity: ProcessIdentity | null): Promise<void> {
+export async function awaitExit(clock: Clock, identity: ProcessIdentity | null): Promise<void> {
   const startedMs = clock.monotonicMs();
   while (identity !== null && isAlive(identity)) {
     if (clock.monotonicMs() - startedMs > START_MS_MAX) {
       throw new LocalMesosError('processes-left', `process ${identity.pid} did not exit on its own`);
     }
-    await clock.sleep(LOOK_MS);
+    await clock.sleep(POLL_MS);
   }
 }
 

@@ -118,7 +118,7 @@ export function signalTree(roots: readonly number[], signal: 'SIGTERM' | 'SIGKIL
  * Kills the processes that `find` returns until none are left.
  * @returns the PIDs that survived, for example because they are stuck in the kernel or belong to another user
  */
-export async function endAll(
+export async function killUntilGone(
   find: (table: ProcessTable) => ReadonlySet<number>,
   pause: () => Promise<void>,
 ): Promise<ReadonlySet<number>> {

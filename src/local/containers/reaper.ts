@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/ports.ts';
-import { endAll, type ProcessTable, processesWithVariable, processTree } from './process-table.ts';
+import { killUntilGone, type ProcessTable, processesWithVariable, processTree } from './process-table.ts';
 
 /** The delay between attempts to kill the processes. */
 const PAUSE_MS = 10;
@@ -27,7 +27,7 @@ export async function runReaper(options: { readonly cluster: string; readonly cl
     stdin.once('end', resolve).once('error', () => resolve());
     stdin.resume();
   });
-  await endAll(
+  await killUntilGone(
     (table) => markedProcesses(table, CLUSTER_VARIABLE, options.cluster),
     () => options.clock.sleep(PAUSE_MS),
   );

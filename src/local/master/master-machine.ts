@@ -3,10 +3,10 @@ import type { DomainInfo, HealthCheck } from '../../mesos/wire.ts';
 import type { Instant } from '../messages/instant.ts';
 import type { Authorizer } from './access/acls.ts';
 import type { MasterAuthentication } from './access/authentication.ts';
-import { dropRecoveredAgents, loseLink } from './agents/agent-loss.ts';
+import { dropRecoveredAgents, handleAgentDisconnect } from './agents/agent-loss.ts';
 import { handleAgentMessage, pingAgents } from './agents/agents.ts';
 import { finishDrains } from './agents/drain.ts';
-import { loseStream, tickFrameworks } from './frameworks/frameworks.ts';
+import { handleSchedulerDisconnect, tickFrameworks } from './frameworks/frameworks.ts';
 import { answerRequest } from './http/master-http.ts';
 import { makeInverseOffers } from './offers/inverse-offers.ts';
 import { makeOffers } from './offers/offers.ts';
@@ -107,13 +107,13 @@ export function createMasterMachine(options: MasterMachineOptions): MasterMachin
         answerRequest(master, input);
         return;
       case 'stream-closed':
-        loseStream(master, input.exchange);
+        handleSchedulerDisconnect(master, input.exchange);
         return;
       case 'agent-message':
         if (master.leadership.kind === 'leading') handleAgentMessage(master, input.link, input.message);
         return;
       case 'agent-link-lost':
-        loseLink(master, input.link);
+        handleAgentDisconnect(master, input.link);
         return;
       case 'elected':
         if (master.leadership.kind === 'leading') return;

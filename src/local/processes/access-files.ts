@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import * as z from 'zod';
 import { describeError, hintOf } from '../../base/errors.ts';
 import { decodeText } from '../../text/decoded-text.ts';
-import { parseWrittenJson } from '../../text/json-text.ts';
+import { parseLenientJson } from '../../text/json-text.ts';
 import { ACL_OBJECTS, type AclEntity, type Acls, type Action } from '../master/access/acls.ts';
 import {
   type Authenticator,
@@ -33,7 +33,7 @@ export function readCredentials(path: string): ReadonlyMap<string, string> {
   const text = readAccessFile(path);
   if (!text.trimStart().startsWith('{')) return new Map(pairsIn(text));
   try {
-    const { credentials } = credentialsShape.parse(parseWrittenJson(text));
+    const { credentials } = credentialsShape.parse(parseLenientJson(text));
     return new Map(credentials.map(({ principal, secret }) => [principal, secret]));
   } catch {
     // Do not include the parse error, because it could quote a secret from the file.
@@ -69,7 +69,7 @@ export function parseAcls(text: string): Acls {
   };
   let json: unknown;
   try {
-    json = parseWrittenJson(text);
+    json = parseLenientJson(text);
   } catch (error) {
     throw fail(describeError(error));
   }

@@ -58,6 +58,6 @@ export const archiveViewSchema = z.object({
 export type PublishedArchive = z.infer<typeof archiveViewSchema>;
 
 /** Returns all gaps except the initial one, whose revisions are covered by the first full backup. */
-export function gapsWithin({ gaps }: PublishedArchive): PublishedArchive['gaps'] {
+export function gapsAfterFirstBackup({ gaps }: PublishedArchive): PublishedArchive['gaps'] {
   return gaps.filter(({ reason }) => reason !== 'begin');
 }

@@ -19,7 +19,7 @@ const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 
 /** An archive location, which is either a directory or an S3 bucket. */
-export const placeKind: OptionKind<string> = {
+export const archiveLocationKind: OptionKind<string> = {
   name: 'place',
   accepts: 'an absolute or relative directory path, or an S3 location such as s3://bucket/prefix',
   parse: (text) => {
@@ -71,7 +71,7 @@ const scheduleKind: OptionKind<string> = {
 export const ARCHIVE_OPTIONS = {
   archive: option({
     name: 'archive',
-    kind: placeKind,
+    kind: archiveLocationKind,
     initial: null,
     mayBeAbsent: true,
     otherwise: 'no backups',

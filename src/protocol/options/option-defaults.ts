@@ -1,10 +1,10 @@
-import { foldedName } from '../identifiers.ts';
+import { flattenFrameworkName } from '../identifiers.ts';
 import { defaultQuotaBytes } from './disk-and-memory.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
 
 /** Fills in the defaults that depend on other options. */
 export function withDefaults(given: GivenOptions): SchedulerOptions {
-  const folded = foldedName(given.frameworkName ?? 'etcd');
+  const folded = flattenFrameworkName(given.frameworkName ?? 'etcd');
   const stateDir = given.stateDir ?? `/var/lib/etcd-mesos/${folded}`;
   return {
     ...(given as SchedulerOptions),

@@ -1,6 +1,6 @@
 import { excerpt } from '../../base/printable-text.ts';
 import { findOption } from './option-names.ts';
-import { type Entry, type Findings, type Given, readGiven } from './option-reading.ts';
+import { type Entry, type Findings, type Given, parseRawOption } from './option-reading.ts';
 import { optionSpec } from './options.ts';
 
 /** A parsed options file. The file name is used in error messages. */
@@ -48,7 +48,7 @@ export function readOptionFile(
       });
       continue;
     }
-    const entry = readGiven({ source: 'file', name, where, text, environment }, findings);
+    const entry = parseRawOption({ source: 'file', name, where, text, environment }, findings);
     if (entry !== null) entries.push(entry);
   }
   return entries;

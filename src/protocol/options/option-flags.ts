@@ -1,5 +1,5 @@
 import { excerpt } from '../../base/printable-text.ts';
-import { type Entry, type Findings, type Given, readGiven, withoutValue } from './option-reading.ts';
+import { type Entry, type Findings, type Given, parseRawOption, withoutValue } from './option-reading.ts';
 
 /** A sanity limit on the number of command-line arguments. */
 const ARGUMENTS_MAX = 1000;
@@ -31,7 +31,7 @@ export function readFlags(
       config = text;
       continue;
     }
-    const entry = readGiven({ source: 'flag', name, where: spelled, text, environment }, findings);
+    const entry = parseRawOption({ source: 'flag', name, where: spelled, text, environment }, findings);
     if (entry !== null) entries.push(entry);
   }
   return entries;

@@ -55,7 +55,7 @@ export interface Given {
 const NEAREST_MAX = 20;
 
 /** Parses one value. If the value is unusable, adds a problem or warning to `findings` and returns `null`. */
-export function readGiven(given: Given, findings: Findings): Entry | null {
+export function parseRawOption(given: Given, findings: Findings): Entry | null {
   const { source, name, where } = given;
   const found = findOption(source, name);
   if (found === null) {

@@ -7,7 +7,7 @@ import { contradiction, type OptionProblem } from './option-reading.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
 
 /** Checks for missing and conflicting options. */
-export function problemsBetween(given: GivenOptions, options: SchedulerOptions): readonly OptionProblem[] {
+export function validateOptions(given: GivenOptions, options: SchedulerOptions): readonly OptionProblem[] {
   return [
     ...masterProblems(given),
     ...roleProblems(given),

@@ -4,8 +4,8 @@ import { withDefaults } from './option-defaults.ts';
 import { type OptionFile, readOptionFile } from './option-file.ts';
 import { isConfig, readFlags, splitFlags } from './option-flags.ts';
 import { findOption, findRetired } from './option-names.ts';
-import { type Entry, type Findings, type OptionProblem, readGiven } from './option-reading.ts';
-import { problemsBetween } from './option-rules.ts';
+import { type Entry, type Findings, type OptionProblem, parseRawOption } from './option-reading.ts';
+import { validateOptions } from './option-rules.ts';
 import { warningsOf } from './option-warnings.ts';
 import {
   ENVIRONMENT_PREFIX,
@@ -75,7 +75,7 @@ export function resolveOptions(inputs: OptionInputs): ResolvedOptions {
   throwIfAny(findings.problems);
   const complete = given as unknown as GivenOptions;
   const options = withDefaults(complete);
-  throwIfAny(problemsBetween(complete, options).map((problem) => withOrigin(problem, [...entries.values()])));
+  throwIfAny(validateOptions(complete, options).map((problem) => withOrigin(problem, [...entries.values()])));
   return { options: freezeDeep(options), warnings: [...findings.warnings, ...warningsOf(options)] };
 }
 
@@ -144,7 +144,7 @@ function readEnvironment(environment: OptionInputs['environment'], findings: Fin
       if (known === null || (known.beside !== undefined && (environment[known.beside] ?? '') === ''))
         continue;
     }
-    const entry = readGiven({ source: 'environment', name, where: name, text, environment }, findings);
+    const entry = parseRawOption({ source: 'environment', name, where: name, text, environment }, findings);
     if (entry !== null) entries.push(entry);
   }
   return entries;

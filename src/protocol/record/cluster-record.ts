@@ -155,12 +155,12 @@ export function newRecord(input: {
     epoch: newEpoch({ number: 1, attempt: 1, token, openedAtMs }),
     seats: [],
     leaving: [],
-    ...atRest(),
+    ...idleRecordFields(),
   };
 }
 
 /** Returns the field values for a cluster record that has no operation in progress and no archive. */
-export function atRest(): Pick<
+export function idleRecordFields(): Pick<
   ClusterRecord,
   | 'sizeOption'
   | 'scaling'

@@ -2,8 +2,8 @@ import { DEFRAGMENT_MS_MAX } from '../../protocol/orders.ts';
 import type { Disruption } from '../../protocol/record/open-changes.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
-import { handOver, heirOf } from '../members/handover.ts';
-import { isDefragmented, isLevelWithLeader, type Membership, memberOf } from '../members/membership.ts';
+import { handOver, nextLeaderOf } from '../members/handover.ts';
+import { hasCaughtUp, isDefragmented, type Membership, memberOf } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -150,7 +150,7 @@ function isServingAgain(pass: Pass, membership: Membership | null, seat: DraftSe
   if (membership === null) return freshStatus(pass, seat)?.phase === 'running';
   const member = memberOf(membership, seat);
   if (member === undefined) return freshStatus(pass, seat) !== null;
-  return membership.set.healthy.has(member.id) && isLevelWithLeader(membership, seat);
+  return membership.set.healthy.has(member.id) && hasCaughtUp(membership, seat);
 }
 
 function stopMember(
@@ -236,7 +236,7 @@ function objectionNow(
     return `a membership change for ${intent.slot} is in progress: ${intent.reason}`;
   if (!begun && kind === 'defragment') {
     // Do not defragment a lagging member, because it may be receiving a snapshot from the leader.
-    const isCaughtUp = membership !== null && isLevelWithLeader(membership, seat);
+    const isCaughtUp = membership !== null && hasCaughtUp(membership, seat);
     if (!isCaughtUp) return `${seat.slot} has not caught up with the leader`;
   }
   return forced ? null : riskOfDisturbing(pass, membership, seat);
@@ -251,7 +251,7 @@ function waitsForHandover(
 ): boolean {
   const member = membership === null ? undefined : memberOf(membership, seat);
   if (membership === null || member === undefined || disruption.handoverMs >= HANDOVER_MS_MAX) return false;
-  const heir = heirOf(pass, membership, member.id);
+  const heir = nextLeaderOf(pass, membership, member.id);
   if (heir === undefined) return false;
   disruption.handoverMs += pass.seen.elapsedMs;
   handOver(pass, membership, heir, `before ${describeDisruption(disruption)}: ${disruption.reason}`);

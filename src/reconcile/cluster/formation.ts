@@ -1,7 +1,7 @@
 import { isSameArtifact } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
-import { etcdOf, memberOf, readMembership, witnessesOf } from '../members/membership.ts';
+import { etcdVersionOf, memberOf, readMembership, witnessesOf } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -66,7 +66,7 @@ function prepareMembers(pass: Pass): void {
 function retireDefectiveSeats(pass: Pass): string | null {
   let found: string | null = null;
   for (const seat of [...pass.record.seats]) {
-    const refusal = refusalOf(etcdOf(pass, seat));
+    const refusal = refusalOf(etcdVersionOf(pass, seat));
     if (refusal === null) continue;
     if (isSameArtifact(seat.pinned.artifact, pass.spec.artifact)) found = refusal;
     else retire(pass, seat, refusal);

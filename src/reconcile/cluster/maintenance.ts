@@ -1,4 +1,4 @@
-import { giveUp, takeBack } from '../losses.ts';
+import { abandonSeat, reinstateSeat } from '../losses.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, isSurplus, type Pass } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
@@ -12,7 +12,7 @@ import { describeDisruption } from './disruption.ts';
  */
 export function moveFromMaintenance(pass: Pass, membership: Membership | null): void {
   for (const seat of pass.record.seats) {
-    if (seat.lost?.cause === 'maintenance' && mayStay(pass, membership, seat)) takeBack(seat);
+    if (seat.lost?.cause === 'maintenance' && mayStay(pass, membership, seat)) reinstateSeat(seat);
   }
   // Maintenance moves are part of the recovery plan, so pausing that plan also pauses them.
   if (isPaused(pass.record, 'recovery')) return;
@@ -22,7 +22,7 @@ export function moveFromMaintenance(pass: Pass, membership: Membership | null): 
   const { startMs, seat } = next;
   const when = startMs <= pass.seen.wallMs ? 'since' : 'from';
   const message = `${seat.hostname} is under maintenance ${when} ${new Date(startMs).toISOString()}`;
-  giveUp(seat, { cause: 'maintenance', message });
+  abandonSeat(seat, { cause: 'maintenance', message });
 }
 
 /** Whether to cancel the move: the maintenance was called off, another repair is urgent, or the task has exited. */

@@ -1,8 +1,8 @@
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
-import { handOver, heirOf } from '../members/handover.ts';
-import { isLevelWithLeader, type Membership, mayServeSoon } from '../members/membership.ts';
+import { handOver, nextLeaderOf } from '../members/handover.ts';
+import { hasCaughtUp, type Membership, mayServeSoon } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -108,7 +108,7 @@ function bringUpLearner(
   // The learner's task may have terminated. Keep the old voter, which might recover first (S1).
   if (status === null) return;
   const isDead = removing !== undefined && !membership.set.healthy.has(removing.id);
-  const isCaughtUp = isLevelWithLeader(membership, addSeat);
+  const isCaughtUp = hasCaughtUp(membership, addSeat);
   if (!isCaughtUp && !isDead) return;
   // Remove the old voter before promoting the learner, so that the voter count never exceeds the cluster size.
   if (removing !== undefined && objectionToRemoval(membership.set, removing.id) === null) {
@@ -167,7 +167,7 @@ function remove(
   }
   if (waitsForName(pass, membership, intent)) return;
   const isWithinTimeout = pass.seen.wallMs - intent.openedAtMs <= HANDOVER_MS_MAX;
-  const heir = isWithinTimeout ? heirOf(pass, membership, member.id) : undefined;
+  const heir = isWithinTimeout ? nextLeaderOf(pass, membership, member.id) : undefined;
   if (heir !== undefined) {
     handOver(pass, membership, heir, `the leader is about to be removed: ${reason}`);
     return;

@@ -1,4 +1,4 @@
-import { giveUp, PROVEN } from '../losses.ts';
+import { abandonSeat, PROVEN } from '../losses.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, freshStatus, type Pass, retire, seatsOf } from '../pass.ts';
 import { isPrepared, orderPrepare } from './formation.ts';
@@ -36,7 +36,10 @@ function prepareSuccessors(pass: Pass, membership: Membership): void {
       // The cluster record was rebuilt during adoption, so it does not show that this seat once had data.
       const { number: epoch, attempt } = pass.record.epoch;
       seat.data = { epoch, attempt, started: true, memberId: member.id, floor: null };
-      giveUp(seat, { cause: 'data', message: 'the member is in the member list, but its volume is empty' });
+      abandonSeat(seat, {
+        cause: 'data',
+        message: 'the member is in the member list, but its volume is empty',
+      });
     }
   }
 }
@@ -56,7 +59,7 @@ function resolveDuplicateSeats(pass: Pass, membership: Membership): void {
     const kept = preferredOf(membership, one, other);
     if (kept === undefined) continue;
     const message = `the slot already has a member on ${kept.hostname}`;
-    giveUp(kept.id === one.id ? other : one, { cause: 'doubled', message });
+    abandonSeat(kept.id === one.id ? other : one, { cause: 'doubled', message });
   }
 }
 
@@ -83,7 +86,7 @@ function giveUpUnlisted(pass: Pass, membership: Membership): void {
     if (seat.lost !== null || seat.data?.started !== true || memberOf(membership, seat) !== undefined)
       continue;
     if (freshStatus(pass, seat)?.phase !== 'stopped') continue;
-    giveUp(seat, { cause: 'data', message: PROVEN.unlisted });
+    abandonSeat(seat, { cause: 'data', message: PROVEN.unlisted });
   }
 }
 

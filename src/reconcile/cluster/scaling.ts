@@ -2,7 +2,7 @@ import { CLUSTER_SIZES } from '../../protocol/identifiers.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
-import { consequencesOf, giveUp, takeBack } from '../losses.ts';
+import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
 import { objectionByAuthentication } from '../members/etcd-authentication.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
@@ -165,7 +165,7 @@ export function removalOfSurplusVoter(
     return undefined;
   }
   const reason = reasonOf(pass, slot);
-  if (seat?.lost === null) giveUp(seat, { cause: 'surplus', message: reason });
+  if (seat?.lost === null) abandonSeat(seat, { cause: 'surplus', message: reason });
   return { slot, reason, remove: { memberId: member.id, seat: seat?.id ?? null }, add: null };
 }
 
@@ -264,7 +264,7 @@ export function mayStillBeAdded(pass: Pass, membership: Membership, intent: Draf
 
 function dropRemoval(pass: Pass, { seat }: SurplusVoter): void {
   pass.record.intent = null;
-  if (seat?.lost?.cause === 'surplus') takeBack(seat);
+  if (seat?.lost?.cause === 'surplus') reinstateSeat(seat);
 }
 
 /** Abandons surplus seats that have no voter. Reinstates a voter's seat if the scale-down was reverted. */
@@ -274,10 +274,10 @@ function giveUpJoiners(pass: Pass, membership: Membership): void {
     const votes = member !== undefined && !member.isLearner;
     if (isSurplus(pass, seat.slot)) {
       if (!votes && seat.lost === null) {
-        giveUp(seat, { cause: 'surplus', message: reasonOf(pass, seat.slot) });
+        abandonSeat(seat, { cause: 'surplus', message: reasonOf(pass, seat.slot) });
       }
     } else if (votes && seat.lost?.cause === 'surplus' && pass.record.intent?.remove?.seat !== seat.id) {
-      takeBack(seat);
+      reinstateSeat(seat);
     }
   }
 }
@@ -301,7 +301,7 @@ export function retireSurplus(pass: Pass, membership: Membership): void {
     const needed = intent?.add?.seat === seat.id || intent?.remove?.seat === seat.id;
     if (needed || seat.lost === null || memberOf(membership, seat) !== undefined) continue;
     if (consequencesOf(seat)?.keepsVolume === false) {
-      giveUp(seat, { cause: 'surplus', message: reasonOf(pass, seat.slot) });
+      abandonSeat(seat, { cause: 'surplus', message: reasonOf(pass, seat.slot) });
     }
     retire(pass, seat, seat.lost.message);
   }

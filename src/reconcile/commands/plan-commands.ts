@@ -17,7 +17,7 @@ import { isPaused } from '../paused-plans.ts';
 import { newRollout, withdrawStep } from '../updates/rollout.ts';
 import { objectionToTarget } from '../updates/update-objections.ts';
 import { forcedStep, seatsToUpdate, stepName, targetOf } from '../updates/update-target.ts';
-import { FULL_STEP, fullWaived, lacksFull } from '../versions/upgrade-backup.ts';
+import { FULL_STEP, fullBackupWaiver, needsFullBackup } from '../versions/upgrade-backup.ts';
 
 /** The operations on a plan. The names match DC/OS. */
 export const PLAN_VERBS = ['start', 'interrupt', 'continue', 'restart', 'forceComplete'] as const;
@@ -131,7 +131,7 @@ function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
   const slots = left.map(({ slot }) => slot).join(', ');
   const message = `the update has been started: ${slots} (one at a time, leader last)`;
   const { rollout: begun } = record;
-  const isFullDue = begun !== null && record.seats.some((seat) => lacksFull(pass, begun, seat));
+  const isFullDue = begun !== null && record.seats.some((seat) => needsFullBackup(pass, begun, seat));
   const full = isFullDue ? '; a full backup is taken first' : '';
   const held = isPaused(record, 'update') ? '; the plan is paused and must be resumed first' : '';
   return done(message + full + held);
@@ -224,7 +224,7 @@ function forceComplete(pass: Pass, command: PlanCommand): CommandAnswer {
 
 /** Skips the full backup that normally precedes a change of etcd's minor version. */
 function skipFullBackup(pass: Pass, { by }: PlanCommand): CommandAnswer {
-  if (fullWaived(pass.record) !== undefined) return already(`${FULL_STEP} has already been skipped`);
+  if (fullBackupWaiver(pass.record) !== undefined) return already(`${FULL_STEP} has already been skipped`);
   rememberForced(pass, FULL_STEP, by);
   const message = `continuing the upgrade without a full backup, as requested by ${by}`;
   return done(message);

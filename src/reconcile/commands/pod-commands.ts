@@ -16,7 +16,7 @@ import {
   refused,
   WAIT_HINT,
 } from '../command-answers.ts';
-import { giveUp } from '../losses.ts';
+import { abandonSeat } from '../losses.ts';
 import { objectionByAuthentication } from '../members/etcd-authentication.ts';
 import { candidatesOf } from '../members/handover.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
@@ -223,7 +223,7 @@ function replace(
       ? `a membership change is in progress: ${intent.reason}`
       : null;
   if (objection !== null) return refused(`cannot replace ${slot}: ${objection}`, WAIT_HINT);
-  giveUp(seat, { cause: 'moved', message: `${by} requested a replacement` });
+  abandonSeat(seat, { cause: 'moved', message: `${by} requested a replacement` });
   if (serves) return done(`replacing ${slot}: it remains a voter until its replacement is ready`);
   const safe = 'the other members form a quorum and have every acknowledged write';
   return done(`replacing ${slot} immediately and discarding its data; ${safe}`);

@@ -1,7 +1,7 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { LogPosition, MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
-import { consequencesOf, giveUp, takeBack } from '../losses.ts';
+import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
 import {
   type DraftSeat,
   evidenceOf,
@@ -98,7 +98,7 @@ function hasAnswered({ phase, probe, needsUser }: MemberStatus): boolean {
 /** Reinstates a seat that was abandoned only for being absent. After failed launches, etcd must respond first. */
 function reinstateIfReturned(pass: Pass, seat: DraftSeat): void {
   if (consequencesOf(seat)?.takenBackOn !== 'return' || seat.quickEnds > 0) return;
-  if (!isBeingReplaced(pass, seat)) takeBack(seat);
+  if (!isBeingReplaced(pass, seat)) reinstateSeat(seat);
 }
 
 /**
@@ -112,7 +112,7 @@ function reinstateIfIntact(pass: Pass, membership: Membership | null, seat: Draf
   const hasOther = seatsOf(pass, seat.slot).some(
     (other) => other.id !== seat.id && other.lost === null && other.data?.started === true,
   );
-  if (!hasOther) takeBack(seat);
+  if (!hasOther) reinstateSeat(seat);
 }
 
 /** Whether the volume contains the expected member's data, up to the last reported log position (S4). */
@@ -180,5 +180,5 @@ function mayBeGivenUp(pass: Pass, membership: Membership | null, seat: DraftSeat
 function giveUpIfLost(pass: Pass, mayAbandon: boolean, seat: DraftSeat): void {
   if (consequencesOf(seat)?.isProvisional === false) return;
   const found = findLoss(pass, seat, mayAbandon);
-  if (found !== null) giveUp(seat, found);
+  if (found !== null) abandonSeat(seat, found);
 }

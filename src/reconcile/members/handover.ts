@@ -6,7 +6,7 @@ import type { Membership, Witness } from './membership.ts';
  * Picks the most up-to-date healthy voter as the next leader, so that stopping the current leader does not force an
  * election. Returns `undefined` if `memberId` is not the leader or there is no candidate.
  */
-export function heirOf(pass: Pass, membership: Membership, memberId: string): string | undefined {
+export function nextLeaderOf(pass: Pass, membership: Membership, memberId: string): string | undefined {
   const { healthy } = membership.set;
   const leads = membership.leaderId === memberId && membership.speaker.probe.memberId === memberId;
   if (!leads || !healthy.has(memberId)) return undefined;

@@ -145,7 +145,7 @@ export function mayServeSoon(pass: Pass, membership: Membership, voterId: string
 const BRIEF_OUTAGE_MS = 10_000;
 
 /** Whether the member has caught up with the leader's last reported applied index and revision (S3). */
-export function isLevelWithLeader(membership: Membership, seat: DraftSeat): boolean {
+export function hasCaughtUp(membership: Membership, seat: DraftSeat): boolean {
   const learner = membership.witnesses.find((witness) => witness.seat.id === seat.id);
   const leader = membership.witnesses.find((witness) => witness.probe.memberId === membership.leaderId);
   if (learner === undefined || leader === undefined) return false;
@@ -214,7 +214,7 @@ function mostRecent(witnesses: readonly Witness[]): Witness | null {
 }
 
 /** Returns the etcd version that the seat's member runs or last ran, or `null` if unknown. */
-export function etcdOf(pass: Pass, seat: DraftSeat): string | null {
+export function etcdVersionOf(pass: Pass, seat: DraftSeat): string | null {
   const status = freshStatus(pass, seat);
   return status?.etcd?.version ?? status?.program ?? readPin(seat.pinned.artifact).etcd;
 }

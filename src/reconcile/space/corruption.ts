@@ -1,6 +1,6 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
-import { giveUp, PROVEN } from '../losses.ts';
+import { abandonSeat, PROVEN } from '../losses.ts';
 import { doVotersDiffer, hashesAt, verdictOf } from '../members/hashes.ts';
 import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';
 import { mayResume, resumptionOf } from '../members/resumption.ts';
@@ -60,7 +60,7 @@ export function judgeCorruption(pass: Pass, membership: Membership, space: Space
     const isCorrupt = verdict.differing.has(id) || isAlone;
     if (!isCorrupt || seat.lost !== null || !set.voters.has(id)) continue;
     const count = `${verdict.sound.size} of ${set.voters.size} voters`;
-    giveUp(seat, { cause: 'data', message: `${PROVEN.differs} ${count} at revision ${revision}` });
+    abandonSeat(seat, { cause: 'data', message: `${PROVEN.differs} ${count} at revision ${revision}` });
   }
   startUnchecked(pass, membership, refusing);
   const gone = alarms.find(({ memberId }) => !members.some(({ id }) => id === memberId));

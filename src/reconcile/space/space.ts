@@ -23,7 +23,7 @@ import { judgeCorruption, startMajorityUnchecked } from './corruption.ts';
  */
 
 /** NOSPACE alarms are disarmed when usage is below this fraction of the quota. Higher usage triggers a warning. */
-export const COMFORTABLE = 0.8;
+export const QUOTA_WARNING_RATIO = 0.8;
 /** Defragmentation is worthwhile only if at least this fraction of the database file is free. */
 const FRAGMENTED = 0.2;
 /** Maximum defragmentation rounds per NOSPACE recovery, including extra rounds for members that were down. */
@@ -37,7 +37,7 @@ const FREED = 0.1;
 /** Maximum number of failed defragmentations per round. */
 const FAILURES_MAX = 3;
 /** The value of `by` for operations that the scheduler starts automatically. */
-export const ITSELF = 'etcd-mesos';
+export const BY_SCHEDULER = 'etcd-mesos';
 
 export const NO_SPACE_WORK: SpaceRecord = { round: null, relief: null, hashes: null, disarm: null };
 
@@ -165,7 +165,8 @@ function usagesOf({ witnesses, set }: Membership): DbUsage[] {
     }));
 }
 
-const isLarge = ({ sizeBytes, quotaBytes }: DbUsage): boolean => sizeBytes >= COMFORTABLE * quotaBytes;
+const isLarge = ({ sizeBytes, quotaBytes }: DbUsage): boolean =>
+  sizeBytes >= QUOTA_WARNING_RATIO * quotaBytes;
 const isFragmented = ({ sizeBytes, inUseBytes }: DbUsage): boolean =>
   sizeBytes - inUseBytes >= FRAGMENTED * sizeBytes;
 
@@ -238,7 +239,12 @@ function beginRound(pass: Pass, space: DraftSpace, usages: readonly DbUsage[]): 
   if (usages.length === 0) return;
   if (space.relief !== null) space.relief.rounds += 1;
   const slots = usages.map(({ witness }) => witness.seat.slot);
-  space.round = newRound(pass, { by: ITSELF, reason: 'writes are refused: NOSPACE', forced: false, slots });
+  space.round = newRound(pass, {
+    by: BY_SCHEDULER,
+    reason: 'writes are refused: NOSPACE',
+    forced: false,
+    slots,
+  });
 }
 
 /** Compacts all but the newest `compactKeepRevisions` revisions, and never past the last archived revision. */
@@ -280,11 +286,12 @@ function isArchiveBehind(pass: Pass, membership: Membership): boolean {
 function disarmAlarms(pass: Pass, membership: Membership, relief: Relief, usages: readonly DbUsage[]): void {
   const isEnough = usages.every(
     ({ inUseBytes, sizeBytes, quotaBytes }) =>
-      inUseBytes < COMFORTABLE * quotaBytes && sizeBytes < quotaBytes * ((1 + COMFORTABLE) / 2),
+      inUseBytes < QUOTA_WARNING_RATIO * quotaBytes &&
+      sizeBytes < quotaBytes * ((1 + QUOTA_WARNING_RATIO) / 2),
   );
   relief.waitedMs += pass.seen.elapsedMs;
   if (!isEnough || relief.waitedMs >= STEP_MS_MAX) stopRelief(relief, usages);
-  else disarm(pass, membership, 'NOSPACE', `less than ${COMFORTABLE * 100} % of the quota is in use`);
+  else disarm(pass, membership, 'NOSPACE', `less than ${QUOTA_WARNING_RATIO * 100} % of the quota is in use`);
 }
 
 function stopRelief(relief: Relief, usages: readonly DbUsage[]): void {
@@ -296,13 +303,13 @@ function stopRelief(relief: Relief, usages: readonly DbUsage[]): void {
 function wasFreed(relief: Relief, usages: readonly DbUsage[]): boolean {
   return usages.every(
     ({ inUseBytes, quotaBytes }) =>
-      inUseBytes < COMFORTABLE * quotaBytes && inUseBytes <= (1 - FREED) * relief.inUseBytes,
+      inUseBytes < QUOTA_WARNING_RATIO * quotaBytes && inUseBytes <= (1 - FREED) * relief.inUseBytes,
   );
 }
 
 /** Whether to retry because the alarm is still active despite enough free space, for example after a lost order. */
 function isDueAgain(relief: Relief, usages: readonly DbUsage[]): boolean {
-  const isFree = usages.every(({ inUseBytes, quotaBytes }) => inUseBytes < COMFORTABLE * quotaBytes);
+  const isFree = usages.every(({ inUseBytes, quotaBytes }) => inUseBytes < QUOTA_WARNING_RATIO * quotaBytes);
   return isFree && relief.waitedMs >= STEP_MS_MAX;
 }
 

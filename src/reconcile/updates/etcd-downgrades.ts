@@ -1,6 +1,6 @@
 import { type EtcdVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { objectionByAuthentication, whyMembersUnknown } from '../members/etcd-authentication.ts';
-import { etcdOf, type Membership, witnessesOf } from '../members/membership.ts';
+import { etcdVersionOf, type Membership, witnessesOf } from '../members/membership.ts';
 import { block, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 
@@ -18,13 +18,13 @@ const OLDEST_PREPARED = 5;
  * Enables the downgrade in etcd if the seat's member is moving to an older minor version.
  * @returns why the member must wait, or `null` if it can be updated now.
  */
-export function prepareToGoBack(
+export function prepareDowngrade(
   pass: Pass,
   membership: Membership | null,
   seat: DraftSeat,
   etcd: string | null,
 ): Objection {
-  const [from, to] = [readEtcdVersion(etcdOf(pass, seat)), readEtcdVersion(etcd)];
+  const [from, to] = [readEtcdVersion(etcdVersionOf(pass, seat)), readEtcdVersion(etcd)];
   if (from === null || to === null || to.minor >= from.minor || to.minor < OLDEST_PREPARED) return null;
   if (membership === null) return whyMembersUnknown(pass);
   const waits = `etcd is preparing the cluster for a downgrade to ${nameOf(to)}`;
@@ -44,7 +44,11 @@ export function prepareToGoBack(
  * Cancels an enabled downgrade if the rollout no longer targets the older version.
  * @returns why the rollout must wait, or `null` if it can continue.
  */
-export function cancelGoingBack(pass: Pass, membership: Membership | null, etcd: string | null): Objection {
+export function cancelUnwantedDowngrade(
+  pass: Pass,
+  membership: Membership | null,
+  etcd: string | null,
+): Objection {
   const wanted = readEtcdVersion(etcd);
   const prepared = membership?.witnesses.find(({ probe }) => probe.downgradeTo !== null);
   const to = readEtcdVersion(prepared?.probe.downgradeTo ?? null);

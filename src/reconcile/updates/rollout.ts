@@ -3,7 +3,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { objectionToDisturb, obstacleToDisturb, openDisruption } from '../cluster/disruption.ts';
-import { giveUp, takeBack } from '../losses.ts';
+import { abandonSeat, reinstateSeat } from '../losses.ts';
 import { hidesStatus, objectionByAuthentication } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
@@ -21,8 +21,13 @@ import {
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { isEveryVoterHealthy } from '../quorum.ts';
-import { getsOtherMinor, lacksFull, rememberFull, requestFull } from '../versions/upgrade-backup.ts';
-import { cancelGoingBack, prepareToGoBack, reportLeftDowngrade } from './etcd-downgrades.ts';
+import {
+  getsOtherMinor,
+  needsFullBackup,
+  recordFullBackup,
+  requestFullBackup,
+} from '../versions/upgrade-backup.ts';
+import { cancelUnwantedDowngrade, prepareDowngrade, reportLeftDowngrade } from './etcd-downgrades.ts';
 import { objectionToTarget } from './update-objections.ts';
 import {
   describeUpdate,
@@ -73,7 +78,7 @@ export function rollOut(pass: Pass, membership: Membership | null): void {
   }
   finishStep(pass, membership, rollout);
   retryStep(pass, rollout);
-  const cancelling = cancelGoingBack(pass, membership, etcdIn(rollout));
+  const cancelling = cancelUnwantedDowngrade(pass, membership, etcdIn(rollout));
   if (cancelling !== null) block(pass, 'update-waits', null, `cannot update the members: ${cancelling}`);
   else if (rollout.step === null) beginStep(pass, membership, rollout);
   if (rollout.failed !== null) {
@@ -138,7 +143,7 @@ export function withdrawStep(pass: Pass, { step }: Draft<Rollout>): void {
   if (disruption?.kind === 'update' && !disruption.begun) pass.record.disruption = null;
   const seat = step === null ? undefined : seatById(pass, step.seat);
   const isBeingRemoved = intent?.committed === true && intent.remove?.seat === seat?.id;
-  if (seat?.lost?.cause === 'moved' && !isBeingRemoved) takeBack(seat);
+  if (seat?.lost?.cause === 'moved' && !isBeingRemoved) reinstateSeat(seat);
 }
 
 // ---- updating one member ----
@@ -253,22 +258,25 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
     );
     return;
   }
-  if (lacksFull(pass, rollout, seat)) {
-    requestFull(pass, rollout, seat);
+  if (needsFullBackup(pass, rollout, seat)) {
+    requestFullBackup(pass, rollout, seat);
     return;
   }
   const obstacle =
-    prepareToGoBack(pass, membership, seat, etcdIn(rollout)) ??
+    prepareDowngrade(pass, membership, seat, etcdIn(rollout)) ??
     (needsMove(seat, rollout) ? objectionByAuthentication(pass) : null) ??
     (rollout.forced ? obstacleToDisturb(pass, seat) : objectionToDisturb(pass, membership, seat));
   if (obstacle !== null) {
     block(pass, 'update-waits', seat.slot, `cannot update this member yet: ${obstacle}`);
     return;
   }
-  rememberFull(pass, rollout, seat);
+  recordFullBackup(pass, rollout, seat);
   rollout.step = { slot: seat.slot, seat: seat.id, waitedMs: 0 };
   if (needsMove(seat, rollout)) {
-    giveUp(seat, { cause: 'moved', message: `the member cannot be updated in place on ${seat.hostname}` });
+    abandonSeat(seat, {
+      cause: 'moved',
+      message: `the member cannot be updated in place on ${seat.hostname}`,
+    });
   } else openUpdate(pass, rollout, seat);
 }
 

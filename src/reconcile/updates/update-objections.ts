@@ -2,7 +2,7 @@ import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { Target } from '../../protocol/record/open-changes.ts';
 import { objectionByAuthentication } from '../members/etcd-authentication.ts';
-import { clusterVersionOf, etcdOf } from '../members/membership.ts';
+import { clusterVersionOf, etcdVersionOf } from '../members/membership.ts';
 import type { Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { objectionToVersion } from '../versions/etcd-upgrades.ts';
@@ -13,7 +13,7 @@ export function objectionToTarget(pass: Pass, target: Target): string | null {
   for (const seat of pass.record.seats) {
     if (seat.lost !== null || isSameArtifact(seat.pinned.artifact, target.artifact)) continue;
     const objection = objectionToVersion({
-      from: etcdOf(pass, seat),
+      from: etcdVersionOf(pass, seat),
       to: etcd,
       cluster: clusterVersionOf(pass),
       full: pass.record.upgradeFull,
@@ -38,7 +38,7 @@ function objectionToMixing(pass: Pass, etcd: string | null): Objection {
     return parsed === null ? null : parsed.minor >= FIRST_WITH_HASHES;
   };
   const wanted = hashes(etcd);
-  const present = pass.record.seats.map((seat) => hashes(etcdOf(pass, seat)));
+  const present = pass.record.seats.map((seat) => hashes(etcdVersionOf(pass, seat)));
   const isFirst = wanted !== null && present.includes(!wanted) && !present.includes(wanted);
   if (!isFirst || objectionByAuthentication(pass) === null) return null;
   const on = 'etcd authentication is enabled, ';

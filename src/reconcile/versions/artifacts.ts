@@ -5,7 +5,7 @@ import type { Pinned } from '../decision.ts';
 import { clusterVersionOf } from '../members/membership.ts';
 import { type Draft, type DraftSeat, type Pass, seatsOf } from '../pass.ts';
 import { objectionToVersion } from './etcd-upgrades.ts';
-import { lacksFull, objectionToSubstitute } from './upgrade-backup.ts';
+import { needsFullBackup, objectionToSubstitute } from './upgrade-backup.ts';
 
 /* Tasks are launched with the version pinned to their seat. Upgrading the scheduler does not update the members. */
 
@@ -96,7 +96,7 @@ function updatedRun(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): Run {
   const { target, scope } = rollout;
   const { cpus, memMb } = target.resources;
   // A tarball update may be requested while the member is already restarting, so check for the full backup here too.
-  const bringsArtifact = scope === 'all' && !lacksFull(pass, rollout, seat);
+  const bringsArtifact = scope === 'all' && !needsFullBackup(pass, rollout, seat);
   return {
     pinned: { artifact: bringsArtifact ? target.artifact : seat.pinned.artifact, etcd: target.etcd },
     resources: { cpus, memMb, diskMb: seat.resources.diskMb },

@@ -2,7 +2,7 @@ import { describeArtifact, isSameArtifact, readPin } from '../../protocol/artifa
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 
-import { etcdOf } from '../members/membership.ts';
+import { etcdVersionOf } from '../members/membership.ts';
 import { type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
 
 /** If the old supervisor is still running this long after launch, its task is killed again. */
@@ -17,7 +17,7 @@ const RETRY_MS = 600_000;
 export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: MemberStatus): string | null {
   if (status.dataProblem !== 'corrupt' || status.portsTaken !== undefined) return null;
   const { artifact } = pass.spec;
-  const [before, present] = [etcdOf(pass, seat), readPin(artifact).etcd];
+  const [before, present] = [etcdVersionOf(pass, seat), readPin(artifact).etcd];
   if (!mayStandIn(before, present)) {
     const other = `${describeArtifact(artifact)} cannot replace etcd ${before ?? '(unknown)'}`;
     return `the supervisor is from an older release that mistakes some etcd files for corruption, and ${other}`;

@@ -1,7 +1,7 @@
 import { readPin } from '../../protocol/artifact-pin.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
-import { etcdOf } from '../members/membership.ts';
+import { etcdVersionOf } from '../members/membership.ts';
 import { block, type Draft, type DraftSeat, type Pass } from '../pass.ts';
 import { changesMinor, goesUpMinor } from './etcd-upgrades.ts';
 
@@ -14,12 +14,17 @@ import { changesMinor, goesUpMinor } from './etcd-upgrades.ts';
 export const FULL_STEP = 'full-backup';
 
 /** Returns the operator's request to skip the full backup, if there is one. */
-export function fullWaived({ plans }: ClusterRecord): ClusterRecord['plans']['forced'][number] | undefined {
+export function fullBackupWaiver({
+  plans,
+}: ClusterRecord): ClusterRecord['plans']['forced'][number] | undefined {
   return plans.forced.find(({ plan, step }) => plan === 'update' && step === FULL_STEP);
 }
 
 /** Returns when the rollout's full backup completed, or `null` if there is no such backup yet. */
-export function fullFor({ record, seen }: Pass, rollout: Pick<Rollout, 'id' | 'openedAtMs'>): number | null {
+export function fullBackupTimeOf(
+  { record, seen }: Pass,
+  rollout: Pick<Rollout, 'id' | 'openedAtMs'>,
+): number | null {
   // Use the recorded backup, so that a scheduler that takes over during the rollout does not take a second one.
   if (record.upgradeFull?.rollout === rollout.id) return record.upgradeFull.atMs;
   const atMs = seen.archive?.verifiedFullAtMs ?? null;
@@ -27,9 +32,9 @@ export function fullFor({ record, seen }: Pass, rollout: Pick<Rollout, 'id' | 'o
 }
 
 /** Records the full backup as the rollback point if the member's etcd minor version is about to change. */
-export function rememberFull(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
-  const atMs = fullFor(pass, rollout);
-  const etcd = etcdOf(pass, seat);
+export function recordFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
+  const atMs = fullBackupTimeOf(pass, rollout);
+  const etcd = etcdVersionOf(pass, seat);
   if (atMs === null || etcd === null || !isMinorChanged(pass, rollout, seat)) return;
   if (pass.record.upgradeFull?.rollout === rollout.id) return;
   pass.record.upgradeFull = { rollout: rollout.id, etcd, atMs };
@@ -37,7 +42,7 @@ export function rememberFull(pass: Pass, rollout: Draft<Rollout>, seat: DraftSea
 
 /** Whether the target changes the member's etcd minor version. Returns `false` if either version is unknown. */
 export function getsOtherMinor(pass: Pass, seat: DraftSeat, target: Target): boolean {
-  return changesMinor(etcdOf(pass, seat), readPin(target.artifact).etcd);
+  return changesMinor(etcdVersionOf(pass, seat), readPin(target.artifact).etcd);
 }
 
 function isMinorChanged(pass: Pass, { scope, target }: Draft<Rollout>, seat: DraftSeat): boolean {
@@ -45,14 +50,16 @@ function isMinorChanged(pass: Pass, { scope, target }: Draft<Rollout>, seat: Dra
 }
 
 /** Whether the member's update must wait for a full backup because the etcd minor version changes. */
-export function lacksFull(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): boolean {
+export function needsFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): boolean {
   if (pass.seen.archive === null || !isMinorChanged(pass, rollout, seat)) return false;
-  return fullWaived(pass.record as ClusterRecord) === undefined && fullFor(pass, rollout) === null;
+  return (
+    fullBackupWaiver(pass.record as ClusterRecord) === undefined && fullBackupTimeOf(pass, rollout) === null
+  );
 }
 
-export function requestFull(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
+export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   const { etcd } = readPin(rollout.target.artifact);
-  const change = goesUpMinor(etcdOf(pass, seat), etcd) ? 'upgrade' : 'downgrade';
+  const change = goesUpMinor(etcdVersionOf(pass, seat), etcd) ? 'upgrade' : 'downgrade';
   wantFull(pass, rollout, `the ${change} to etcd ${etcd}`);
   block(
     pass,
@@ -80,9 +87,9 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
   if (seen.archive === null || !goesUpMinor(from, to)) return null;
   // A cluster that has not formed yet has no data to back up.
   if (record.epoch.phase !== 'formed') return null;
-  if (fullWaived(record as ClusterRecord) !== undefined) return null;
+  if (fullBackupWaiver(record as ClusterRecord) !== undefined) return null;
   const { rollout } = record;
-  const atMs = rollout?.scope === 'all' ? fullFor(pass, rollout) : seen.archive.verifiedFullAtMs;
+  const atMs = rollout?.scope === 'all' ? fullBackupTimeOf(pass, rollout) : seen.archive.verifiedFullAtMs;
   if (atMs === null) {
     wantFull(pass, rollout, `the upgrade to etcd ${to}`);
     return (
@@ -91,7 +98,7 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
     );
   }
   // Record the backup only if no member has been upgraded yet, because it could otherwise come from the newer etcd.
-  const isFirst = record.seats.every((seat) => !goesUpMinor(from, etcdOf(pass, seat)));
+  const isFirst = record.seats.every((seat) => !goesUpMinor(from, etcdVersionOf(pass, seat)));
   if (from !== null && isFirst && record.upgradeFull?.atMs !== atMs) {
     record.upgradeFull = { rollout: rollout?.id ?? `substitute-${seen.freshId}`, etcd: from, atMs };
   }

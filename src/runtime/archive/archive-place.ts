@@ -14,7 +14,7 @@ import { StartError } from '../start-error.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 
 /** The location of an archive, as specified on the command line. */
-export interface ArchivePlace {
+export interface ArchiveLocation {
   /** A directory, or `s3://bucket/prefix`. */
   readonly archive: string;
   /** The endpoint URL, including the scheme. Defaults to Amazon S3. */
@@ -29,13 +29,13 @@ export interface ArchivePlace {
 }
 
 /** Opens an archive read-only. Rejects with an `ArchiveError`, `ArchiveStoreError` or `StartError`. */
-export async function openArchiveToRead(place: ArchivePlace, signal: AbortSignal): Promise<Archive> {
+export async function openArchiveToRead(place: ArchiveLocation, signal: AbortSignal): Promise<Archive> {
   return await openArchiveToChange(place, { readOnly: true }, signal);
 }
 
 /** Like {@link openArchiveToRead}, but also allows writing unless `readOnly` is set. */
 export async function openArchiveToChange(
-  place: ArchivePlace,
+  place: ArchiveLocation,
   options: { readonly readOnly: boolean },
   signal: AbortSignal,
 ): Promise<Archive> {
@@ -63,7 +63,7 @@ export async function readArchiveKey(option: string, file: string): Promise<Arch
  * @param options.readOnly if true, nothing is created or written
  */
 export async function openArchiveStore(
-  place: Omit<ArchivePlace, 'keyFile'>,
+  place: Omit<ArchiveLocation, 'keyFile'>,
   options: { readonly readOnly: boolean },
   signal: AbortSignal,
 ): Promise<ArchiveStore> {

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { DeleteObjectCommand } from '@aws-sdk/client-s3';
 import { type ArchiveStore, ArchiveStoreError, assertKey } from '../../backup/store/store-port.ts';
 import { S3Bucket } from './s3-bucket.ts';
-import { connectS3, IDLE_MS_MAX, type S3Place } from './s3-client.ts';
+import { connectS3, IDLE_MS_MAX, type S3Location } from './s3-client.ts';
 import { S3Uploads } from './s3-uploads.ts';
 
 export interface S3ArchiveStore extends ArchiveStore {
@@ -25,7 +25,7 @@ const PART_BYTES = 8 * 1024 * 1024;
  * object. Rejects with an {@link ArchiveStoreError}.
  */
 export async function openS3ArchiveStore(
-  place: S3Place,
+  place: S3Location,
   signal: AbortSignal,
   { readOnly = false, idleMsMax = IDLE_MS_MAX, partBytes = PART_BYTES } = {},
 ): Promise<S3ArchiveStore> {

@@ -17,7 +17,7 @@ import {
   throwIfAborted,
 } from '../../backup/store/store-port.ts';
 import { assert } from '../../base/assert.ts';
-import type { S3Connection, S3Place } from './s3-client.ts';
+import type { S3Connection, S3Location } from './s3-client.ts';
 import { codeOf, storeError } from './s3-errors.ts';
 
 /** The maximum number of retries per request. With backoff, they take several seconds in total. */
@@ -34,7 +34,7 @@ export class S3Bucket {
   readonly prefix: string;
   readonly #adapt: S3Connection['adapt'];
 
-  constructor({ client, adapt }: S3Connection, { bucket, prefix }: S3Place) {
+  constructor({ client, adapt }: S3Connection, { bucket, prefix }: S3Location) {
     this.client = client;
     this.#adapt = adapt;
     this.bucket = bucket;

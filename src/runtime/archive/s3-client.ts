@@ -3,10 +3,10 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { getProfileName, loadSharedConfigFiles } from '@smithy/core/config';
 import { trustedContext } from '../http/trusted-certificates.ts';
 import { readAwsSettings } from './aws-settings.ts';
-import { isOfCredentials, regionNamedBy } from './s3-errors.ts';
+import { isCredentialsError, regionNamedBy } from './s3-errors.ts';
 
 /** The location of an archive in S3. */
-export interface S3Place {
+export interface S3Location {
   readonly bucket: string;
   /** The key prefix, without a trailing slash. It may be empty. */
   readonly prefix: string;
@@ -41,7 +41,7 @@ export const IDLE_MS_MAX = 5 * 60_000;
 const CONNECTIONS_MAX = 16;
 
 /** @param idleMsMax the socket idle timeout */
-export async function connectS3(place: S3Place, idleMsMax: number): Promise<S3Connection> {
+export async function connectS3(place: S3Location, idleMsMax: number): Promise<S3Connection> {
   await readAwsSettings();
   let region = place.region ?? (await defaultRegion());
   const isPlain = place.endpoint?.startsWith('http:') === true;
@@ -75,7 +75,7 @@ export async function connectS3(place: S3Place, idleMsMax: number): Promise<S3Co
         region = named;
         return true;
       }
-      if (place.credentials !== null || !isOfCredentials(error)) return false;
+      if (place.credentials !== null || !isCredentialsError(error)) return false;
       // Bypass the client's cache, because the files may now contain renewed temporary credentials.
       await readAwsSettings();
       await loadSharedConfigFiles({ ignoreCache: true });

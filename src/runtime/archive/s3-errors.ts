@@ -112,7 +112,7 @@ const CREDENTIALS_ERRORS: ReadonlySet<string> = new Set([
   'Unknown',
 ]);
 
-export function isOfCredentials(error: unknown): boolean {
+export function isCredentialsError(error: unknown): boolean {
   const status = statusOf(error);
   return (status === 400 || status === 403) && error instanceof Error && CREDENTIALS_ERRORS.has(error.name);
 }

@@ -15,7 +15,7 @@ import { scheduleOf } from '../../protocol/options/schedule.ts';
 import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { assertDirectory, makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
-import { type ArchivePlace, isInS3, openArchiveStore, readArchiveKey } from './archive-place.ts';
+import { type ArchiveLocation, isInS3, openArchiveStore, readArchiveKey } from './archive-place.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 
 /** Subdirectories of the state directory. */
@@ -108,7 +108,7 @@ async function assertNoFile(archive: string): Promise<void> {
   }
 }
 
-function placeOf(archive: string, options: SchedulerOptions): ArchivePlace {
+function placeOf(archive: string, options: SchedulerOptions): ArchiveLocation {
   if (!isInS3(archive)) return { archive: path.resolve(archive) };
   const { archiveS3Endpoint: endpoint, archiveS3Region: region, archiveS3CaFile: caFile } = options;
   return {

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { type BodyText, jsonOf, readBody } from '../../base/body.ts';
 import { describeError } from '../../base/errors.ts';
 import { type HttpRequest, type HttpTransport, HttpTransportError } from '../../base/ports.ts';
-import { answerExcerpt } from '../../base/printable-text.ts';
+import { responseExcerpt } from '../../base/printable-text.ts';
 import { PROTOCOL_VERSION } from '../../protocol/launch.ts';
 import { memberStatusSchema } from '../../protocol/member-status.ts';
 import { type Members, MembersError } from '../../protocol/members-port.ts';
@@ -50,7 +50,7 @@ async function send<T>(http: HttpTransport, request: HttpRequest, schema: z.ZodT
   if (status !== 200) {
     throw new MembersError(
       'malformed',
-      `${request.url} responded with status ${status}: ${answerExcerpt(text)}`,
+      `${request.url} responded with status ${status}: ${responseExcerpt(text)}`,
     );
   }
   if (!isComplete)

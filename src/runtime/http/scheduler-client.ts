@@ -4,7 +4,7 @@ import type * as z from 'zod';
 import { readBody } from '../../base/body.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import { type HttpTransport, HttpTransportError } from '../../base/ports.ts';
-import { answerExcerpt } from '../../base/printable-text.ts';
+import { responseExcerpt } from '../../base/printable-text.ts';
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
 import { type DebugOffers, debugOffersSchema } from '../../protocol/api/offer-report.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
@@ -42,7 +42,7 @@ const RETRY_DELAY_MS = 250;
 
 export interface SchedulerClientOptions {
   /** Whether to retry refused connections for two seconds, because the scheduler may be restarting. Default: false. */
-  readonly outlastRestart?: boolean;
+  readonly retryDuringRestart?: boolean;
   /** The API token. It is not needed on the scheduler's own machine. */
   readonly token?: string | null;
 }
@@ -52,7 +52,7 @@ export function createSchedulerClient(
   options: SchedulerClientOptions = {},
 ): SchedulerClient {
   const base = baseUrl.replace(/\/+$/, '');
-  const retries = options.outlastRestart === true ? RESTART_RETRIES : 0;
+  const retries = options.retryDuringRestart === true ? RESTART_RETRIES : 0;
   const { token = null } = options;
   // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
   const http = createHttpTransport();
@@ -191,7 +191,7 @@ function errorIn(base: string, status: number, body: string): SchedulerClientErr
   } catch {
     // The body is not JSON, so the server is not a scheduler.
   }
-  const text = answerExcerpt(body);
+  const text = responseExcerpt(body);
   const message = `${base} is not a scheduler: it responded with status ${status}${text === '' ? '' : `: ${text}`}`;
   return new SchedulerClientError('not-a-scheduler', message, { hint: 'Check the address.' });
 }

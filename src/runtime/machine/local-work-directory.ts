@@ -68,7 +68,7 @@ async function withTemporaryDirectory<T>(parent: string, work: (path: string) =>
 }
 
 /** Syncs a directory's entries to disk, if the file system supports it. */
-export async function syncNames(directory: string): Promise<void> {
+export async function syncDirectoryIfSupported(directory: string): Promise<void> {
   try {
     await syncDirectory(directory);
   } catch (error) {
@@ -85,14 +85,14 @@ export async function withRestoreErrors<T>(directory: string, work: () => Promis
     return await work();
   } catch (cause) {
     if (hasCode(cause, 'ENOSPC', 'EDQUOT')) throw noRoom(directory, cause);
-    if (hasCode(cause, 'EEXIST', 'ENOTEMPTY')) throw isThere(directory);
+    if (hasCode(cause, 'EEXIST', 'ENOTEMPTY')) throw alreadyExistsError(directory);
     throw hasCode(cause, 'EACCES', 'EPERM', 'EROFS', 'ENOENT', 'ENOTDIR', 'EBUSY')
       ? notWritable(directory, cause)
       : cause;
   }
 }
 
-export function isThere(name: string): RestoreError {
+export function alreadyExistsError(name: string): RestoreError {
   return new RestoreError('bad-output', `${name} already exists`, {
     hint: 'Existing data is never overwritten. Use another path, or move the data elsewhere.',
   });

@@ -2,7 +2,11 @@ import { link, open, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import type { WorkFile } from '../../backup/restore/work-directory.ts';
 import { hasCode } from '../../base/errors.ts';
-import { isThere, notWritable, syncNames } from '../machine/local-work-directory.ts';
+import {
+  alreadyExistsError,
+  notWritable,
+  syncDirectoryIfSupported,
+} from '../machine/local-work-directory.ts';
 
 /** The errors returned by file systems without hard links, such as FAT and some FUSE, NFS and CIFS mounts. */
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK'];
@@ -14,7 +18,7 @@ const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK'];
 export async function moveSnapshot(file: WorkFile, target: string): Promise<void> {
   await file.close();
   await renameWithoutLoss(file.path, target);
-  await syncNames(path.dirname(target));
+  await syncDirectoryIfSupported(path.dirname(target));
 }
 
 /** Like `rename`, but never overwrites a non-empty file. */
@@ -35,7 +39,7 @@ async function renameWithoutLoss(source: string, target: string): Promise<void> 
     if (!hasCode(cause, 'EEXIST')) throw notWritable(directory, cause);
     // Accept an empty file, which an earlier restore may have left if it was killed at this point.
     const found = await stat(target).catch(() => null);
-    if (found === null || !found.isFile() || found.size > 0) throw isThere(target);
+    if (found === null || !found.isFile() || found.size > 0) throw alreadyExistsError(target);
   }
   try {
     await rename(source, target);

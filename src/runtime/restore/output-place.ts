@@ -1,7 +1,7 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
-import { isThere, withRestoreErrors } from '../machine/local-work-directory.ts';
+import { alreadyExistsError, withRestoreErrors } from '../machine/local-work-directory.ts';
 
 export interface FileOwner {
   readonly uid: number;
@@ -47,7 +47,7 @@ export async function findOutputPlace(kind: OutputPlace['kind'], wanted: string)
     return { kind, path: file, found: null, parentOwner };
   }
   const isUsable = kind === 'snapshot' ? found.isFile() && found.size === 0 : found.isDirectory();
-  if (!isUsable) throw isThere(wanted);
+  if (!isUsable) throw alreadyExistsError(wanted);
   const resolved = await realpath(wanted);
   if (kind === 'data-directory') await assertEmpty(resolved);
   const mode = found.mode & 0o7777;
@@ -58,7 +58,7 @@ export async function findOutputPlace(kind: OutputPlace['kind'], wanted: string)
 export async function assertEmpty(directory: string): Promise<void> {
   const names = await withRestoreErrors(directory, async () => await readdir(directory));
   const [first] = names.filter((name) => !IGNORED_NAMES.test(name));
-  if (first !== undefined) throw isThere(path.join(directory, first));
+  if (first !== undefined) throw alreadyExistsError(path.join(directory, first));
 }
 
 const ownerOf = ({ uid, gid }: FileOwner): FileOwner => ({ uid, gid });

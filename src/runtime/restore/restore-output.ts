@@ -2,7 +2,11 @@ import { createHash } from 'node:crypto';
 import { chmod, chown, lstat, mkdir, open, readdir, realpath, rename, rmdir } from 'node:fs/promises';
 import path from 'node:path';
 import type { WorkDirectory, WorkFile } from '../../backup/restore/work-directory.ts';
-import { createWorkDirectory, syncNames, withRestoreErrors } from '../machine/local-work-directory.ts';
+import {
+  createWorkDirectory,
+  syncDirectoryIfSupported,
+  withRestoreErrors,
+} from '../machine/local-work-directory.ts';
 import { type ClaimedDirectory, claimDirectory } from './claimed-directory.ts';
 import { moveSnapshot } from './move-snapshot.ts';
 import { chooseOwner, findOwner } from './output-owner.ts';
@@ -91,8 +95,8 @@ export async function openOutput(
         if (given !== null) await chown(home, given.uid, given.gid);
         await withRestoreErrors(home, async () => await rename(member, path.join(home, 'member')));
         isKept = true;
-        await syncNames(home);
-        if (isNew) await syncNames(path.dirname(home));
+        await syncDirectoryIfSupported(home);
+        if (isNew) await syncDirectoryIfSupported(path.dirname(home));
       },
       close,
     };
@@ -111,7 +115,7 @@ async function finishTree(top: string, owner: FileOwner | null): Promise<void> {
   if (owner !== null && (found.uid !== owner.uid || found.gid !== owner.gid)) {
     await chown(top, owner.uid, owner.gid);
   }
-  if (found.isDirectory()) await syncNames(top);
+  if (found.isDirectory()) await syncDirectoryIfSupported(top);
   else await syncFile(top);
 }
 

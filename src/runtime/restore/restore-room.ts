@@ -14,7 +14,7 @@ interface RoomNeed {
 }
 
 /** Rejects with a {@link RestoreError} (`no-room`) if any disk has less free space than the restore may need. */
-export async function assertRoom(
+export async function assertFreeSpace(
   plan: RestorePlan,
   kind: 'snapshot' | 'data-directory',
   written: OpenOutput['written'],

@@ -12,7 +12,7 @@ import {
   findRestoreProgram,
   type NamedPrograms,
 } from './restore-programs.ts';
-import { assertRoom } from './restore-room.ts';
+import { assertFreeSpace } from './restore-room.ts';
 
 export { disagreementText } from '../../backup/restore/restore-proofs.ts';
 export { parseTarget, timeText } from '../../backup/restore/restore-target.ts';
@@ -65,7 +65,7 @@ export async function restoreTo(
   const plan = program === null ? found : onlyReadableBy(program, found);
   const open = await openOutput(place, request);
   try {
-    if (request.checksRoom) await assertRoom(plan, output.kind, open.written);
+    if (request.checksRoom) await assertFreeSpace(plan, output.kind, open.written);
     const options: SnapshotOptions = {
       ...request,
       plan,

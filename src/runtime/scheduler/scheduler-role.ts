@@ -9,7 +9,7 @@ import { EtcdBinaryError } from '../../protocol/etcd-versions.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import { configFileOf, type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { parseWrittenJson } from '../../text/json-text.ts';
+import { parseLenientJson } from '../../text/json-text.ts';
 import { archiveAccessOf, removeArchivingFiles } from '../archive/scheduler-archive.ts';
 import type { EtcdProgram } from '../artifact/etcd-program.ts';
 import { findEtcdFor, prepareMemberArtifact } from '../artifact/member-artifact.ts';
@@ -236,7 +236,7 @@ async function readOptions(inputs: SchedulerInputs, signal: AbortSignal): Promis
 
 async function readConfig(name: string, signal: AbortSignal): Promise<unknown> {
   try {
-    return parseWrittenJson(await readTextFile(name, signal));
+    return parseLenientJson(await readTextFile(name, signal));
   } catch (cause) {
     signal.throwIfAborted();
     throw new StartError('config-unreadable', `${name} cannot be read: ${describeError(cause)}`, {

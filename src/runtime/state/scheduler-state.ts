@@ -6,7 +6,7 @@ import { SchedulerError } from '../../framework/scheduler-error.ts';
 import type { EndpointsNode } from '../../framework/view/endpoint-publisher.ts';
 import { createFixedMasterSource, type MasterSource } from '../../mesos/master-source.ts';
 import { createZooKeeperMasters } from '../../mesos/zookeeper-masters.ts';
-import { foldedName } from '../../protocol/identifiers.ts';
+import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import { orderKeyFileIn } from '../../protocol/options/option-defaults.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
@@ -116,7 +116,7 @@ async function openStateInZooKeeper(
   log: Logger,
 ): Promise<StoredState> {
   const zooKeeper = ensembles.at(url);
-  const nodes = frameworkNodes(url.path, foldedName(frameworkName), isProtected);
+  const nodes = frameworkNodes(url.path, flattenFrameworkName(frameworkName), isProtected);
   const ids = createSystemIds();
   const clock = createSystemClock();
   const shared = { zooKeeper, nodes, clock, ids, log: log.child({ part: 'zookeeper' }) };

@@ -16,7 +16,7 @@ import { RECORD_BYTES_MAX } from '../../protocol/record/stored-record.ts';
 import { isCode, isTransient, ZooKeeperError } from '../../zookeeper/errors.ts';
 import { childPath, type FrameworkNodes, sequenceOf } from '../../zookeeper/nodes.ts';
 import type { ZooKeeper, ZooKeeperSession } from '../../zookeeper/port.ts';
-import { ensureNode, removeTree, tightenTree } from '../../zookeeper/tree.ts';
+import { ensureNode, removeTree, restrictTree } from '../../zookeeper/tree.ts';
 import { decodeStateFile, encodeStateFile } from './state-header.ts';
 
 export interface ZooKeeperStateStoreOptions {
@@ -56,7 +56,7 @@ export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOption
   const { nodes, log } = options;
   if (nodes.isProtected) {
     await inSession(options, isTransient, async (session) => {
-      const open = await tightenTree(session, nodes.base);
+      const open = await restrictTree(session, nodes.base);
       if (open.length > 0) {
         log.warn('restricted access to unprotected zookeeper nodes', {
           count: open.length,

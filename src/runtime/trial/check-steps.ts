@@ -15,6 +15,7 @@ export interface CheckedCluster extends ClusterSource {
 
 /** A fault to inject, and the expected recovery. */
 export interface Step {
+  /** Identifies the step in the `--json` output, so it must not change. */
   readonly name: string;
   readonly slot: string;
   /** Injects the fault and returns a description of it. */
@@ -64,7 +65,7 @@ export const STEPS: readonly Step[] = [
     },
   },
   {
-    name: 'agent temporarily unreachable',
+    name: 'agent out of sight, then back',
     slot: 'etcd-0',
     expect: 'new-member',
     injectFault: async ({ cluster }, { agent, member }) => {

@@ -85,7 +85,7 @@ export async function startLocalTrial(
       const clock = createSystemClock();
       while (!until.aborted) {
         const end = scheduler?.end() ?? null;
-        if (end?.isByItself === true) throw end.error;
+        if (end?.exitedOnItsOwn === true) throw end.error;
         if (end !== null) await startScheduler(port);
         // Ignore errors, because the request can fail while the scheduler is starting or busy.
         const view = await api.view().catch(() => null);

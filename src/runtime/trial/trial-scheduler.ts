@@ -24,7 +24,7 @@ export interface TrialScheduler {
 
 export interface SchedulerEnd {
   /** True if the scheduler exited on its own, and false if a signal killed it. */
-  readonly isByItself: boolean;
+  readonly exitedOnItsOwn: boolean;
   readonly error: LocalTrialError;
 }
 
@@ -118,5 +118,5 @@ function endOf(child: ChildProcess, errorLines: readonly string[]): SchedulerEnd
     exitCode: child.exitCode,
     ...(hint === '' ? {} : { hint }),
   });
-  return { isByItself: child.signalCode === null, error };
+  return { exitedOnItsOwn: child.signalCode === null, error };
 }

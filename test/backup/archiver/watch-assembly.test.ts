@@ -2,11 +2,11 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { createWatchAssembly } from '../../../src/backup/archiver/watch-assembly.ts';
 import type { RevisionEvents } from '../../../src/backup/format/events.ts';
-import type { WatchAnswer } from '../../../src/etcd/port.ts';
+import type { WatchResponse } from '../../../src/etcd/port.ts';
 import { sampleRevision, sampleRevisions, shown } from '../sample-log.ts';
 import { watchAnswer } from '../watch-answer.ts';
 
-const answer = (events: readonly Uint8Array[], more?: Partial<WatchAnswer>): WatchAnswer =>
+const answer = (events: readonly Uint8Array[], more?: Partial<WatchResponse>): WatchResponse =>
   watchAnswer({ clusterId: 'abc', memberId: 'f', revision: 1000n }, events, more);
 const eventsOf = (from: bigint, to: bigint): Uint8Array[] =>
   sampleRevisions(from, to).flatMap(({ events }) => [...events]);

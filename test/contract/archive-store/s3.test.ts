@@ -11,7 +11,7 @@ import { fullDataKey, fullName } from '../../../src/backup/format/object-keys.ts
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
 import { readWhole } from '../../../src/backup/store/store-port.ts';
 import { openS3ArchiveStore, type S3ArchiveStore } from '../../../src/runtime/archive/s3-archive-store.ts';
-import type { S3Place } from '../../../src/runtime/archive/s3-client.ts';
+import type { S3Location } from '../../../src/runtime/archive/s3-client.ts';
 import { sampleKey } from '../../backup/sample-key.ts';
 import { contentOf, sampleArchive, sampleRevisions, sampleWriter, shown } from '../../backup/sample-log.ts';
 import { skipWithout } from '../../needs.ts';
@@ -38,7 +38,7 @@ describe.skipIf(program === null)('S3', () => {
     for (const proxy of proxies) await proxy.close();
     await server.close();
   });
-  const placeOf = (more: Partial<S3Place> = {}): S3Place => ({
+  const placeOf = (more: Partial<S3Location> = {}): S3Location => ({
     bucket: server.bucket,
     prefix: '',
     endpoint: `http://127.0.0.1:${server.port}`,
@@ -48,7 +48,7 @@ describe.skipIf(program === null)('S3', () => {
     credentials: server.credentials,
     ...more,
   });
-  const open = async (place: S3Place): Promise<S3ArchiveStore> => {
+  const open = async (place: S3Location): Promise<S3ArchiveStore> => {
     const store = await openS3ArchiveStore(place, never);
     stores.push(store);
     return store;
@@ -301,7 +301,7 @@ describe.skipIf(program === null)('S3', () => {
   });
 
   test('reports what is wrong with the location', async () => {
-    const wrong = async (more: Partial<S3Place>) => await openS3ArchiveStore(placeOf(more), never);
+    const wrong = async (more: Partial<S3Location>) => await openS3ArchiveStore(placeOf(more), never);
     await expect(wrong({ bucket: 'another' })).rejects.toMatchObject({ code: 'unsuitable' });
     const credentials = { accessKeyId: 'test', secretAccessKey: 'wrong' };
     await expect(wrong({ credentials })).rejects.toMatchObject({ code: 'denied' });

@@ -3,7 +3,11 @@ import { withSeatsFromOffers } from '../../../src/framework/adoption/seats-found
 import { ownershipOf, reservationLabels } from '../../../src/framework/mesos/labels.ts';
 import { agentOffersOf } from '../../../src/framework/placement/agent-offers.ts';
 import type { Offer } from '../../../src/mesos/wire.ts';
-import { atRest, type ClusterRecord, newEpoch } from '../../../src/protocol/record/cluster-record.ts';
+import {
+  type ClusterRecord,
+  idleRecordFields,
+  newEpoch,
+} from '../../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { offer, ROLE, RUN, record, seat } from '../fixtures.ts';
 
@@ -63,7 +67,7 @@ describe('an offered seat of a cluster that is being formed', () => {
 
   it('changes nothing while the service is being uninstalled', () => {
     const uninstall = { askedAtMs: 0, by: 'operator', confirmed: true, skipped: [] } as const;
-    const before = preparing({ ...atRest(), uninstall: { ...uninstall, skipped: [] } });
+    const before = preparing({ ...idleRecordFields(), uninstall: { ...uninstall, skipped: [] } });
     expect(recordAfter(before, offerOf(seat()))).toBe(before);
   });
 });

@@ -102,7 +102,7 @@ function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
         const next = archiving.claimed(kept.record);
         if (next !== kept.record) kept.stored.push({ record: next, objects: store.objects.size });
         kept.record = next;
-        const seen = { archive: archiving.sight() };
+        const seen = { archive: archiving.observe() };
         const decision = { members: [memberOn('etcd-0-seat')], fullWanted: kept.fullWanted };
         archiving.passed({ record: next, seen, decision });
         await clock.sleep(PASS_MS, stop.signal);
@@ -112,7 +112,7 @@ function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
     return kept;
   };
   const archived = async ({ archiving }: Kept): Promise<void> => {
-    await clock.runUntil(() => archiving.sight().archivedRevision === String(member.revision), 60_000);
+    await clock.runUntil(() => archiving.observe().archivedRevision === String(member.revision), 60_000);
   };
   const state =
     ({ archiving }: Kept, wanted: string) =>
@@ -207,7 +207,7 @@ describe('archiving', () => {
     const kept = begin(FORMED, { open });
     await clock.runUntil(state(kept, 'away'), 1_000);
     expect(kept.archiving.view().problem).toBe('no route');
-    expect(kept.archiving.sight().archivedRevision).toBe('0');
+    expect(kept.archiving.observe().archivedRevision).toBe('0');
     await clock.advance(300_000);
     isAway = false;
     await archived(kept);
@@ -352,9 +352,9 @@ describe('a full backup', () => {
     const kept = begin(FORMED);
     await archived(kept);
     await clock.runUntil(() => kept.archiving.view().lastFull !== null, 5_000);
-    expect(kept.archiving.sight().verifiedFullAtMs).toBeNull();
+    expect(kept.archiving.observe().verifiedFullAtMs).toBeNull();
     kept.fullWanted = 'before the upgrade';
-    await clock.runUntil(() => kept.archiving.sight().verifiedFullAtMs !== null, 5_000);
+    await clock.runUntil(() => kept.archiving.observe().verifiedFullAtMs !== null, 5_000);
     kept.fullWanted = null;
     const { lastFull } = kept.archiving.view();
     expect(lastFull).toMatchObject({ verifiedAtMs: expect.any(Number) as number });
@@ -362,13 +362,13 @@ describe('a full backup', () => {
     const { archive, epoch } = await onlyEpoch(store);
     const newest = (await listFulls(archive, epoch, never)).at(-1);
     expect(newest?.name).toBe(lastFull?.name);
-    expect(kept.archiving.sight().verifiedFullAtMs).toBe(newest?.document.finishedAtMs);
+    expect(kept.archiving.observe().verifiedFullAtMs).toBe(newest?.document.finishedAtMs);
     // Setting the clock back must not make the backup appear newer.
     clock.jumpWall(-3_600_000);
     const atMs = clock.wallMs();
-    expect(kept.archiving.sight().verifiedFullAtMs).toBe(atMs);
+    expect(kept.archiving.observe().verifiedFullAtMs).toBe(atMs);
     await clock.advance(60_000);
-    expect(kept.archiving.sight().verifiedFullAtMs).toBe(atMs);
+    expect(kept.archiving.observe().verifiedFullAtMs).toBe(atMs);
   });
 
   test('that failed is retried after a delay', async () => {
@@ -387,7 +387,7 @@ describe('a full backup', () => {
     await clock.advance(20_000);
     expect(tries).toBe(1);
     member.snapshot = snapshot;
-    await clock.runUntil(() => kept.archiving.sight().verifiedFullAtMs !== null, 60_000);
+    await clock.runUntil(() => kept.archiving.observe().verifiedFullAtMs !== null, 60_000);
   });
 
   test('cannot be taken without an archive', async () => {

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { EMPTY_VIEW, type MesosView } from '../../../src/framework/mesos/mesos-view.ts';
 import { evidenceOf } from '../../../src/framework/mesos/task-evidence.ts';
 import {
-  ASK_ALL_MS,
   NOT_RECONCILED,
   nextReconciliation,
+  RECONCILE_ALL_MS,
   type ReconciliationState,
 } from '../../../src/framework/mesos/task-reconciliation.ts';
 import type { TaskState } from '../../../src/mesos/wire.ts';
@@ -51,9 +51,9 @@ describe('a task', () => {
   );
 
   it('that is running or has a confirmed exit is checked only by the periodic reconciliation', () => {
-    expect(askedAt(viewOf({ state: 'TASK_RUNNING' }), ASK_ALL_MS - 500)).toEqual([]);
-    expect(askedAt(viewOf({ state: 'TASK_FAILED', byAgent: true }), ASK_ALL_MS - 500)).toEqual([]);
-    expect(askedAt(viewOf({ state: 'TASK_RUNNING' }), ASK_ALL_MS)).toEqual([ASK_ALL_MS]);
+    expect(askedAt(viewOf({ state: 'TASK_RUNNING' }), RECONCILE_ALL_MS - 500)).toEqual([]);
+    expect(askedAt(viewOf({ state: 'TASK_FAILED', byAgent: true }), RECONCILE_ALL_MS - 500)).toEqual([]);
+    expect(askedAt(viewOf({ state: 'TASK_RUNNING' }), RECONCILE_ALL_MS)).toEqual([RECONCILE_ALL_MS]);
   });
 
   it('is reconciled promptly if it recovers and then goes missing again', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { agentOffersOf } from '../../../src/framework/placement/agent-offers.ts';
-import type { JudgedOffer } from '../../../src/framework/placement/choose-agent.ts';
+import type { EvaluatedOffer } from '../../../src/framework/placement/choose-agent.ts';
 import { createOfferJournal } from '../../../src/framework/placement/offer-journal.ts';
 import {
   amountRequirement,
@@ -10,7 +10,7 @@ import {
 import { OFFER_EXPLANATION_AGE_MS, OFFER_EXPLANATIONS_MAX } from '../../../src/protocol/api/offer-report.ts';
 import { offer, ROLE } from '../fixtures.ts';
 
-function judged(slot: string, at: number, cpus: number, isFree: boolean): JudgedOffer {
+function judged(slot: string, at: number, cpus: number, isFree: boolean): EvaluatedOffer {
   const id = `O${at}`;
   const [one] = agentOffersOf([offer({ id, agent: `S${at}`, hostname: `agent-${at}`, zone: 'z1' })], ROLE);
   if (one === undefined) throw new Error('no offer');

@@ -73,7 +73,7 @@ describe('the command of a name task', () => {
   it.each(['127.0.0.1', '0.0.0.0'])('runs as long as a process listens on %s', async (host) => {
     const { server, port } = await listen(host);
     const { shell, ended, looks } = run(port);
-    await until('more checks than a closed port gets', 10_000, () => looks() > NAME_WATCH.closedLooksMax + 2);
+    await until('more checks than a closed port gets', 10_000, () => looks() > NAME_WATCH.failuresMax + 2);
     expect(shell.exitCode).toBeNull();
     server.close();
     await ended;

@@ -5,7 +5,7 @@ import type { PublishedPlan } from '../../../src/protocol/api/view.ts';
 import { tarballId, writePin } from '../../../src/protocol/artifact-pin.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { Rollout } from '../../../src/protocol/record/open-changes.ts';
-import type { ArchiveSight, Observation } from '../../../src/reconcile/observation.ts';
+import type { Observation, ObservedArchive } from '../../../src/reconcile/observation.ts';
 import { targetOf } from '../../../src/reconcile/updates/update-target.ts';
 import { SmallWorld } from '../../reconcile/small-world.ts';
 import { CONFIG, RUN, record, seat } from '../fixtures.ts';
@@ -41,7 +41,7 @@ const rollout = (changes: Partial<Rollout> = {}): Rollout => ({
 });
 
 /** Builds an observation that contains only the given archive state. */
-function seeing(archive: ArchiveSight | null): Observation {
+function seeing(archive: ObservedArchive | null): Observation {
   const world = new SmallWorld();
   world.archive = archive;
   return world.observe(0);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { recordChanges } from '../../../src/framework/view/activities.ts';
-import { concentrationsOf, fullMembersOf } from '../../../src/framework/view/warnings.ts';
+import { concentrationsOf, quotaWarningsOf } from '../../../src/framework/view/warnings.ts';
 import type { PublishedMember } from '../../../src/protocol/api/view.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
@@ -67,7 +67,7 @@ const HOUR_MS = 3_600_000;
 
 function warningsAt(percent: number, uncompactedHours: number): readonly string[] {
   const member = { slot: 'etcd-0', dbSizeInUseBytes: percent * 1000, quotaBytes: 100_000 } as PublishedMember;
-  return fullMembersOf([member], uncompactedHours * HOUR_MS).map(
+  return quotaWarningsOf([member], uncompactedHours * HOUR_MS).map(
     ({ code, message }) => `${code}: ${message}`,
   );
 }

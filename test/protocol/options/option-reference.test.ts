@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { optionHelp } from '../../../src/protocol/options/option-help.ts';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { OPTION_KEYS, optionSpec, variableOf } from '../../../src/protocol/options/options.ts';
-import { parseWrittenJson } from '../../../src/text/json-text.ts';
+import { parseLenientJson } from '../../../src/text/json-text.ts';
 import { renderOptionReference, renderOptionsFile } from './option-reference.ts';
 
 test('docs/reference/options.md is up to date', async () => {
@@ -14,10 +14,10 @@ test('docs/reference/options.jsonc yields the defaults whether or not its lines 
   await expect(text).toMatchFileSnapshot('../../../docs/reference/options.jsonc');
   const complete = text.replaceAll(/^ {2}\/\/ (?=")/gm, '  ');
   const [asWritten, all] = [text, complete].map((written) => {
-    const file = { name: 'options.jsonc', content: parseWrittenJson(written) };
+    const file = { name: 'options.jsonc', content: parseLenientJson(written) };
     return resolveOptions({ argv: [], environment: {}, file });
   });
-  expect(Object.keys(parseWrittenJson(complete) as object)).toHaveLength(OPTION_KEYS.length);
+  expect(Object.keys(parseLenientJson(complete) as object)).toHaveLength(OPTION_KEYS.length);
   expect(all).toEqual(asWritten);
 });
 

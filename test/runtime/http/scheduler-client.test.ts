@@ -32,7 +32,7 @@ async function freeUrl(): Promise<{ readonly port: number; readonly url: string 
 describe('the CLI’s scheduler client', () => {
   test('waits for a restarting scheduler', async () => {
     const { port, url } = await freeUrl();
-    const asked = createSchedulerClient(url, { outlastRestart: true }).text('/v1/endpoints');
+    const asked = createSchedulerClient(url, { retryDuringRestart: true }).text('/v1/endpoints');
     await new Promise((resolve) => setTimeout(resolve, 300));
     await answering(port, 200, '["client"]');
     expect(await asked).toBe('["client"]');
@@ -44,7 +44,7 @@ describe('the CLI’s scheduler client', () => {
     const now = createSchedulerClient(url).text('/');
     await expect(now).rejects.toMatchObject({ code: 'unreachable', message: expect.stringContaining(url) });
     const atOnceMs = performance.now() - startedMs;
-    const later = createSchedulerClient(url, { outlastRestart: true }).text('/');
+    const later = createSchedulerClient(url, { retryDuringRestart: true }).text('/');
     await expect(later).rejects.toMatchObject({
       code: 'unreachable',
       message: expect.stringContaining('ECONNREFUSED'),
@@ -66,7 +66,7 @@ describe('the CLI’s scheduler client', () => {
   ] as const)('does not retry after a response from %s', async ([, status, body, code]) => {
     const { port, url } = await freeUrl();
     const asked = await answering(port, status, body);
-    const view = createSchedulerClient(url, { outlastRestart: true }).view();
+    const view = createSchedulerClient(url, { retryDuringRestart: true }).view();
     await expect(view).rejects.toMatchObject({ code });
     expect(asked()).toBe(1);
   });

@@ -22,7 +22,7 @@ import {
 import { offersOn, tasksOn } from '../state/usage.ts';
 
 /** Rescinds the offers of a disconnected agent. The agent stays registered until its pings time out. */
-export function loseLink(master: Master, link: string): void {
+export function handleAgentDisconnect(master: Master, link: string): void {
   const agent = master.agents.get(master.links.get(link) ?? '');
   master.links.delete(link);
   if (agent === undefined || agent.link !== link) return;

@@ -5,7 +5,7 @@ import { sendEvent, sendOperationStatus, sendToAgent } from '../state/sending.ts
 type Message<Kind extends AgentToMaster['kind']> = Extract<AgentToMaster, { kind: Kind }>;
 
 /** Records a task status update and forwards it to the framework. */
-export function takeTaskUpdate(
+export function handleTaskUpdate(
   master: Master,
   agent: Agent,
   { frameworkId, status, latestState }: Message<'update'>,
@@ -27,7 +27,7 @@ export function takeTaskUpdate(
 }
 
 /** Frees the resources of an exited task group executor, and notifies the framework. */
-export function takeExecutorEnd(
+export function handleExecutorExit(
   master: Master,
   agent: Agent,
   { frameworkId, executorId, status }: Message<'executor-ended'>,
@@ -42,7 +42,7 @@ export function takeExecutorEnd(
 }
 
 /** Forwards an operation's outcome to the framework. The master itself acknowledges operations without an ID. */
-export function takeOperationUpdate(master: Master, agent: Agent, outcome: AgentOperation): void {
+export function handleOperationUpdate(master: Master, agent: Agent, outcome: AgentOperation): void {
   const { operationUuid: uuid, frameworkId, operation, state, message, statusUuid } = outcome;
   const framework = master.frameworks.get(frameworkId);
   if (operation.id === undefined || framework === undefined) {

@@ -10,7 +10,7 @@ import {
   restoreTasks,
   sendReturnUpdates,
 } from './agent-return.ts';
-import { takeExecutorEnd, takeOperationUpdate, takeTaskUpdate } from './agent-updates.ts';
+import { handleExecutorExit, handleOperationUpdate, handleTaskUpdate } from './agent-updates.ts';
 import { sendDrain } from './drain.ts';
 
 type Message<Kind extends AgentToMaster['kind']> = Extract<AgentToMaster, { kind: Kind }>;
@@ -38,13 +38,13 @@ export function handleAgentMessage(master: Master, link: string, message: AgentT
       agent.pingTimeouts = 0;
       return;
     case 'update':
-      takeTaskUpdate(master, agent, message);
+      handleTaskUpdate(master, agent, message);
       return;
     case 'executor-ended':
-      takeExecutorEnd(master, agent, message);
+      handleExecutorExit(master, agent, message);
       return;
     case 'operation-update':
-      takeOperationUpdate(master, agent, message.operation);
+      handleOperationUpdate(master, agent, message.operation);
   }
 }
 

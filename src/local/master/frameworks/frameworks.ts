@@ -50,7 +50,7 @@ export function subscribe(master: Master, exchange: string, { subscribe: body }:
 }
 
 /** Handles a scheduler disconnect. The framework keeps its tasks until the failover timeout expires. */
-export function loseStream(master: Master, exchange: string): void {
+export function handleSchedulerDisconnect(master: Master, exchange: string): void {
   const framework = [...master.frameworks.values()].find(({ stream }) => stream?.exchange === exchange);
   if (framework === undefined) return;
   framework.stream = null;
