@@ -113,8 +113,14 @@ export interface Observation {
 export interface ObservedArchive {
   /** The last archived revision, or `0` if unknown. Later revisions must not be compacted. */
   readonly archivedRevision: string;
-  /** The completion time of the latest verified full backup, or `null` if none is known. */
-  readonly verifiedFullAtMs: number | null;
+  /** The latest full backup that this scheduler has verified, if any. */
+  readonly verifiedFull: VerifiedFull | null;
+}
+
+export interface VerifiedFull {
+  readonly finishedAtMs: number;
+  /** The rollout that was in progress when the backup was requested. Unlike a time, an ID survives clock jumps. */
+  readonly rollout: string | null;
 }
 
 /** Timers advance by at most this much per pass, so that a stalled scheduler does not trigger timeouts. */

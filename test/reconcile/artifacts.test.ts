@@ -44,7 +44,7 @@ test('a tarball that the scheduler no longer has is replaced by the current one 
 describe('in a cluster with an archive', () => {
   const lacking = (): SmallWorld => {
     const world = upgraded({ to: '3.6.16', has: [] });
-    world.archive = { archivedRevision: '90', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '90', verifiedFull: null };
     world.end('etcd-1', 'ended');
     for (let steps = 0; steps < 20; steps += 1) world.step();
     return world;
@@ -58,11 +58,11 @@ describe('in a cluster with an archive', () => {
     expect(messages).toContain('a minor version upgrade requires a verified full backup first');
     expect(messages).toContain('copy the artifacts directory');
     const atMs = world.nowMs;
-    world.archive = { archivedRevision: '90', verifiedFullAtMs: atMs };
+    world.archive = { archivedRevision: '90', verifiedFull: { finishedAtMs: atMs, rollout: null } };
     world.until(() => world.seat('etcd-1').launches === 2);
     expect(world.seat('etcd-1').pinned.artifact).toBe(served('b', '3.6.16'));
     // A later full backup does not replace the one from before the upgrade.
-    world.archive = { archivedRevision: '99', verifiedFullAtMs: world.nowMs };
+    world.archive = { archivedRevision: '99', verifiedFull: { finishedAtMs: world.nowMs, rollout: null } };
     world.end('etcd-2', 'ended');
     world.until(() => world.seat('etcd-2').launches === 2);
     expect(world.record.upgradeFull).toMatchObject({ etcd: '3.5.30', atMs });
@@ -82,7 +82,7 @@ describe('in a cluster with an archive', () => {
 
   test('a missing tarball is replaced by another patch version without a full backup', () => {
     const world = upgraded({ to: '3.5.31', has: [] });
-    world.archive = { archivedRevision: '90', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '90', verifiedFull: null };
     world.end('etcd-1', 'ended');
     world.until(() => world.seat('etcd-1').launches === 2);
     expect(world.last?.fullWanted).toBeNull();

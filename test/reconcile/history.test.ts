@@ -27,11 +27,11 @@ describe('a revision older than --auto-compaction-retention', () => {
 
   it('is not compacted before the archive has it', () => {
     const world = worldAt(50_000n);
-    world.archive = { archivedRevision: '0', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '0', verifiedFull: null };
     world.expiredRevision = '20000';
     world.step();
     expect(compactions(world)).toEqual([]);
-    world.archive = { archivedRevision: '15000', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '15000', verifiedFull: null };
     world.step();
     expect(compactions(world)).toEqual(['to revision 15000']);
   });

@@ -421,7 +421,8 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
   const WANTED = 'before the upgrade to etcd 3.6.16';
   /** Simulates taking and verifying a full backup. */
   const takeFull = (world: SmallWorld): void => {
-    world.archive = { archivedRevision: '90', verifiedFullAtMs: world.nowMs };
+    const verifiedFull = { finishedAtMs: world.nowMs, rollout: world.record.rollout?.id ?? null };
+    world.archive = { archivedRevision: '90', verifiedFull };
   };
   function upgrading(): SmallWorld {
     const world = healthyWorld();
@@ -491,7 +492,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     tell(world, 'start');
     takeFull(world);
     run(world, () => killed(world).length === 1);
-    world.archive = { archivedRevision: '0', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '0', verifiedFull: null };
     run(world, isOver(world));
     expect(artifacts(world)).toEqual([NEW, NEW, NEW]);
   });
@@ -551,9 +552,8 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     expect(artifacts(world)).toEqual([NEW, NEW, NEW]);
   });
 
-  it('needs only one full backup even if the clock was set back', () => {
+  it('needs exactly one new full backup even if the clock was set back', () => {
     const world = upgrading();
-    world.archive = { archivedRevision: '0', verifiedFullAtMs: null };
     tell(world, 'start');
     world.nowMs -= 3_600_000;
     idle(world);
@@ -565,7 +565,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
 
   it('waits for a full backup, but an update to another patch version does not', () => {
     const world = healthyWorld();
-    world.archive = { archivedRevision: '0', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '0', verifiedFull: null };
     restartWith(world, { artifact: served('b', '3.5.31') });
     expect(tell(world, 'start').message).not.toContain('full');
     run(world, isOver(world));

@@ -73,7 +73,7 @@ describe('uninstall without --destroy-data', () => {
   ] as const)('shows in the status what is archived, with %s', (_, archivedRevision, known, text) => {
     const world = wholeWorld();
     world.record = { ...world.record, archive: known };
-    world.archive = archivedRevision === null ? null : { archivedRevision, verifiedFullAtMs: null };
+    world.archive = archivedRevision === null ? null : { archivedRevision, verifiedFull: null };
     world.tell(REQUEST);
     expect(blockedBy(world, 'uninstall-waits')).toContain(`uninstalling destroys the data, and ${text}. To`);
   });

@@ -15,7 +15,8 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     isQuick: true,
     replace: {
       'src/reconcile/versions/upgrade-backup.ts': {
-        fullBackupTimeOf: (original) => (pass, rollout) => original(pass, { ...rollout, openedAtMs: 0 }),
+        fullBackupTimeOf: (original) => (pass, rollout) =>
+          original(pass, rollout) ?? pass.seen.archive?.verifiedFull?.finishedAtMs ?? null,
       },
     },
   },

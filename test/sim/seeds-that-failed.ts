@@ -62,4 +62,8 @@ export const SEEDS_THAT_FAILED: readonly { readonly seed: number; readonly showe
     seed: 831,
     showed: 'a full backup that was damaged on disk after its verification was reported as badly written',
   },
+  {
+    seed: 801131678,
+    showed: 'after the clock was set back, an old full backup was accepted for a new etcd upgrade',
+  },
 ];

@@ -141,7 +141,8 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     if (state.kind === 'archiving') return await state.archiver.fullNow(reason, { verify: true });
     throw new ArchiveError('missing', `nothing can be archived now: ${state.problem ?? NOT_FORMED}`);
   };
-  const fulls = createVerifiedFulls({ take, clock, log, onChange });
+  const currentRollout = (): string | null => claims.newest?.record.rollout?.id ?? null;
+  const fulls = createVerifiedFulls({ take, currentRollout, clock, log, onChange });
 
   return {
     run: async (signal) => {
@@ -161,7 +162,7 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     passed: (pass) => {
       claims.passed(pass);
       // Ignore the backup request if the pass started before the latest full backup finished.
-      const isCurrent = pass.seen.archive?.verifiedFullAtMs === fulls.newestAtMs;
+      const isCurrent = pass.seen.archive?.verifiedFull === fulls.newest;
       const { fullWanted } = pass.decision;
       if (fullWanted !== null && isCurrent) fulls.want(fullWanted);
     },
@@ -174,7 +175,7 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     fullNow: fulls.now,
     observe: () => ({
       archivedRevision: String(status.numbers()?.archivedRevision ?? 0n),
-      verifiedFullAtMs: fulls.newestNoLaterThanNow(),
+      verifiedFull: fulls.newest,
     }),
     view: () => status.published(access.place),
   };

@@ -1,10 +1,12 @@
 import type { Full } from '../../backup/log/full.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import type { VerifiedFull } from '../../reconcile/observation.ts';
 
 export interface VerifiedFullsOptions {
   /** Takes a full backup and verifies it by reading it back. Does not retry on failure. */
   readonly take: (reason: string) => Promise<Full>;
+  readonly currentRollout: () => string | null;
   readonly clock: Clock;
   readonly log: Logger;
   /** Called when a backup that was requested with `want` succeeds or fails. */
@@ -16,13 +18,7 @@ export interface VerifiedFulls {
   now(reason: string): Promise<Full>;
   /** Called on every pass that needs a backup. Does nothing while a backup is running or a retry is not yet due. */
   want(reason: string): void;
-  /** When the latest backup finished (Unix time in ms), or `null` if this instance has not taken a backup yet. */
-  readonly newestAtMs: number | null;
-  /**
-   * Returns `newestAtMs`, capped at the current time. Without the cap, an old full backup would appear recent after the
-   * clock is set back.
-   */
-  newestNoLaterThanNow(): number | null;
+  readonly newest: VerifiedFull | null;
 }
 
 /** The minimum interval between attempts after a failed backup. */
@@ -30,13 +26,14 @@ const RETRY_MS = 30_000;
 
 export function createVerifiedFulls(options: VerifiedFullsOptions): VerifiedFulls {
   const { clock, log } = options;
-  let newestAtMs: number | null = null;
+  let newest: VerifiedFull | null = null;
   let askedAtMs = Number.NEGATIVE_INFINITY;
   let isAsking = false;
 
   const now = async (reason: string): Promise<Full> => {
+    const rollout = options.currentRollout();
     const full = await options.take(reason);
-    newestAtMs = Math.max(newestAtMs ?? 0, full.document.finishedAtMs);
+    newest = { finishedAtMs: full.document.finishedAtMs, rollout };
     return full;
   };
   const takeWanted = async (reason: string): Promise<void> => {
@@ -59,12 +56,8 @@ export function createVerifiedFulls(options: VerifiedFullsOptions): VerifiedFull
       if (isAsking || clock.monotonicMs() - askedAtMs < RETRY_MS) return;
       void takeWanted(reason);
     },
-    get newestAtMs() {
-      return newestAtMs;
-    },
-    newestNoLaterThanNow: () => {
-      if (newestAtMs !== null) newestAtMs = Math.min(newestAtMs, clock.wallMs());
-      return newestAtMs;
+    get newest() {
+      return newest;
     },
   };
 }

@@ -21,14 +21,11 @@ export function fullBackupWaiver({
 }
 
 /** Returns when the rollout's full backup completed, or `null` if there is no such backup yet. */
-export function fullBackupTimeOf(
-  { record, seen }: Pass,
-  rollout: Pick<Rollout, 'id' | 'openedAtMs'>,
-): number | null {
+export function fullBackupTimeOf({ record, seen }: Pass, rollout: Pick<Rollout, 'id'>): number | null {
   // Use the recorded backup, so that a scheduler that takes over during the rollout does not take a second one.
   if (record.upgradeFull?.rollout === rollout.id) return record.upgradeFull.atMs;
-  const atMs = seen.archive?.verifiedFullAtMs ?? null;
-  return atMs !== null && atMs >= rollout.openedAtMs ? atMs : null;
+  const full = seen.archive?.verifiedFull;
+  return full?.rollout === rollout.id ? full.finishedAtMs : null;
 }
 
 /** Records the full backup as the rollback point if the member's etcd minor version is about to change. */
@@ -60,7 +57,7 @@ export function needsFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Draft
 export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   const { etcd } = readPin(rollout.target.artifact);
   const change = goesUpMinor(etcdVersionOf(pass, seat), etcd) ? 'upgrade' : 'downgrade';
-  wantFull(pass, rollout, `the ${change} to etcd ${etcd}`);
+  pass.fullWanted = `before the ${change} to etcd ${etcd}`;
   block(
     pass,
     'waits-for-full',
@@ -68,13 +65,6 @@ export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Dra
     `the ${change} to etcd ${etcd} is waiting for a verified full backup; to skip the backup, run ` +
       `etcd-mesos plan force-complete update etcd ${FULL_STEP}`,
   );
-}
-
-function wantFull(pass: Pass, rollout: Draft<Rollout> | null, change: string): void {
-  // Clamp the start time to this scheduler's clock. After a clock jump or failover, the start time could be in the
-  // future, and every new backup would be rejected as too old.
-  if (rollout !== null) rollout.openedAtMs = Math.min(rollout.openedAtMs, pass.seen.wallMs);
-  pass.fullWanted = `before ${change}`;
 }
 
 /**
@@ -89,9 +79,10 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
   if (record.epoch.phase !== 'formed') return null;
   if (fullBackupWaiver(record as ClusterRecord) !== undefined) return null;
   const { rollout } = record;
-  const atMs = rollout?.scope === 'all' ? fullBackupTimeOf(pass, rollout) : seen.archive.verifiedFullAtMs;
+  const newestAtMs = seen.archive.verifiedFull?.finishedAtMs ?? null;
+  const atMs = rollout?.scope === 'all' ? fullBackupTimeOf(pass, rollout) : newestAtMs;
   if (atMs === null) {
-    wantFull(pass, rollout, `the upgrade to etcd ${to}`);
+    pass.fullWanted = `before the upgrade to etcd ${to}`;
     return (
       'a minor version upgrade requires a verified full backup first; to skip the backup, run ' +
       `etcd-mesos update start, then etcd-mesos plan force-complete update etcd ${FULL_STEP}`

@@ -352,9 +352,9 @@ describe('a full backup', () => {
     const kept = begin(FORMED);
     await archived(kept);
     await clock.runUntil(() => kept.archiving.view().lastFull !== null, 5_000);
-    expect(kept.archiving.observe().verifiedFullAtMs).toBeNull();
+    expect(kept.archiving.observe().verifiedFull).toBeNull();
     kept.fullWanted = 'before the upgrade';
-    await clock.runUntil(() => kept.archiving.observe().verifiedFullAtMs !== null, 5_000);
+    await clock.runUntil(() => kept.archiving.observe().verifiedFull !== null, 5_000);
     kept.fullWanted = null;
     const { lastFull } = kept.archiving.view();
     expect(lastFull).toMatchObject({ verifiedAtMs: expect.any(Number) as number });
@@ -362,13 +362,10 @@ describe('a full backup', () => {
     const { archive, epoch } = await onlyEpoch(store);
     const newest = (await listFulls(archive, epoch, never)).at(-1);
     expect(newest?.name).toBe(lastFull?.name);
-    expect(kept.archiving.observe().verifiedFullAtMs).toBe(newest?.document.finishedAtMs);
-    // Setting the clock back must not make the backup appear newer.
-    clock.jumpWall(-3_600_000);
-    const atMs = clock.wallMs();
-    expect(kept.archiving.observe().verifiedFullAtMs).toBe(atMs);
-    await clock.advance(60_000);
-    expect(kept.archiving.observe().verifiedFullAtMs).toBe(atMs);
+    expect(kept.archiving.observe().verifiedFull).toEqual({
+      finishedAtMs: newest?.document.finishedAtMs,
+      rollout: null,
+    });
   });
 
   test('that failed is retried after a delay', async () => {
@@ -387,7 +384,7 @@ describe('a full backup', () => {
     await clock.advance(20_000);
     expect(tries).toBe(1);
     member.snapshot = snapshot;
-    await clock.runUntil(() => kept.archiving.observe().verifiedFullAtMs !== null, 60_000);
+    await clock.runUntil(() => kept.archiving.observe().verifiedFull !== null, 60_000);
   });
 
   test('cannot be taken without an archive', async () => {

@@ -82,8 +82,9 @@ test('waits for an operator before changing the tarball, and warns that there wi
 });
 
 test('shows the full backup before an upgrade if there is an archive', () => {
-  const told = (ours: ClusterRecord, verifiedFullAtMs: number | null): string[] => {
-    const observation = seeing({ archivedRevision: '9', verifiedFullAtMs });
+  const told = (ours: ClusterRecord, finishedAtMs: number | null): string[] => {
+    const verifiedFull = finishedAtMs === null ? null : { finishedAtMs, rollout: 'backed-up' };
+    const observation = seeing({ archivedRevision: '9', verifiedFull });
     const { steps = [] } = planOf(ours, 'update', { observation }).phases[0] ?? {};
     expect(steps.map(({ message }) => message).join()).not.toContain('no archive');
     return steps
@@ -94,8 +95,8 @@ test('shows the full backup before an upgrade if there is an archive', () => {
   const plans = { paused: [], forced: [{ plan: 'update' as const, step: 'full-backup', ...at }] };
   expect([
     told(cluster([]), 5_000),
-    told(cluster([], { rollout: rollout({ openedAtMs: 9_000 }) }), 5_000),
-    told(cluster(['etcd-1'], { rollout: rollout({ openedAtMs: 1_000 }) }), 5_000),
+    told(cluster([], { rollout: rollout({ id: 'later' }) }), 5_000),
+    told(cluster(['etcd-1'], { rollout: rollout({ id: 'backed-up' }) }), 5_000),
     told(cluster([], { rollout: rollout({}), plans }), null),
     told(cluster(['etcd-0', 'etcd-1', 'etcd-2']), 5_000),
   ]).toMatchInlineSnapshot(`
