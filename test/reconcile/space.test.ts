@@ -50,6 +50,13 @@ describe('a defragment command', () => {
     expect(world.isWhole()).toBe(true);
   });
 
+  it('defragments all members of the largest cluster', () => {
+    const world = wholeWorld(7);
+    tell(world, defragment());
+    world.until(isIdle(world));
+    expect(actionLog(world).filter((action) => action.startsWith('defragment'))).toHaveLength(7);
+  });
+
   it('defragments only the specified member', () => {
     const world = wholeWorld();
     expect(tell(world, defragment('etcd-2')).outcome).toBe('done');
@@ -196,7 +203,7 @@ describe('a NOSPACE alarm', () => {
 
   it('never causes a compaction of revisions that the archive lacks', () => {
     const world = wholeWorld();
-    world.archive = { archivedRevision: '1234', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '1234', verifiedFull: null };
     fill(world, 1, 0.95);
     world.until(() => world.story.some((line) => line.startsWith('to revision')), 60, 1_000);
     expect(world.story).toContain('to revision 1234');
@@ -204,23 +211,23 @@ describe('a NOSPACE alarm', () => {
 
   it('waits briefly for a lagging archive, and then compacts as far as it would without an archive', () => {
     const world = wholeWorld();
-    world.archive = { archivedRevision: '1234', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '1234', verifiedFull: null };
     fill(world, 1, 0.95);
     for (let step = 0; step < 5; step += 1) world.step(1_000);
     expect(world.story.join()).not.toContain('to revision');
-    world.archive = { archivedRevision: '50000', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '50000', verifiedFull: null };
     world.until(() => world.story.some((line) => line.startsWith('to revision')), 60, 1_000);
     expect(world.story).toContain('to revision 40000');
   });
 
   it('is handled again when the archive has received the revisions that it lacked', () => {
     const world = wholeWorld();
-    world.archive = { archivedRevision: '1234', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '1234', verifiedFull: null };
     fill(world, 1, 0.95);
     world.until(() => world.record.space?.relief?.stage === 'fruitless', 60, 1_000);
     for (let step = 0; step < 150; step += 1) world.step(1_000);
     expect(world.record.space?.relief?.stage).toBe('fruitless');
-    world.archive = { archivedRevision: '2345', verifiedFullAtMs: null };
+    world.archive = { archivedRevision: '2345', verifiedFull: null };
     world.until(() => world.story.includes('to revision 2345'), 60, 1_000);
   });
 

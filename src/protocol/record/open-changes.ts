@@ -107,7 +107,7 @@ export const spaceSchema = z.strictObject({
       forced: z.boolean(),
       /** The members that still need to be defragmented. */
       slots: z.array(slotName).max(16),
-      /** The number of defragmentations started so far. The round stops when this count reaches a limit. */
+      /** The number of defragmentations started so far, including those that failed. */
       begun: z.number().int().min(0),
     })
     .nullable(),

@@ -74,12 +74,12 @@ function defragmentNext(pass: Pass, membership: Membership | null, space: DraftS
   const { round } = space;
   if (round === null) return;
   const seats = seatsWithMember(pass, round.slots);
-  const started = seats.length;
   round.slots = seats.filter((seat) => !wasDone(pass, round.id, seat)).map(({ slot }) => slot);
   if (round.slots.length === 0) space.round = null;
   else wakeWithin(pass, BUSY_WAKE_MS);
   if (space.round === null || pass.record.disruption !== null) return;
-  if (round.begun >= started + FAILURES_MAX) {
+  const completed = pass.record.seats.filter((seat) => wasDone(pass, round.id, seat)).length;
+  if (round.begun - completed >= FAILURES_MAX) {
     block(pass, 'defragment-given-up', null, `${round.slots.join(', ')} could not be defragmented`);
     space.round = null;
     return;
