@@ -50,6 +50,16 @@ describe('a name task', () => {
     world.until(() => world.isWhole() && namesOf(world).length === 3);
   });
 
+  it('is killed before its member is removed by a scale-down', () => {
+    const world = named(5);
+    const name = nameOf(world, 'etcd-4');
+    world.tell({ kind: 'scale', size: 3, by: 'alice' });
+    world.until(() => world.story.includes(`kill ${name}`));
+    expect(world.listed).toHaveLength(5);
+    world.until(() => world.listed.length === 3 && world.isWhole());
+    expect(namesOf(world)).toEqual(['etcd-0', 'etcd-1', 'etcd-2']);
+  });
+
   it('is killed as soon as the task of its member has ended, and relaunched with it', () => {
     const world = named();
     const before = nameOf(world, 'etcd-1');

@@ -67,6 +67,8 @@ function backoffMs(pass: Pass, seat: DraftSeat): number {
 function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat): string | null {
   if (isUninstalling(pass.record)) return 'the service is being uninstalled';
   if (seat.lost !== null && consequencesOf(seat)?.mayServe === false) return seat.lost.message;
+  // A surplus member still serves, but clients should move away before the member is removed.
+  if (seat.lost?.cause === 'surplus') return seat.lost.message;
   if (seat.taskEnd !== null) return `the member's task terminated: ${seat.taskEnd.state}`;
   if (seat.paused !== null) return `the member is paused by ${seat.paused.by}`;
   const view = viewOf(pass, seat);
