@@ -5,7 +5,7 @@ import { segmentKey } from '../format/object-keys.ts';
 import type { SegmentItem } from '../format/segment.ts';
 import type { Archive, Epoch } from './archive.ts';
 import type { TornTail } from './log-end.ts';
-import { findBounds, type LogBounds, segmentOf } from './log-search.ts';
+import { findBounds, type LogBounds, readableSegmentOf } from './log-search.ts';
 import {
   type LogPosition,
   type OpenSegment,
@@ -48,7 +48,8 @@ export async function* readLog(
   }
   if (bounds === null || end?.sequence === 0) return;
   const within = { ...bounds, last: end?.sequence ?? bounds.last };
-  const first = from === undefined ? bounds.first : await segmentOf(archive, epoch, within, from, signal);
+  const first =
+    from === undefined ? bounds.first : await readableSegmentOf(archive, epoch, within, from, signal);
   let dropped: OpenSegment | null = null;
   const segments = validSegments(archive, epoch, { ...within, first, end }, signal, (segment) => {
     dropped = segment;

@@ -31,7 +31,22 @@ async function firstSequence(archive: Archive, epoch: Epoch, signal: AbortSignal
   return null;
 }
 
-/** Finds the last segment that starts at or before `revision`. Falls back to the first segment. */
+/** Finds the last readable segment that starts at or before `revision`. Falls back to the first segment. */
+export async function readableSegmentOf(
+  archive: Archive,
+  epoch: Epoch,
+  bounds: LogBounds,
+  revision: bigint,
+  signal: AbortSignal,
+): Promise<number> {
+  const { first } = bounds;
+  const found = await segmentOf(archive, epoch, bounds, revision, signal);
+  let last = found;
+  while (last > first && (await headerOf(archive, epoch, last, signal)) === null) last -= 1;
+  return last === found ? found : await readableSegmentOf(archive, epoch, { first, last }, revision, signal);
+}
+
+/** Finds the segment that contains `revision`, or a later segment whose header is unreadable. */
 export async function segmentOf(
   archive: Archive,
   epoch: Epoch,

@@ -75,6 +75,26 @@ describe.for([
     }
   });
 
+  test('starts at the requested revision even if the header of another segment is damaged', async () => {
+    for (let damaged = 1; damaged <= 9; damaged += 1) {
+      const store = createMemoryArchiveStore({ grows });
+      const place = await sampleArchive(store);
+      // Segment N holds revision N.
+      for (let sequence = 1; sequence <= 9; sequence += 1) {
+        const log = await sampleWriter(place, sequence);
+        await write(log, BigInt(sequence), BigInt(sequence));
+        await log.close();
+      }
+      await store.put(segmentKey(1, damaged), new Uint8Array(64), { ifAbsent: false, signal: never });
+      const intact = [1, 2, 3, 4, 5, 6, 7, 8, 9].filter((from) => from !== damaged);
+      for (const from of intact) {
+        const items = readLog(place.archive, place.epoch, { from: BigInt(from), signal: never });
+        expect((await items.next()).value).toMatchObject({ header: { firstRevision: String(from) } });
+        await items.return();
+      }
+    }
+  });
+
   test('a reader closes everything, wherever it stops', async () => {
     const store = createMemoryArchiveStore({ grows });
     const place = await sampleArchive(store);
