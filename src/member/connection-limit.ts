@@ -13,11 +13,13 @@ export function limitConnections(server: Server, connectionsMax: number): () => 
   const idle = new Set<Socket>();
   server.on('connection', (socket) => {
     open += 1;
+    idle.add(socket);
     if (open > connectionsMax) {
       const [longest = socket] = idle;
+      // More connections may arrive before `close` is emitted, and each must evict a different socket.
+      idle.delete(longest);
       longest.destroy();
     }
-    idle.add(socket);
     socket.once('close', () => {
       open -= 1;
       idle.delete(socket);
