@@ -13,7 +13,9 @@ export function normalizeBooleanFlags(argv: readonly string[], program: Command)
   return argv.flatMap((word) => {
     const [, name = '', value] = /^(--[a-z0-9-]+)=(true|false)$/i.exec(word) ?? [];
     if (value === undefined || !isSwitch(name)) return [word];
-    return value.toLowerCase() === 'true' ? [name] : [];
+    if (value.toLowerCase() === 'true') return [name];
+    const negated = `--no-${name.slice(2)}`;
+    return isSwitch(negated) ? [negated] : [];
   });
 }
 

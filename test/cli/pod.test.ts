@@ -113,17 +113,9 @@ describe('pod restart', () => {
     expect(asked).toHaveLength(1);
   });
 
-  test('returns immediately with --no-wait', async () => {
+  test.for(['--no-wait', '--wait=false'])('returns immediately with %s', async (flag) => {
     const { url } = await schedulerOf([sampleView({ disruption: DISRUPTION })], { [RESTART]: TAKEN });
-    const { code, stdout } = await runCli([
-      'pod',
-      'restart',
-      'etcd-1',
-      '--no-wait',
-      '--json',
-      '--scheduler',
-      url,
-    ]);
+    const { code, stdout } = await runCli(['pod', 'restart', 'etcd-1', flag, '--json', '--scheduler', url]);
     expect([code, JSON.parse(stdout)]).toEqual([0, TAKEN.body]);
   });
 });
