@@ -11,8 +11,11 @@ export interface Finding {
   readonly message: string;
 }
 
-/** Lines of the longest file that src/ may have: a reader wants a second name long before that. */
-export const FILE_LINES_MAX = 600;
+/** The length limit for files in src/, except {@link LONG_TABLES}. */
+export const FILE_LINES_MAX = 400;
+export const FUNCTION_LINES_MAX = 100;
+/** Each of these files is a single table, and explains at its top why it is not split. */
+const LONG_TABLES = ['src/protocol/options/options.ts', 'src/mesos/wire.ts'];
 
 /** Everything that is wrong with the files, in their order. */
 export function findViolations(
@@ -60,7 +63,7 @@ function inCode(file: ProjectFile, folders: readonly FolderRule[]): readonly Fin
   if (isOurs && rule === undefined) {
     findings.push(found(source, 'lies in no folder that docs/contributing/architecture.md knows'));
   }
-  if (isOurs && file.text.split('\n').length > FILE_LINES_MAX + 1) {
+  if (isOurs && !LONG_TABLES.includes(file.path) && file.text.split('\n').length > FILE_LINES_MAX + 1) {
     findings.push(found(source, `has more than ${FILE_LINES_MAX} lines`));
   }
   const declared = declaredNames(source);
@@ -76,6 +79,9 @@ function inCode(file: ProjectFile, folders: readonly FolderRule[]): readonly Fin
       findings.push(found(node, 'a default export: give it a name'));
     }
     if (isOurs) {
+      if (ts.isFunctionLike(node) && node.getText(source).split('\n').length > FUNCTION_LINES_MAX) {
+        findings.push(found(node, `a function has more than ${FUNCTION_LINES_MAX} lines`));
+      }
       if (rule?.folder !== 'src/runtime') {
         const ambient = ambientOf(node, declared);
         if (ambient !== null) findings.push(found(node, `${ambient}: take a port instead`));

@@ -4,7 +4,7 @@ import { describe, expect, it, test } from 'vitest';
 import { VERSION } from '../../src/base/build.ts';
 import { type FolderRule, parseFolderTable } from './folder-table.ts';
 import { projectRoot, readProject } from './project-files.ts';
-import { FILE_LINES_MAX, findViolations } from './rules.ts';
+import { FILE_LINES_MAX, FUNCTION_LINES_MAX, findViolations } from './rules.ts';
 
 const files = readProject();
 const textOf = (name: string): string => {
@@ -177,6 +177,14 @@ test('the rules find a file that is too long, by one line', () => {
   const lines = (count: number) => [{ path: 'src/member/a.ts', text: 'export {};\n'.repeat(count) }];
   expect(findViolations(lines(FILE_LINES_MAX), TABLE)).toEqual([]);
   expect(findViolations(lines(FILE_LINES_MAX + 1), TABLE)).toHaveLength(1);
+});
+
+test('the rules find a function that is too long, by one line', () => {
+  const lines = (count: number) => [
+    { path: 'src/member/a.ts', text: `function a() {${'\n'.repeat(count - 1)}}` },
+  ];
+  expect(findViolations(lines(FUNCTION_LINES_MAX), TABLE)).toEqual([]);
+  expect(findViolations(lines(FUNCTION_LINES_MAX + 1), TABLE)).toHaveLength(1);
 });
 
 describe('the rules leave alone', () => {

@@ -28,7 +28,7 @@ const ROLE = /^(?!\*$|\.\.?$|-|\/)(?!.*\/\/)(?!.*\/$)[^\s\\]{1,200}$/;
 /**
  * All scheduler options. The flags, environment variables, options file keys, help text and `docs/reference/options.md`
  * are all derived from this table. `option-sources.ts` reads the values, and `option-rules.ts` checks them for
- * conflicts.
+ * conflicts. The file is long because the order of this one table is the order of the help text.
  */
 export const OPTIONS = {
   ...MASTER_OPTIONS,
