@@ -10,7 +10,7 @@ export interface CommandQueue {
   submit(command: OperatorCommand): Promise<CommandAnswer>;
   /** Applies the queued commands to the record. Call `stored()` to complete them, or `lost()` to requeue them. */
   take(record: ClusterRecord, context: CommandContext): TakenCommands;
-  /** Rejects all queued and future commands. */
+  /** Rejects all queued and future commands. Only the first call has an effect. */
   close(why: string): void;
 }
 export interface TakenCommands {
@@ -83,7 +83,7 @@ export function createCommandQueue(options: {
       };
     },
     close(why) {
-      closed = why;
+      closed ??= why;
       for (const { refused } of waiting) refused(notStored(why));
       waiting = [];
     },

@@ -194,7 +194,7 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
   } finally {
     ended.abort();
     await Promise.allSettled(work);
-    parts.commands.close(mesos.isRemoved ? 'the service is uninstalled' : 'the scheduler is stopping');
+    parts.commands.close('the scheduler is stopping');
     parts.watch.stop();
     parts.orders.stop();
   }
@@ -211,7 +211,11 @@ function hasReleasedAll(record: ClusterRecord): boolean {
 const CLEAR_RETRY_MS = 1_000;
 
 /** Deletes the stored state as the last step of an uninstall. Retries until it succeeds or `signal` aborts. */
-async function removeState({ ports, monitor }: RunParts, signal: AbortSignal): Promise<SchedulerEnd> {
+async function removeState(
+  { ports, monitor, commands }: RunParts,
+  signal: AbortSignal,
+): Promise<SchedulerEnd> {
+  commands.close('the service is uninstalled');
   const { store, clock, log } = ports;
   while (!signal.aborted) {
     try {

@@ -298,7 +298,7 @@ describe('a first start', () => {
     await clock.runUntil(() => launchesOf(master).length === 3, 1_000);
     expect(scheduler.snapshot()).toMatchObject({
       archive: { state: 'waiting', problem: null },
-      observation: { archive: { archivedRevision: '0', verifiedFullAtMs: null } },
+      observation: { archive: { archivedRevision: '0', verifiedFull: null } },
     });
   });
 
@@ -522,6 +522,14 @@ describe('a framework that Mesos has removed', () => {
   });
 });
 
+it('a scheduler that starts after the uninstall has finished rejects commands immediately', async () => {
+  const { clock, start } = world();
+  const { scheduler, run } = start({ uninstall: { destroyData: true } });
+  await clock.runUntil(() => run.ended, 1_000);
+  const response = scheduler.submit({ kind: 'scale', size: 5, by: 'alice' });
+  await expect(clock.during(response, 0)).rejects.toThrow('the service is uninstalled');
+});
+
 describe('a status update', () => {
   const failed = update('etcd-0__one', { state: 'TASK_FAILED', message: 'killed', uuid: 'dXVpZA==' });
 
@@ -554,6 +562,18 @@ describe('a status update', () => {
     await clock.runUntil(() => callsOf(master.calls, 'ACKNOWLEDGE').length === 1, 5_000);
     expect(run.ended).toBe(false);
     expect(scheduler.snapshot().counters.passFailures).toBe(0);
+  });
+
+  it.for([
+    ['TASK_FAILED', 1],
+    ['TASK_KILLED', 0],
+  ] as const)('%s counts as %i failed tasks', async ([state, count]) => {
+    const { clock, master, start } = world(await storeOf(record({ seats: [seat()] })));
+    const { scheduler } = start();
+    await clock.runUntil(isSubscribed(scheduler), 1_000);
+    master.say(update('etcd-0__one', { state }));
+    await clock.runUntil(() => scheduler.snapshot().record?.seats[0]?.taskEnd != null, 1_000);
+    expect(scheduler.snapshot().counters.tasksFailed).toBe(count);
   });
 
   it('from the master itself is not acknowledged', async () => {

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { isSameArtifact, tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
 import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
-import { PROVEN } from '../../src/reconcile/losses.ts';
 import { SmallWorld } from './small-world.ts';
 
 const SLOTS = ['etcd-0', 'etcd-1', 'etcd-2'];
@@ -174,12 +173,13 @@ describe('with a quorum', () => {
     expect(world.story).toEqual([]);
   });
 
+  // Stored records contain these exact texts, so they must never be reworded.
   it.for([
-    `${PROVEN.differs} 2 of 3 voters at revision 7`,
-    PROVEN.removed,
-    PROVEN.unlisted,
-    PROVEN.notAdopted,
-    `${PROVEN.cut}: term 2, index 5 is below the reported 2, 9`,
+    'its data differs from that of 2 of 3 voters at revision 7',
+    'etcd says that this member was removed from its cluster',
+    'the cluster does not list its member any more',
+    'the cluster that was adopted does not list it',
+    'its log lacks what its member had reported: term 2, index 5 is below the reported 2, 9',
   ])('a loss that the cluster has proven is final: %s', (message) => {
     const world = wholeWorld();
     world.offersFit = false;

@@ -74,10 +74,11 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
   const held = new Set(record.seats.filter((seat) => seat.lost === null).map((seat) => seat.hostname));
   const free = rules.isOnePerHost ? agents.filter((agent) => !held.has(agent.hostname)) : agents;
   if (free.length === 0) {
+    const hosts = new Set(agents.map(({ hostname }) => hostname)).size;
     return {
       code: 'no-free-host',
       slot,
-      message: `all ${agents.length} known hosts already have a member, and only one member per host is allowed`,
+      message: `all ${hosts} known hosts already have a member, and only one member per host is allowed`,
     };
   }
   return {

@@ -166,7 +166,9 @@ function withPass(
   const { before, match, decision, tookMs } = pass;
   const ended = match.record.seats.filter((seat) => {
     const old = before.seats.find(({ id }) => id === seat.id);
-    return seat.taskEnd !== null && old?.taskEnd === null && old.task === seat.task;
+    // TASK_KILLED is deliberate: it follows a restart, an update or a drain.
+    const hasFailed = seat.taskEnd !== null && seat.taskEnd.state !== 'TASK_KILLED';
+    return hasFailed && old?.taskEnd === null && old.task === seat.task;
   });
   const isIntentClosed = before.intent !== null && before.intent.id !== match.record.intent?.id;
   const isQuorumLost =

@@ -49,9 +49,8 @@ function createTokenFileAuthenticator(path: string): Authenticator {
   return createTokenAuthenticator((token) => new Map(pairsIn(readAccessFile(path))).get(token) ?? null);
 }
 
-/** Throws with code `bad-acls` if the file is invalid, or `bad-credentials` if the file cannot be read. */
 export function readAcls(path: string): Acls {
-  return parseAcls(readAccessFile(path));
+  return parseAcls(readAccessFile(path, 'bad-acls'));
 }
 
 const entity = z
@@ -96,12 +95,12 @@ function isAction(name: string): name is Action {
   return Object.hasOwn(ACL_OBJECTS, name);
 }
 
-function readAccessFile(path: string): string {
+function readAccessFile(path: string, code: 'bad-credentials' | 'bad-acls' = 'bad-credentials'): string {
   try {
     return decodeText(readFileSync(path), path);
   } catch (error) {
     const message = `'${path}' cannot be read: ${describeError(error)}`;
-    throw new LocalMesosError('bad-credentials', message, {
+    throw new LocalMesosError(code, message, {
       hint: hintOf(error, 'check that the file exists and is readable'),
     });
   }

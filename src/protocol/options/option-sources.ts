@@ -42,7 +42,12 @@ export interface ResolvedOptions {
 }
 
 /** Environment variables that start with `ETCD_MESOS_` but are not scheduler options. */
-const OTHER_VARIABLES = ['ETCD_MESOS_LAUNCH', 'ETCD_MESOS_TASK', 'ETCD_MESOS_SCHEDULER'];
+const OTHER_VARIABLES = [
+  'ETCD_MESOS_LAUNCH',
+  'ETCD_MESOS_TASK',
+  'ETCD_MESOS_SCHEDULER',
+  'ETCD_MESOS_TOKEN_FILE',
+];
 /**
  * DC/OS sets this variable after the user confirms `dcos package uninstall`, and then waits for the deploy plan to
  * complete. Because the user has already confirmed, the variable implies --destroy-data by default.

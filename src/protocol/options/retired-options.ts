@@ -14,6 +14,7 @@ const OWN_TASK = 'it describes the scheduler’s own task, which Marathon runs';
 const NO_JAVA = 'the scheduler uses neither Java nor libmesos';
 const CREDENTIALS = 'the scheduler logs in with DCOS_SERVICE_ACCOUNT_CREDENTIAL itself';
 const AGENT_NETWORK = 'members use the network of their agents';
+const ONE_PER_HOST = '--placement decides whether members may share a host';
 const NO_TLS = 'etcd members use plain HTTP';
 
 const FLAGS: readonly (readonly [name: string, why: string])[] = [
@@ -21,12 +22,11 @@ const FLAGS: readonly (readonly [name: string, why: string])[] = [
     (name) => [name, LOG] as const,
   ),
   ['executor-bin', 'members use the Mesos default executor'],
-  ['etcdctl-bin', 'etcdctl is not used'],
   ['driver-port', 'the scheduler uses the Mesos v1 HTTP API, which needs no driver port'],
   ['artifact-port', 'agents download the tarball from --port'],
   ['mesos-authentication-provider', 'the scheduler uses HTTP Basic authentication'],
   ['mesos-offer-refuse-seconds', 'the scheduler keeps or declines offers as it needs them'],
-  ['single-instance-per-slave', 'members never share an agent'],
+  ['single-instance-per-slave', ONE_PER_HOST],
 ];
 
 /** Options file keys from the 2015 package. */
@@ -97,7 +97,7 @@ const OF_2019: readonly {
 
 export const RETIRED: readonly RetiredName[] = [
   ...FLAGS.map(([name, why]) => ({ in: 'flag' as const, name, why })),
-  { in: 'environment', name: 'SINGLE_INSTANCE_PER_SLAVE', why: 'members never share an agent' },
+  { in: 'environment', name: 'SINGLE_INSTANCE_PER_SLAVE', why: ONE_PER_HOST },
   ...KEYS_OF_2015.map(([name, why]) => ({ in: 'file' as const, name, why })),
   ...OF_2019.flatMap(({ key, variable, ...rest }): readonly RetiredName[] => [
     ...(key === undefined ? [] : [{ in: 'file' as const, name: key, ...rest }]),

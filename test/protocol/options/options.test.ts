@@ -596,6 +596,7 @@ describe('sources', () => {
     );
     expect(problemsOf(() => resolve([...MASTER, 'quux']))[0]?.message).toBe('"quux" is not an option');
     expect(resolve(MASTER, { ETCD_MESOS_SOMETHING_ELSE: 'x' }).warnings.join()).toContain('is not an option');
+    expect(resolve(MASTER, { ETCD_MESOS_TOKEN_FILE: 'x' }).warnings).toEqual(resolve(MASTER, {}).warnings);
   });
 
   test('the ZooKeeper address can be set by its 2015 aliases, but must not contain credentials', () => {
