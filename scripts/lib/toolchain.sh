@@ -87,7 +87,7 @@ mention_optional_packages() {
 }
 
 # Builds a real S3 server for tests, once, if Go is new enough and its modules are available. The build takes
-# three minutes of CPU time. If it fails, only the tests with this server are skipped.
+# two minutes of CPU time. If it fails, only the tests with this server are skipped.
 versitygw_pinned=v1.8.0
 versitygw_minutes=8
 
@@ -101,8 +101,10 @@ build_s3_server() {
   if go version -m "$folder/versitygw" 2>/dev/null | grep -q "versitygw[[:space:]]$versitygw_pinned"; then return 0; fi
   say "Building versitygw $versitygw_pinned, an S3 server for tests, into $folder"
   fresh="$root/$folder.$$"
-  if GOBIN="$fresh" GOFLAGS=-mod=mod GOTOOLCHAIN=local timeout "${versitygw_minutes}m" \
-    go install -trimpath "github.com/versity/versitygw/cmd/versitygw@$versitygw_pinned" >.cache/versitygw.log 2>&1; then
+  # The build is much faster without inlining and debug information, and with less frequent garbage collection.
+  if GOBIN="$fresh" GOFLAGS=-mod=mod GOTOOLCHAIN=local CGO_ENABLED=0 GOGC=400 timeout "${versitygw_minutes}m" \
+    go install -trimpath -gcflags='all=-l -dwarf=false' -ldflags='-s -w' \
+    "github.com/versity/versitygw/cmd/versitygw@$versitygw_pinned" >.cache/versitygw.log 2>&1; then
     rm -rf "$folder"
     mv "$fresh" "$folder"
   else
