@@ -59,7 +59,7 @@ describe.for(cases)('archivers that are killed again and again: $name', ({ binar
       expect(shown(revisions.filter(isArchived))).toEqual(shown(watched.filter(isArchived)));
 
       const { problems } = await verifyArchive(target.archive, { signal: never });
-      const others = problems.filter(({ problem }) => !problem.includes('are no whole frame'));
+      const others = problems.filter(({ problem }) => !problem.includes('are an incomplete frame'));
       expect(others).toEqual([]);
       const ancestry = await findAncestry(target.archive, null, never);
       const ranges = await restorableRanges(target.archive, ancestry, never);

@@ -132,7 +132,9 @@ describe.for(restorableBinaries())('an archive of etcd $version.text', (binary) 
     });
     const outcome = await restore('unknown', target, { archive });
     expect(outcome).toMatchObject({ method: 'replay', revision: String(seen.revision) });
-    await expect(restore('raised-too', target, { archive, raiseBy: 5n })).rejects.toThrow('cannot be raised');
+    await expect(restore('raised-too', target, { archive, raiseBy: 5n })).rejects.toThrow(
+      'cannot raise the revision',
+    );
   });
 
   const contentOf = async (name: string) => {

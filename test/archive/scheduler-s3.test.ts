@@ -132,7 +132,7 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
     await awaitArchive('the status reports it', ({ state }) => state === 'away');
     await awaitWrites(300);
     const status = await runOnScheduler('backup', 'status');
-    expect(status.stdout).toContain(`${archiveUrl}: the storage accepts no writes`);
+    expect(status.stdout).toContain(`${archiveUrl}: the storage is not accepting writes`);
     expect(status.code).toBe(1);
     // Spooled revisions survive the scheduler.
     await awaitArchive('revisions are spooled', ({ spooledBytes }) => spooledBytes > 0);

@@ -100,7 +100,7 @@ describe.skipIf(binary === undefined || lacks('setpriv') || lacksZooKeeper())(
       const archive = await openArchive(store, { archiveId: null, owner: cluster }, never);
       const { epochs, problems } = await verifyArchive(archive, { signal: never });
       // Data that a former leader added is reported, and ignored.
-      expect(problems.filter(({ problem }) => !problem.includes('are no whole frame'))).toEqual([]);
+      expect(problems.filter(({ problem }) => !problem.includes('are an incomplete frame'))).toEqual([]);
       expect(epochs.map(({ gaps, runs }) => [gaps.map(({ reason }) => reason), runs.length])).toEqual([
         [['begin'], 1],
       ]);

@@ -224,7 +224,7 @@ async function expectCompleteArchive(target: Place, last: bigint): Promise<void>
   expect(fulls.length).toBeGreaterThan(0);
   for (const full of fulls) await verifyFull(target.archive, full, never);
   const { problems } = await verifyArchive(target.archive, { signal: never });
-  expect(problems.filter(({ problem }) => !problem.includes('are no whole frame'))).toEqual([]);
+  expect(problems.filter(({ problem }) => !problem.includes('are an incomplete frame'))).toEqual([]);
 }
 
 test('a full disk is reported, and archiving continues once there is space', async (context) => {

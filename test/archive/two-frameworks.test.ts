@@ -90,7 +90,7 @@ describe.skipIf(lacks('etcd', 'setpriv'))('an archive that is configured for two
       return view.archive?.state === 'refused';
     });
     expect(archive?.problem).toContain(
-      `${archiveDirectory()} holds the archive of ${owner}, not of ${other}. Give every cluster an archive of its own.`,
+      `${archiveDirectory()} holds the archive of ${owner}, not of ${other}. Use a separate archive for each cluster.`,
     );
     expect(warnings.map(({ code }) => code)).toContain('archive-refused');
     await awaitView(rejected, 'its cluster is healthy', ({ health }) => health.state === 'healthy');
@@ -115,7 +115,7 @@ describe.skipIf(lacks('etcd', 'setpriv'))('an archive that is configured for two
     const before = contentOf(archiveDirectory());
     const { code, stderr } = await start('other', ...archiveArgs()).ended;
     expect(stderr).toContain(`of cluster ${recordOf('first').cluster}`);
-    expect(stderr).toContain('needs an --archive of its own');
+    expect(stderr).toContain('needs a separate --archive');
     expect(code).toBe(NOT_FIRST_START);
     expect(contentOf(archiveDirectory())).toEqual(before);
   });

@@ -69,7 +69,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect([code, stdout], stderr).toEqual([
         0,
         expect.stringMatching(
-          /^epoch 1: 0 revisions.*\n {2}full backup .*\netcd \S+ was started on revision \d+: 5001 keys, hash \d+\nno problems found: every byte is correct, and can be restored\n$/,
+          /^epoch 1: 0 revisions.*\n {2}full backup .*\netcd \S+ was started on revision \d+: 5001 keys, hash \d+\nno problems found: all data is intact and can be restored\n$/,
         ),
       ]);
       const failing = join(directory, 'failing');
@@ -86,14 +86,14 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         expect.stringMatching(
           /^epoch 1: .*\n {2}full backup .*\nthe verification is incomplete; no problems found so far/,
         ),
-        expect.stringContaining('does not serve what was restored'),
+        expect.stringContaining('failed to start on the restored data'),
       ]);
       const json = await verify('--etcd', failing, '--json');
       expect(JSON.parse(json.stdout)).toMatchObject({
         epochs: [{ epoch: 1 }],
         problems: [],
         start: null,
-        incomplete: expect.stringContaining('does not serve'),
+        incomplete: expect.stringContaining('failed to start'),
       });
     });
   },
