@@ -10,22 +10,22 @@ import { builtProgram } from './built-program.ts';
 import { type BenchResult, type Comparison, summarise } from './harness.ts';
 import type { LagTarget } from './lag-run.ts';
 
-/** Number of writes of one measurement, and their rate. */
+/** The number of writes in one measurement. */
 const WRITES = 10_000;
 const WRITES_PER_SECOND = 1_000;
 const VALUE = 'v'.repeat(1000);
 
-/** The comparisons for archiving to `where` during writes, with `aim` seconds as the limit. */
-const lagTo = (where: string, aim: number) =>
+/** The lag and memory comparisons for one kind of storage. `aim` is the maximum lag in seconds. */
+const lagTo = (storage: string, aim: number) =>
   ({
-    half: { name: `from a write to its archive in ${where}, median`, unit: 's', aim, judged: 'value' },
-    most: { name: `from a write to its archive in ${where}, p99`, unit: 's', aim, judged: 'value' },
-    memory: { name: `archiving to ${where}, peak`, unit: 'MB', aim: 150, judged: 'value' },
+    half: { name: `from a write to its archive in ${storage}, median`, unit: 's', aim, judged: 'value' },
+    most: { name: `from a write to its archive in ${storage}, p99`, unit: 's', aim, judged: 'value' },
+    memory: { name: `archiving to ${storage}, peak`, unit: 'MB', aim: 150, judged: 'value' },
   }) as const satisfies Readonly<Record<string, Comparison>>;
 
 /**
- * Measures the time from the acknowledgement of a write until it is archived: immediately to a directory,
- * compared with the time of the disk alone; and once per second to S3.
+ * Measures the delay between etcd acknowledging a write and the write being archived. A directory archive is written
+ * continuously and compared with plain file appends. An S3 archive is written once per second.
  */
 export async function measureLag(
   repeats: number,
@@ -60,7 +60,6 @@ export async function measureLag(
   ];
 }
 
-/** The result of one measurement, with the lag of each write. */
 interface Lags {
   readonly lagsMs: readonly number[];
   readonly peakMb: number;
@@ -71,15 +70,15 @@ function summariesOf(
   measured: readonly Lags[],
   baselines: readonly Lags[],
 ): readonly BenchResult[] {
-  const part = (measurements: readonly Lags[], share: number) =>
+  const percentile = (measurements: readonly Lags[], share: number) =>
     measurements.map(({ lagsMs }) => {
       const sorted = lagsMs.toSorted((left, right) => left - right);
       return (sorted[Math.floor(sorted.length * share)] ?? Number.NaN) / 1000;
     });
-  const peaks = (among: readonly Lags[]) => among.map(({ peakMb }) => peakMb);
+  const peaks = (runs: readonly Lags[]) => runs.map(({ peakMb }) => peakMb);
   return [
-    summarise(comparisons.half, part(measured, 0.5), part(baselines, 0.5)),
-    summarise(comparisons.most, part(measured, 0.99), part(baselines, 0.99)),
+    summarise(comparisons.half, percentile(measured, 0.5), percentile(baselines, 0.5)),
+    summarise(comparisons.most, percentile(measured, 0.99), percentile(baselines, 0.99)),
     summarise(comparisons.memory, peaks(measured), peaks(baselines)),
   ];
 }
@@ -110,7 +109,7 @@ async function lagsOf(program: string, etcd: BenchEtcd, target: LagTarget): Prom
   try {
     await until('the archiver follows etcd', 30_000, () => archivedRevision > 0n);
     await writeSteadily(etcd, (revision) => {
-      // The revision was archived before the acknowledgement arrived: no lag.
+      // The lag is zero if the revision was archived before the acknowledgement arrived.
       if (revision <= archivedRevision) lagsMs.push(0);
       else acknowledged.set(revision, performance.timeOrigin + performance.now());
     });
@@ -124,10 +123,7 @@ async function lagsOf(program: string, etcd: BenchEtcd, target: LagTarget): Prom
   }
 }
 
-/**
- * Baseline: the same writes, each appended to a file when it is acknowledged, and synced together with those
- * that arrived in the meantime.
- */
+/** Measures the baseline, which appends acknowledged writes to a plain file and syncs them in batches. */
 async function baselineLags(etcd: BenchEtcd, path: string): Promise<Lags> {
   const file = await open(path, 'ax');
   const lagsMs: number[] = [];
@@ -137,12 +133,12 @@ async function baselineLags(etcd: BenchEtcd, path: string): Promise<Lags> {
     if (isSyncing) return;
     isSyncing = true;
     while (waiting.length > 0) {
-      const taken = waiting;
+      const batch = waiting;
       waiting = [];
-      await file.appendFile(VALUE.repeat(taken.length));
+      await file.appendFile(VALUE.repeat(batch.length));
       await file.datasync();
       const atMs = performance.now();
-      for (const sinceMs of taken) lagsMs.push(atMs - sinceMs);
+      for (const sinceMs of batch) lagsMs.push(atMs - sinceMs);
     }
     isSyncing = false;
   };
@@ -158,15 +154,15 @@ async function baselineLags(etcd: BenchEtcd, path: string): Promise<Lags> {
   }
 }
 
-/** Writes to etcd at a constant rate, without waiting for its answers, and reports each acknowledgement. */
+/** Writes to etcd at a constant rate, without waiting for responses, and reports each acknowledgement. */
 async function writeSteadily(etcd: BenchEtcd, onAcknowledged: (revision: bigint) => void): Promise<void> {
   const kv = createKvClient({ url: etcd.url }, clock);
   const never = new AbortController().signal;
-  const beganMs = performance.now();
+  const startedMs = performance.now();
   const writes: Promise<void>[] = [];
   try {
     for (let at = 0; at < WRITES; at += 1) {
-      const earlyMs = beganMs + (at * 1000) / WRITES_PER_SECOND - performance.now();
+      const earlyMs = startedMs + (at * 1000) / WRITES_PER_SECOND - performance.now();
       if (earlyMs > 0) await clock.sleep(earlyMs);
       const put = kv.put(`lag/${at % 1000}`, VALUE, never);
       writes.push(put.then(({ revision }) => onAcknowledged(BigInt(revision))));

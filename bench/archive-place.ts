@@ -4,7 +4,7 @@ import { openS3ArchiveStore } from '../src/runtime/archive/s3-archive-store.ts';
 import type { S3Location } from '../src/runtime/archive/s3-client.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from '../test/contract/archive-store/s3-server.ts';
 
-/** The archive to which a measured process writes, as given on its command line. */
+/** The archive location, which is passed to the benchmarked process on its command line. */
 export type ArchivePlace = { readonly directory: string } | { readonly s3: S3Location };
 
 export async function openPlace(place: ArchivePlace, signal: AbortSignal): Promise<ArchiveStore> {

@@ -35,16 +35,13 @@ const COMPARISONS = {
 
 const execute = promisify(execFile);
 
-/**
- * Measures full backups, the lag of the log, and splices, each compared with etcd's own tools if they do the
- * same.
- */
+/** Measures full backups, archiving lag and splices. The baseline is the equivalent etcd tool, if any. */
 export const archive: Benchmark = async (repeats, note) => {
   const restore = snapshotRestoreProgram();
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
   try {
     const [full, spliced, data] = ['full.db', 'spliced.db', 'data'].map((name) => join(directory, name));
-    if (full === undefined || spliced === undefined || data === undefined) throw new Error('three paths');
+    if (full === undefined || spliced === undefined || data === undefined) throw new Error('missing path');
     note(`writing a full backup of ${FULL}`);
     await writeFull(full, KEYS);
     const program = await builtProgram('splice-run');
@@ -70,7 +67,7 @@ export const archive: Benchmark = async (repeats, note) => {
       join(directory, name),
     );
     if (large === undefined || fullsDirectory === undefined || lagDirectory === undefined)
-      throw new Error('three paths');
+      throw new Error('missing path');
     for (const created of [fullsDirectory, lagDirectory]) await mkdir(created);
     note('writing a full backup of 1 GiB');
     await writeFull(large, LARGE_KEYS);
@@ -90,7 +87,7 @@ export const archive: Benchmark = async (repeats, note) => {
   }
 };
 
-/** Measures the slow method, which starts an etcd with the full backup and writes all events to it again. */
+/** Times a restore by replay, which starts etcd from the full backup and re-applies every event. */
 async function secondsOfReplay(directory: string, full: string): Promise<number> {
   const startedMs = performance.now();
   const etcd = await startBenchEtcd(directory, full, ['--unsafe-no-fsync']);

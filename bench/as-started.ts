@@ -1,4 +1,4 @@
 import { keepNewSpaceSmall } from '../src/runtime/machine/new-space.ts';
 
-/* Imported first, as the real program also does this before it loads anything else. */
+/* This module is imported first, because etcd-mesos also applies this setting before loading anything else. */
 keepNewSpaceSmall();

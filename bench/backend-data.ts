@@ -4,7 +4,7 @@ import { encodeFields } from '../src/etcd/protobuf.ts';
 const VALUE_BYTES = 1000;
 const BATCH_REVISIONS = 1000;
 
-/** The KeyValue of key `index` as stored by etcd. Its creation revision is that of its first write. */
+/** Encodes key number `index` as an etcd KeyValue. The key is assumed to be created at revision `index` + 2. */
 export function keyValue(index: number, revision: bigint, version: bigint): Buffer {
   return encodeFields([
     [1, `bench/${String(index).padStart(10, '0')}`],
@@ -15,7 +15,7 @@ export function keyValue(index: number, revision: bigint, version: bigint): Buff
   ]);
 }
 
-/** A log that writes each of the first `events` keys once more, in order. */
+/** Generates a log that overwrites the first `events` keys in order. */
 export function* batchesAfter(revision: bigint, events: number): Generator<SpliceBatch> {
   for (let from = 0; from < events; from += BATCH_REVISIONS) {
     const revisions = Array.from({ length: Math.min(BATCH_REVISIONS, events - from) }, (_, offset) => {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { type LoneEtcd, restoreSnapshot, startLoneEtcd } from '../test/archive/lone-etcd.ts';
 import { type EtcdBinary, etcdBinaries, restoreProgram } from '../test/real-etcd/binaries.ts';
 
-/** An etcd with one member, for a benchmark. */
+/** A single-member etcd cluster for a benchmark. */
 export type BenchEtcd = Pick<LoneEtcd, 'url' | 'stop'>;
 
 /** The default options of a cluster's members, with a quota that is large enough for the benchmarks. */
@@ -14,19 +14,17 @@ const TUNING = {
   snapshotCount: 100_000,
 } as const;
 
-/** The first etcd found. */
 function benchBinary(): EtcdBinary {
   const [binary] = etcdBinaries();
   if (binary === undefined) throw new Error('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
   return binary;
 }
 
-/** The program of the same release that restores snapshots. */
+/** Returns the path of the etcdutl or etcdctl binary that matches the benchmarked etcd. */
 export function snapshotRestoreProgram(): string {
   const binary = benchBinary();
   const restore = restoreProgram(binary);
-  if (restore === null)
-    throw new Error(`there is no program that restores snapshots in the folder of ${binary.path}`);
+  if (restore === null) throw new Error(`no snapshot restore tool found next to ${binary.path}`);
   return restore;
 }
 

@@ -5,8 +5,8 @@ import { BUNDLE } from '../scripts/bundle.ts';
 const BUILT = join(import.meta.dirname, '../.cache/bench');
 
 /**
- * Bundles a program of this directory, because node needs additional memory to run TypeScript, and lets it
- * start like the real program. Returns its path.
+ * Bundles a script from this directory with the same startup settings as etcd-mesos, and returns the bundle's path.
+ * Running the TypeScript source directly would inflate the measured memory usage.
  */
 export async function builtProgram(name: string): Promise<string> {
   await build({

@@ -11,21 +11,18 @@ import { createSystemClock } from '../src/runtime/machine/clock.ts';
 import { freePorts } from '../test/wait.ts';
 
 /**
- * The baseline: the same steps as by a fast operator by hand, without a pause. The members have the same
- * arguments as under a supervisor, and their state is read every {@link POLL_MS}.
+ * The baseline cluster, which is managed the way an operator would do it manually, but without delays. The members get
+ * the same arguments as under a supervisor and are polled every {@link POLL_MS}.
  */
 export interface ManualCluster {
   /** Starts three members of a new cluster and waits until each completes a linearizable read. */
   bootstrap(): Promise<void>;
-  /** The index of a member that does not lead. */
+  /** Returns the index of a follower. */
   follower(): Promise<number>;
   kill(index: number): Promise<void>;
   /** Restarts a killed member with its data, and waits until it completes a linearizable read. */
   restart(index: number): Promise<void>;
-  /**
-   * Removes a member, adds a learner, starts and promotes it, and waits until three voters complete a
-   * linearizable read.
-   */
+  /** Replaces a member with a learner, promotes the learner, and waits until it serves a linearizable read. */
   replace(index: number): Promise<void>;
   close(): Promise<void>;
 }
@@ -48,15 +45,15 @@ export async function createHandCluster(etcd: {
 }): Promise<ManualCluster> {
   const directory = await mkdtemp(join(tmpdir(), 'etcd-by-hand-'));
   const members: ManualMember[] = [];
-  let made = 0;
-  const make = async (): Promise<ManualMember> => {
+  let created = 0;
+  const createMember = async (): Promise<ManualMember> => {
     const [peerPort = 0, clientPort = 0] = await freePorts(2);
-    made += 1;
+    created += 1;
     return {
-      name: `hand-${made}`,
+      name: `hand-${created}`,
       peerPort,
       clientPort,
-      directory: join(directory, `hand-${made}`),
+      directory: join(directory, `hand-${created}`),
       process: null,
     };
   };
@@ -89,7 +86,7 @@ export async function createHandCluster(etcd: {
 
   return {
     bootstrap: async () => {
-      for (let index = 0; index < 3; index += 1) members.push(await make());
+      for (let index = 0; index < 3; index += 1) members.push(await createMember());
       for (const member of members) start(member, 'new');
       await Promise.all(members.map((member) => untilHealthyMember(member)));
     },
@@ -111,7 +108,7 @@ export async function createHandCluster(etcd: {
         const id = list.find(({ name }) => name === old.name)?.id ?? '';
         await client.memberRemove(id, signal);
       });
-      const next = await make();
+      const next = await createMember();
       const added = await onMember(contact, (client, signal) =>
         client.memberAddLearner(peerUrl(next), signal),
       );
@@ -182,5 +179,5 @@ export async function until(check: (signal: AbortSignal) => Promise<boolean>): P
     }
     await clock.sleep(POLL_MS);
   }
-  throw new Error(`not within ${LIMIT_MS} ms`, { cause: last });
+  throw new Error(`timed out after ${LIMIT_MS} ms`, { cause: last });
 }

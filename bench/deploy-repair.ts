@@ -14,9 +14,7 @@ import { createHandCluster, until, untilHealthy } from './by-hand.ts';
 import { type Benchmark, type BenchResult, type Comparison, summarise } from './harness.ts';
 import { PROGRAM, startScheduler, stop } from './scheduler-process.ts';
 
-/**
- * Deploys and repairs a cluster, compared with a fast operator who does the same by hand with the same etcd.
- */
+/** Compares the scheduler's deployment and repair times with running the same etcd manually. */
 const COMPARISONS = {
   deploy: { name: 'scheduler start to three healthy voters', unit: 's', aim: 1.5 },
   etcd: { name: 'etcd SIGKILL to healthy', unit: 's', aim: 1.3 },
@@ -26,8 +24,8 @@ const COMPARISONS = {
 type Part = keyof typeof COMPARISONS;
 
 /**
- * etcd requires its members to be connected for five seconds before a change. Wait for this, so that it does
- * not affect either measurement.
+ * etcd rejects membership changes until its members have been connected for five seconds. Waiting beforehand keeps that
+ * delay out of the measurements.
  */
 const SETTLE_MS = 5_500;
 
@@ -53,20 +51,20 @@ export const deployRepair: Benchmark = async (repeats, note) => {
 };
 
 async function byHand(etcd: Parameters<typeof createHandCluster>[0]): Promise<Record<Part, number>> {
-  const hand = await createHandCluster(etcd);
+  const cluster = await createHandCluster(etcd);
   try {
-    const deploy = await seconds(() => hand.bootstrap());
+    const deploy = await seconds(() => cluster.bootstrap());
     await settle();
-    const follower = await hand.follower();
-    await hand.kill(follower);
-    const restart = await seconds(() => hand.restart(follower));
+    const follower = await cluster.follower();
+    await cluster.kill(follower);
+    const restart = await seconds(() => cluster.restart(follower));
     await settle();
-    const victim = await hand.follower();
-    await hand.kill(victim);
-    const replace = await seconds(() => hand.replace(victim));
+    const victim = await cluster.follower();
+    await cluster.kill(victim);
+    const replace = await seconds(() => cluster.replace(victim));
     return { deploy, etcd: restart, supervisor: restart, agent: replace };
   } finally {
-    await hand.close();
+    await cluster.close();
   }
 }
 
@@ -102,7 +100,7 @@ async function byScheduler(): Promise<Record<Part, number>> {
       const etcd = identify(status.etcd?.pid ?? 0);
       process.kill(supervisorPid(mesos, member), 'SIGKILL');
       return async () => {
-        // Its etcd ends shortly after it. Until then, the old etcd could be mistaken for the new one.
+        // etcd briefly outlives its supervisor. Wait for the old etcd to exit, or it would pass the health check.
         await until(async () => etcd === null || !isAlive(etcd));
         await untilHealthy(clientUrl(member));
       };
@@ -132,10 +130,7 @@ async function byScheduler(): Promise<Record<Part, number>> {
   }
 }
 
-/**
- * Causes a failure of a follower. Measures the time from the failure until the function returned by `fail`
- * resolves.
- */
+/** Injects a failure into a follower, then times the recovery function that `fail` returns. */
 async function repair(
   api: string,
   fail: (member: PublishedMember, status: MemberStatus) => Promise<() => Promise<void>>,

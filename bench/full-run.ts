@@ -5,13 +5,11 @@ import { createSystemClock } from '../src/runtime/machine/clock.ts';
 import { type ArchivePlace, openPlace } from './archive-place.ts';
 
 /*
- * node full-run.ts URL PLACE: takes a full backup of the member to a new archive, and prints the
- * measurements. PLACE is an ArchivePlace as JSON. It is a separate process, so that its memory is only that
- * of the backup.
+ * `node full-run.ts URL PLACE` takes a full backup of the member into a new archive and prints the measurements. PLACE
+ * is an ArchivePlace as JSON. The backup runs in its own process so that its memory can be measured in isolation.
  */
 export interface FullRun {
   readonly seconds: number;
-  /** Processor time of this process. */
   readonly cpuSeconds: number;
   readonly peakMb: number;
   readonly sizeBytes: number;

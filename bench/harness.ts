@@ -1,17 +1,17 @@
 /**
- * Each benchmark measures etcd-mesos and a baseline alternately in the same run, several times, and compares
- * the medians. On a busy machine, their ratio is more reliable than absolute times.
+ * Each benchmark alternates between etcd-mesos and a baseline several times, and compares the medians. On a busy
+ * machine, the ratio of the medians is more reliable than absolute times.
  */
 export interface Comparison {
   readonly name: string;
   readonly unit: 's' | 'MB' | 'CPU s' | 'offers';
-  /** Lower is better. */
+  /** The highest acceptable result. */
   readonly aim: number;
-  /** What the aim applies to: the ratio to the baseline (default), or the value alone. */
+  /** Whether `aim` limits the ratio to the baseline (default) or the absolute value. */
   readonly judged?: 'ratio' | 'value';
 }
 
-/** One line of `--json`. */
+/** One entry in the `--json` output. */
 export interface BenchResult extends Comparison {
   readonly value: number;
   readonly floor: number;
@@ -27,7 +27,7 @@ export interface BenchResult extends Comparison {
 /** Minimum number of repeats for a median. */
 export const REPEATS_MIN = 7;
 
-/** Reports its progress to `note`; `repeats` is at least {@link REPEATS_MIN}. */
+/** A benchmark reports its progress through `note`. `repeats` is at least {@link REPEATS_MIN}. */
 export type Benchmark = (repeats: number, note: (line: string) => void) => Promise<readonly BenchResult[]>;
 
 export function summarise(

@@ -9,7 +9,7 @@ import { type ArchivePlace, openPlace } from './archive-place.ts';
  */
 export interface LagTarget {
   readonly place: ArchivePlace;
-  /** Duration of a log segment; 0: each revision is written immediately. */
+  /** The time span of a log segment, or 0 to write each revision immediately. */
   readonly segmentMs: number;
 }
 
@@ -30,7 +30,7 @@ const archiver = archiveEtcd(
 let reported = 0n;
 const timer = setInterval(() => {
   const { archivedRevision, lastFull } = archiver.status();
-  // Ignore the first full backup: it contains the data of earlier measurements.
+  // Report nothing until the first full backup, which copies the data of earlier runs, has finished.
   if (archivedRevision === reported || lastFull === null) return;
   reported = archivedRevision;
   process.stdout.write(`${reported} ${performance.timeOrigin + performance.now()}\n`);

@@ -1,8 +1,8 @@
 import { createBytesSink, createRecordDecoder } from '../src/mesos/record-io.ts';
 
 /**
- * The baseline for a scheduler: reads the stream, parses each event, accepts the first offer with room for a
- * member, and declines the others. The first argument is the URL of the master.
+ * A minimal scheduler that serves as the baseline. It parses each event, accepts the first offer that fits a member,
+ * and declines the other offers. The first argument is the master's URL.
  */
 const [, , master = ''] = process.argv;
 

@@ -3,17 +3,14 @@ import type { AddressInfo } from 'node:net';
 import type { Offer, Resource } from '../src/mesos/wire.ts';
 
 /**
- * A simulated master with many agents, which supports only the first minute of one scheduler: it accepts the
- * subscription, sends all offers in one event on request, and records when they are answered.
+ * A fake Mesos master with many agents that supports only the startup of one scheduler. It accepts the subscription,
+ * sends all offers in a single event, and records when they are accepted or declined.
  */
 export interface OffersMaster {
   readonly url: string;
   /** Resolves when a scheduler has subscribed. */
   readonly subscribed: Promise<void>;
-  /**
-   * Sends the offers. Resolves with the milliseconds from the first byte to the ACCEPT call, and to the
-   * answer for the last offer.
-   */
+  /** Sends the offers. Returns the time until the first ACCEPT call and the time until no offer is outstanding. */
   offer(): Promise<{ readonly acceptMs: number; readonly answeredMs: number }>;
   close(): Promise<void>;
 }
@@ -101,8 +98,8 @@ function writeRecord(response: ServerResponse, bytes: Buffer): void {
 }
 
 /**
- * The scheduler accepts this as its first start if the master lists its framework after the subscription, and
- * no tasks or reservations.
+ * Serves the operator API. The responses list the subscribed framework but no tasks or reservations, so the scheduler
+ * concludes that no cluster exists yet.
  */
 async function operatorCall(
   request: IncomingMessage,
@@ -127,10 +124,7 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
   return JSON.parse(Buffer.concat(chunks).toString());
 }
 
-/**
- * An offer of about 2.5 KB, as from an agent of a busy cluster, with reservations for other roles, attributes
- * and a domain.
- */
+/** Builds a realistic offer of about 2.5 KB, with a reservation, attributes and a fault domain. */
 function offerOf(at: number, fits: boolean): Offer {
   const room = fits ? ROOM : NO_ROOM;
   const ip = `10.${(at >> 16) & 255}.${(at >> 8) & 255}.${at & 255}`;

@@ -10,8 +10,8 @@ import { OFFERS, startOffersMaster } from './offers-master.ts';
 import { startScheduler, stop } from './scheduler-process.ts';
 
 /**
- * The cost of offers from 10,000 agents for a scheduler that launches one member, and the number of offers
- * that it receives when its cluster is complete.
+ * Measures the cost of processing offers from 10,000 agents to launch one member. Also counts the offers that the
+ * scheduler still receives once the cluster is fully deployed.
  */
 const COMPARISONS = {
   accept: { name: `${OFFERS} offers to the accepted one`, unit: 's', aim: 1, judged: 'value' },
@@ -28,27 +28,27 @@ const IDLE = {
 } as const satisfies Comparison;
 
 const BASELINE = join(import.meta.dirname, 'offers-baseline.ts');
-/** The start of a process is finished after this time without activity. */
+/** A process is considered fully started once it has been idle for this long. */
 const IDLE_MS = 1_500;
 const WAIT_MS = 60_000;
-const TICKS_A_SECOND = 100;
+const TICKS_PER_SECOND = 100;
 
 export const offers: Benchmark = async (repeats, note) => {
   const ours: Record<Part, number[]> = { accept: [], cpu: [], memory: [] };
   const baselines: Record<Part, number[]> = { accept: [], cpu: [], memory: [] };
   for (let repeat = 1; repeat <= repeats; repeat += 1) {
     note(`repeat ${repeat} of ${repeats}`);
-    // Move the fitting offer in each repeat, but never to the end, the worst position for a scan.
+    // Vary the position of the matching offer in each run. It is never last, which is the worst case for a scan.
     const fitting = Math.floor((OFFERS * repeat) / (repeats + 1));
     append(baselines, await measure(fitting, (master) => spawn(process.execPath, [BASELINE, master], QUIET)));
     append(ours, await measure(fitting, startForOneMember));
   }
-  const rest = await offersWhenComplete();
+  const idleOffers = await offersWhenComplete();
   return [
     ...(Object.keys(COMPARISONS) as Part[]).map(
       (part): BenchResult => summarise(COMPARISONS[part], ours[part], baselines[part]),
     ),
-    summarise(IDLE, [rest], [0]),
+    summarise(IDLE, [idleOffers], [0]),
   ];
 };
 
@@ -72,7 +72,7 @@ async function measure(
     const before = await usageOf(child.pid ?? 0);
     // Reset the kernel's record of peak memory.
     await writeFile(`/proc/${child.pid}/clear_refs`, '5');
-    const { acceptMs } = await withTimeout('the answers to all offers', master.offer());
+    const { acceptMs } = await withTimeout('responses to all offers', master.offer());
     const after = await usageOf(child.pid ?? 0);
     return {
       accept: acceptMs / 1000,
@@ -89,11 +89,10 @@ async function measure(
 const startForOneMember = (master: string, directory: string, port: number): ChildProcess =>
   startScheduler(master, directory, port, ['--cluster-size=1', '--log-level=error']);
 
-/** Fails after a time limit, so that a benchmark cannot wait forever. */
 async function withTimeout<T>(what: string, result: Promise<T>): Promise<T> {
   const { promise, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(
-    () => reject(new Error(`${what} not reached within ${WAIT_MS / 1000} s`)),
+    () => reject(new Error(`timed out after ${WAIT_MS / 1000} s waiting for ${what}`)),
     WAIT_MS,
   );
   try {
@@ -103,7 +102,7 @@ async function withTimeout<T>(what: string, result: Promise<T>): Promise<T> {
   }
 }
 
-/** Whether the process has used almost no processor time for a while. */
+/** Whether the process uses almost no CPU time during {@link IDLE_MS}. */
 async function isIdle(pid: number): Promise<boolean> {
   const before = await usageOf(pid);
   await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
@@ -123,15 +122,13 @@ async function usageOf(pid: number): Promise<Usage> {
   const megabytes = (name: string): number =>
     Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(status)?.[1]) / 1024;
   return {
-    cpuSeconds: (Number(fields[11]) + Number(fields[12])) / TICKS_A_SECOND,
+    cpuSeconds: (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND,
     residentMb: megabytes('VmRSS'),
     peakMb: megabytes('VmHWM'),
   };
 }
 
-/**
- * The number of offers that a scheduler receives in ten minutes of virtual time when its cluster is complete.
- */
+/** Counts the offers that the scheduler of a fully deployed cluster receives in ten simulated minutes. */
 async function offersWhenComplete(): Promise<number> {
   const world = createWorld({ seed: 1, size: 3, hosts: 5, latencyMs: 1, debug: false });
   try {

@@ -23,7 +23,7 @@ export function startScheduler(
   return spawn(process.execPath, [PROGRAM, ...args], { stdio: 'ignore' });
 }
 
-/** Stops the process with SIGTERM if it still runs, and waits until it has ended. */
+/** Sends SIGTERM if the process is still running, and waits for it to exit. */
 export async function stop(child: ChildProcess | null): Promise<void> {
   if (child === null || child.exitCode !== null || child.signalCode !== null) return;
   const exit = once(child, 'exit');

@@ -5,9 +5,8 @@ import { createLocalFile, openLocalFile } from '../src/runtime/machine/local-fil
 import { batchesAfter } from './backend-data.ts';
 
 /*
- * node splice-run.ts FULL TARGET EVENTS: checks the full backup, splices this many events into it, syncs the
- * result, and prints the measurements. It is a separate process, so that its memory is only that of the
- * splice.
+ * `node splice-run.ts FULL TARGET EVENTS` verifies the full backup, splices EVENTS events into it, syncs the result and
+ * prints the measurements. The splice runs in its own process so that its memory can be measured in isolation.
  */
 export interface SpliceRun {
   readonly seconds: number;

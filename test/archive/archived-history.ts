@@ -28,8 +28,8 @@ export interface ArchivedHistory {
   /** All revisions, as reported by an independent watch. */
   readonly watched: readonly RevisionEvents[];
   readonly workload: WorkloadResult;
-  /** Data of archived revisions that etcd still had after the workload. */
-  readonly looks: readonly Observation[];
+  /** The keys at randomly chosen revisions, read from etcd after the workload. */
+  readonly samples: readonly Observation[];
   readonly proofs: readonly LiveProof[];
 }
 
@@ -41,18 +41,18 @@ export interface HistoryOptions {
   readonly steps: number;
   readonly compacts: boolean;
   /**
-   * Whether each revision is written immediately, to a directory. Otherwise, complete segments are written to
-   * a store that cannot append.
+   * If true, each revision is appended to a directory archive immediately. If false, complete segments are written to a
+   * store that does not support appends.
    */
   readonly isContinuous: boolean;
 }
 
 /** Number of revisions that are read from etcd after the workload. */
-const LOOKS = 6;
+const SAMPLES = 6;
 
 /**
- * Runs a random workload while the real archiver follows etcd and takes a full backup at some time. The
- * archive has all revisions.
+ * Runs a random workload while the real archiver follows etcd and takes a full backup at a random point. The returned
+ * archive contains every revision.
  */
 export async function recordArchivedHistory(options: HistoryOptions): Promise<ArchivedHistory> {
   return await runWithoutLoss(options.binary, async (attempt) => {
@@ -79,7 +79,7 @@ async function recordOnce(options: HistoryOptions): Promise<ArchivedHistory & Ru
     const archiver = archiveEtcd(
       target,
       etcd.url,
-      { generation: 1, limits: limitsBy(random, isContinuous) },
+      { generation: 1, limits: randomLimits(random, isContinuous) },
       stop.signal,
     );
     await until('the first full backup', 30_000, () => archiver.status().lastFull);
@@ -94,11 +94,11 @@ async function recordOnce(options: HistoryOptions): Promise<ArchivedHistory & Ru
       30_000,
       () => BigInt(archiver.status().lastProof?.revision ?? 0) >= last,
     );
-    const [looks, proofs]: [Observation[], LiveProof[]] = [[], []];
-    for (let look = 0; look < LOOKS; look += 1) {
+    const [samples, proofs]: [Observation[], LiveProof[]] = [[], []];
+    for (let index = 0; index < SAMPLES; index += 1) {
       const revision = BigInt(random.integer(2, Number(archived)));
       const [seen, proof] = [await observeAt(etcd.etcd3, revision), await proofAt(etcd.client, revision)];
-      if (seen !== null) looks.push(seen);
+      if (seen !== null) samples.push(seen);
       if (proof !== null) proofs.push(proof);
     }
     stop.abort();
@@ -109,7 +109,7 @@ async function recordOnce(options: HistoryOptions): Promise<ArchivedHistory & Ru
       target: { archive: { ...target.archive, store: copy }, epoch: target.epoch },
       watched: watch.revisions(),
       workload,
-      looks,
+      samples,
       proofs,
       loss,
     };
@@ -120,7 +120,7 @@ async function recordOnce(options: HistoryOptions): Promise<ArchivedHistory & Ru
   }
 }
 
-function limitsBy(random: RandomStream, isContinuous: boolean): Partial<ArchiverLimits> {
+function randomLimits(random: RandomStream, isContinuous: boolean): Partial<ArchiverLimits> {
   return {
     segmentMs: isContinuous ? 0 : 30,
     segmentBytesMax: random.pick([10_000, 100_000, 1e9]),
@@ -129,7 +129,7 @@ function limitsBy(random: RandomStream, isContinuous: boolean): Partial<Archiver
   };
 }
 
-/** Copies the archive to memory, so that a test can truncate it without affecting others. */
+/** Copies the archive to memory, so that a test can truncate it without affecting other tests. */
 async function copyOf(store: ArchiveStore, grows: boolean): Promise<MemoryArchiveStore> {
   const copy = createMemoryArchiveStore({ grows });
   for await (const { key } of store.list('', { signal: never })) {

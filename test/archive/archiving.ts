@@ -12,7 +12,7 @@ export interface ArchiveTarget {
   readonly epoch: Epoch;
 }
 
-/** Starts an archiver that only follows etcd, unless `options` add more. */
+/** Starts an archiver. Spooling, scheduled backups, pruning and verification are disabled by default. */
 export function archiveEtcd(
   target: ArchiveTarget,
   url: string,

@@ -19,12 +19,11 @@ import { clock } from '../wait.ts';
 import { type LoneEtcd, restoreSnapshot, startLoneEtcd } from './lone-etcd.ts';
 import { type Observation, observe } from './workload.ts';
 
-/** The etcd programs with a program that restores snapshots in the same folder. Logs the omitted ones. */
+/** Returns the etcd binaries that come with a snapshot restore tool. Skipped binaries are logged. */
 export function restorableBinaries(): readonly EtcdBinary[] {
   return etcdBinaries().filter((binary) => {
     const restores = restoreProgram(binary) !== null;
-    if (!restores)
-      console.log(`omitted: etcd ${binary.version.text}, without a program that restores snapshots`);
+    if (!restores) console.log(`skipping etcd ${binary.version.text}: no snapshot restore tool found`);
     return restores;
   });
 }
@@ -45,7 +44,7 @@ export async function withRestored(
   }
 }
 
-/** Acknowledged writes that an etcd with this data directory does not have. */
+/** Starts etcd on the data directory and returns the acknowledged writes that are missing. */
 export async function missingFromData(
   binary: EtcdBinary,
   dataDirectory: string,
@@ -63,7 +62,7 @@ export async function missingFromData(
 
 /**
  * Restores an archive like `etcd-mesos restore`.
- * @param revision `null`: the latest.
+ * @param revision the revision to restore, or `null` for the latest revision.
  */
 export async function restoreTo(
   archive: Archive,
@@ -77,7 +76,7 @@ export async function restoreTo(
   return { report, snapshot: file, backend: await openBackend(await checkedDatabase(file)) };
 }
 
-/** Compares every field of every key, and the values of some keys. */
+/** Compares the metadata of every key, and the value of every twentieth key. */
 export async function expectSame(backend: EtcdBackend, seen: Observation): Promise<void> {
   const listed = await listKeys(backend, seen.revision);
   expect(
@@ -104,7 +103,7 @@ export const plain = ({ revision, keys }: Observation) => ({
   })),
 });
 
-/** The granted TTL and the keys of leases, by ID. */
+/** The granted TTL and the attached keys of each lease, by lease ID. */
 export type Leases = Readonly<Record<string, { readonly ttl: string; readonly keys: readonly string[] }>>;
 
 export function expectedLeases(seen: Observation, granted: ReadonlyMap<bigint, bigint>): Leases {

@@ -10,14 +10,11 @@ import { scaled } from './scale.ts';
 import { recordWatch } from './watch-recorder.ts';
 
 const SEED = Number(process.env['SEED'] ?? 1);
-/** Number of cuts of a large stream, chosen from all positions around the ends of its frames. */
+/** How many times the large stream is cut. The positions are chosen at random near frame boundaries. */
 const EDGES = scaled(120);
-/** Distance in bytes between the cuts of a small stream; 1 with the latest version. */
+/** Bytes between the cuts in the small stream. The newest etcd version is tested at every byte instead. */
 const SMALL_STEP = 29;
-/**
- * Positions relative to the end of a frame: at the end, next to it, and within and after the header of the
- * next frame.
- */
+/** Cut positions relative to the end of a frame. They cover both edges of the next frame's 9-byte header. */
 const OFFSETS = [-1, 0, 1, 8, 9, 10];
 const SMALL_BYTES = 8 * 1024;
 
@@ -53,14 +50,14 @@ describe.for(binaries.map((binary) => ({ binary, name: binary.version.text })))(
     const watchRevisions = async (first: bigint, last: bigint): Promise<readonly RevisionEvents[]> => {
       const watch = recordWatch(url, first);
       await until('the watch has reported all revisions', 30_000, () => watch.lastRevision >= last);
-      // Some events of the last revision may not have arrived yet: wait for another revision.
+      // The last revision may still be incomplete, so write another revision and wait for it.
       const next = await put('end', 1);
       await until('the watch has reported all revisions', 30_000, () => watch.lastRevision >= next);
       const revisions = watch.revisions().filter(({ revision }) => revision <= last);
       watch.close();
       return revisions;
     };
-    test('at any of 8 KiB still reports each revision complete and once', async () => {
+    test('anywhere in an 8 KiB stream delivers each revision intact and exactly once', async () => {
       const first = (await put('small', 1)) + 1n;
       let last = first;
       for (let at = 0; at < 48; at += 1) last = await put(`cut/${at % 9}`, (at * 7) % 330);
@@ -77,9 +74,9 @@ describe.for(binaries.map((binary) => ({ binary, name: binary.version.text })))(
       });
     }, 900_000);
 
-    test(`at the ends of frames still reports each revision complete and once, also those in fragments`, async () => {
+    test(`at frame boundaries delivers each revision intact and exactly once, even if fragmented`, async () => {
       const first = (await put('large', 1)) + 1n;
-      // Delete a thousand long keys in one revision: etcd sends it in fragments.
+      // Delete a thousand long keys in one revision, so that etcd fragments the watch response.
       const long = (at: number) => Buffer.from(`long/${String(at).padStart(4, '0')}/${'k'.repeat(2_500)}`);
       for (let at = 0; at < 1_000; at += 100) {
         const success = Array.from({ length: 100 }, (_, index) => ({
@@ -102,7 +99,7 @@ describe.for(binaries.map((binary) => ({ binary, name: binary.version.text })))(
       const frames = proxy.frameEnds.length;
       expect(frames).toBeGreaterThan(200);
       console.log(
-        `${proxy.passedBytes} bytes in ${frames} frames; to repeat it: SEED=${SEED} npx vitest run --project archive cuts`,
+        `${proxy.passedBytes} bytes in ${frames} frames; to reproduce: SEED=${SEED} npx vitest run --project archive cuts`,
       );
       const allEdges = Array.from({ length: frames }, (_, frame) =>
         OFFSETS.map((offset) => ({ frame, offset })),

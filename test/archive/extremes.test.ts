@@ -12,13 +12,13 @@ import { restorableBinaries, restoreTo, withRestored } from './checks.ts';
 import { type LoneEtcd, startLoneEtcd } from './lone-etcd.ts';
 import { type LiveProof, proofAt } from './workload.ts';
 
-/** More changes in a revision than etcd's default limits allow, and than one watch response can contain. */
+/** The number of changes in one revision. This exceeds etcd's default limits and the size of a watch response. */
 const MANY = 12_000;
 const MANY_FROM = Buffer.from('many/');
 const MANY_TO = Buffer.from('many0');
-/** Size of a value: eight times etcd's default limit. */
+/** Eight times etcd's default request size limit. */
 const LARGE_BYTES = 12 * 1024 * 1024;
-/** Leases with extreme IDs. Only the full backup contains the last one, which was granted before it. */
+/** TTLs of leases with extreme IDs. Lease -5 is granted before the full backup and must be restored from it. */
 const LEASES = { '9223372036854775807': 7200, '1': 5400, '-5': 3600 } as const;
 const EARLY = '-5';
 
@@ -68,7 +68,7 @@ describe.for(restorableBinaries())(
       const act = async (work: (etcd: LoneEtcd) => Promise<unknown>): Promise<bigint> => {
         await work(etcd);
         const { revision } = await etcd.client.status(AbortSignal.timeout(10_000));
-        proofs.push((await proofAt(etcd.client, BigInt(revision))) ?? expect.fail('nothing was compacted'));
+        proofs.push((await proofAt(etcd.client, BigInt(revision))) ?? expect.fail('unexpected compaction'));
         return BigInt(revision);
       };
       try {
@@ -107,7 +107,7 @@ describe.for(restorableBinaries())(
       expect(keys).toHaveLength(MANY + 3 + Object.keys(LEASES).length);
       expect(keys).toEqual(expect.arrayContaining(['00', 'ff', keyText(Buffer.alloc(40_000, 0xff))]));
       await snapshot.close();
-      const proof = proofs.at(-1) ?? expect.fail('there is one');
+      const proof = proofs.at(-1) ?? expect.fail('no hash was recorded');
       await withRestored(binary, snapshot.path, join(directory, 'restored'), async ({ client, etcd3 }) => {
         expect(await proofAt(client, proof.revision)).toEqual(proof);
         for (const [ID, ttl] of Object.entries(LEASES)) {
@@ -122,7 +122,7 @@ describe.for(restorableBinaries())(
           count_only: true,
         });
         expect(Number(count)).toBe(MANY + 3);
-        // The users are restored as well: with authentication enabled, etcd checks their passwords.
+        // Check that users were restored too, by enabling authentication and logging in.
         await etcd3.auth.authEnable();
         await expect(etcd3.auth.authenticate({ name: 'root', password: 'wrong' })).rejects.toThrow(
           'password',

@@ -35,12 +35,12 @@ import { scaled } from './scale.ts';
 import { observe, proofAt } from './workload.ts';
 
 const SEED = Number(process.env['SEED'] ?? 1);
-/** Number of histories for each version and kind. */
+/** The number of random histories for each etcd version and configuration. */
 const ROUNDS = Number(process.env['ROUNDS'] ?? scaled(1));
 const STEPS = 60;
 /** Number of ways in which each archive is truncated. */
 const CUTS = 12;
-/** Number of random revisions that are restored from each archive, in addition to the observed ones. */
+/** How many random revisions are restored from each archive, in addition to those that the workload read. */
 const REVISIONS = 4;
 
 const binaries = restorableBinaries();
@@ -66,7 +66,7 @@ describe.for(cases)('an archived history: $name', ({ binary, isContinuous, compa
   let random: RandomStream;
 
   beforeAll(async () => {
-    console.log(`seed ${seed}; to repeat it: SEED=${seed} ROUNDS=1 npx vitest run --project archive history`);
+    console.log(`seed ${seed}; to reproduce: SEED=${seed} ROUNDS=1 npx vitest run --project archive history`);
     random = createChance(seed).stream(`history ${isContinuous} ${compacts}`);
     directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
     history = await recordArchivedHistory({
@@ -83,7 +83,7 @@ describe.for(cases)('an archived history: $name', ({ binary, isContinuous, compa
   const restore = async ({ archive }: ArchiveTarget, revision: bigint | null) =>
     await restoreTo(archive, revision, directory);
 
-  /** The first revision that can be restored: that of the first full backup. */
+  /** Returns the revision of the first full backup, which is the oldest restorable revision. */
   const firstRestorable = async ({ archive, epoch }: ArchiveTarget): Promise<bigint> => {
     const fulls = await listFulls(archive, epoch, never);
     return revisionOf(fulls[0] ?? expect.fail('there is no full backup'));
@@ -106,7 +106,7 @@ describe.for(cases)('an archived history: $name', ({ binary, isContinuous, compa
   test('a restore to any archived revision has the same fields and hashes as etcd had', async () => {
     const first = await firstRestorable(history.target);
     const { observations, proofs, granted } = history.workload;
-    const seen = [...observations, ...history.looks].filter(({ revision }) => revision >= first);
+    const seen = [...observations, ...history.samples].filter(({ revision }) => revision >= first);
     expect(seen.length).toBeGreaterThan(2);
     const head = observations.at(-1)?.revision ?? 0n;
     const others = Array.from({ length: REVISIONS }, () =>
@@ -135,7 +135,7 @@ describe.for(cases)('an archived history: $name', ({ binary, isContinuous, compa
     expect(compared).toBeGreaterThan(5);
   });
 
-  test('a truncated archive can be restored exactly as far as it goes', async () => {
+  test('a truncated archive is restored up to its last remaining revision', async () => {
     const complete = await contentOf(history.target);
     for (let cut = 0; cut < CUTS; cut += 1) {
       const { target, what } = await truncateAnywhere(history.target, random);
@@ -146,7 +146,7 @@ describe.for(cases)('an archived history: $name', ({ binary, isContinuous, compa
         const { backend, report, snapshot } = await restore(target, null);
         await expectSame(backend, modelAt(history.watched, BigInt(report.revision)));
         expect(report.proofs.disagreeing, what).toEqual([]);
-        // The latest possible revision is restored: the log continues from every full backup that it reaches.
+        // Expect the newest full backup or the end of the log, whichever is later. The log needs an earlier backup.
         const last = revisions.at(-1)?.revision ?? 0n;
         const reachable = fulls.some((revision) => revision <= last) ? last : 0n;
         const latest = fulls.reduce((one, other) => (one > other ? one : other), reachable);
@@ -202,9 +202,8 @@ describe.for(cases)('an archived history: $name', ({ binary, isContinuous, compa
 });
 
 /**
- * Simulates a crash, or a store that lost its latest objects: the log ends within a segment (only if the
- * store can append) or after one, and some of the latest full backups, or only their descriptions, are
- * missing.
+ * Simulates a crash, or a store that lost its newest objects. The log is cut after a segment, or mid-segment if the
+ * store supports appends. Some of the newest full backups are deleted, or lose just their metadata.
  */
 async function truncateAnywhere(
   { archive, epoch }: ArchivedHistory['target'],
@@ -224,6 +223,6 @@ async function truncateAnywhere(
     store.objects.delete(fullKey(epoch.document.epoch, name));
     if (random.chance(0.5)) store.objects.delete(fullDataKey(epoch.document.epoch, name));
   }
-  const what = `cut after ${left} of ${bytes.byteLength} bytes of ${key}, ${kept} of ${fulls.length} fulls`;
+  const what = `cut after ${left} of ${bytes.byteLength} bytes of ${key}, ${kept} of ${fulls.length} backups kept`;
   return { target: { archive: { ...archive, store }, epoch }, what };
 }

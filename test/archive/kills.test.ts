@@ -21,7 +21,7 @@ import { recordWatch } from './watch-recorder.ts';
 import { runWorkload } from './workload.ts';
 
 const SEED = Number(process.env['SEED'] ?? 1);
-/** Number of archivers that are killed or replaced during one history. */
+/** The number of archivers that are killed or replaced in one test. */
 const KILLS = scaled(20);
 const AFTER_START_MS_MAX = 700;
 
@@ -33,10 +33,10 @@ const cases = restorableBinaries().flatMap((binary) =>
   })),
 );
 
-describe.for(cases)('archivers that are killed again and again: $name', ({ binary, compacts }) => {
+describe.for(cases)('archivers that are killed repeatedly: $name', ({ binary, compacts }) => {
   let directory: string;
   beforeAll(async () => {
-    console.log(`seed ${SEED}; to repeat it: SEED=${SEED} npx vitest run --project archive kills`);
+    console.log(`seed ${SEED}; to reproduce: SEED=${SEED} npx vitest run --project archive kills`);
     directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
   });
   afterAll(async () => await rm(directory, { recursive: true, force: true }));
@@ -52,7 +52,7 @@ describe.for(cases)('archivers that are killed again and again: $name', ({ binar
       const last = revisions.at(-1)?.revision ?? 0n;
       expect(last).toBeGreaterThanOrEqual(durable);
       if (!compacts) expect(gaps.map(({ reason }) => reason)).toEqual(['begin']);
-      // Every revision outside of the gaps is archived as an uninterrupted watch reported it.
+      // Apart from the gaps, the archive must match an uninterrupted watch.
       const isMissing = (revision: bigint): boolean =>
         gaps.some(({ from, to }) => revision >= BigInt(from) && revision <= BigInt(to));
       const isArchived = ({ revision }: RevisionEvents): boolean => revision <= last && !isMissing(revision);
@@ -83,8 +83,8 @@ describe.for(cases)('archivers that are killed again and again: $name', ({ binar
     readonly durable: bigint;
   }
 
-  async function runAndKillArchivers(random: RandomStream, within: string): Promise<KillsResult> {
-    const [data, archived] = [join(within, 'data'), join(within, 'archive')];
+  async function runAndKillArchivers(random: RandomStream, root: string): Promise<KillsResult> {
+    const [data, archived] = [join(root, 'data'), join(root, 'archive')];
     await mkdir(data, { recursive: true });
     const etcd = await startLoneEtcd(binary, data);
     const watch = recordWatch(etcd.url, 2n);
@@ -111,7 +111,7 @@ describe.for(cases)('archivers that are killed again and again: $name', ({ binar
           await until(`generation ${generation} archives`, 60_000, () => archiver.archivedRevision() > 0n);
         }
         await clock.sleep(random.integer(0, AFTER_START_MS_MAX));
-        // Some archivers keep running: the next one fences them.
+        // Leave some archivers running, so that the next archiver has to fence them.
         if (random.chance(0.8)) archiver.child.kill('SIGKILL');
       }
       writers.isOver = true;
@@ -129,7 +129,7 @@ describe.for(cases)('archivers that are killed again and again: $name', ({ binar
       const durable = archivers.map((archiver) => archiver.archivedRevision());
       return {
         target,
-        loss: await findLoss(target, { etcd, generation: KILLS + 2, directory: within }),
+        loss: await findLoss(target, { etcd, generation: KILLS + 2, directory: root }),
         watched: watch.revisions(),
         durable: durable.reduce((one, other) => (one > other ? one : other)),
       };

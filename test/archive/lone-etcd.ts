@@ -10,7 +10,7 @@ import { createProcesses } from '../../src/runtime/machine/processes.ts';
 import { type EtcdBinary, restoreProgram } from '../real-etcd/binaries.ts';
 import { freePorts, until } from '../wait.ts';
 
-/** An etcd with one member, with our client and an independent one, `etcd3`. */
+/** A single-member etcd cluster, with both our own client and the independent `etcd3` client. */
 export interface LoneEtcd {
   readonly url: string;
   readonly etcd3: Etcd3;
@@ -22,8 +22,8 @@ export interface LoneEtcd {
 }
 
 const CALL_MS = 10_000;
-/** An etcd with much initial data starts slowly. */
-const SERVES_MS_MAX = 60_000;
+/** The timeout is long because etcd starts slowly with a large database. */
+const START_MS_MAX = 60_000;
 /** Fast elections and a small quota, enough for a test's data. */
 const TUNING: EtcdTuning = {
   heartbeatIntervalMs: 50,
@@ -81,7 +81,7 @@ export async function startLoneEtcd(
   try {
     await until(
       'etcd is healthy',
-      SERVES_MS_MAX,
+      START_MS_MAX,
       async () => (await client.status(AbortSignal.timeout(1000))).leaderId,
     );
   } catch (error) {
@@ -106,15 +106,14 @@ export async function startLoneEtcd(
   };
 }
 
-/** Runs `snapshot restore`, which checks the hash, for a member that {@link startLoneEtcd} starts. */
+/** Creates a data directory for {@link startLoneEtcd} with `snapshot restore`, which verifies the hash. */
 export async function restoreSnapshot(
   binary: EtcdBinary,
   file: string,
   dataDirectory: string,
 ): Promise<void> {
   const program = restoreProgram(binary);
-  if (program === null)
-    throw new Error(`there is no program that restores snapshots in the folder of ${binary.path}`);
+  if (program === null) throw new Error(`no snapshot restore tool found next to ${binary.path}`);
   const peerUrl = 'http://127.0.0.1:2380';
   const memberArgs = [
     '--name=m0',

@@ -17,8 +17,8 @@ import { findLoss } from './losses.ts';
 import { observe } from './workload.ts';
 
 /*
- * Simulates the events that watches of old etcd versions may lose. With every version, the loss must be
- * found, recorded as a gap, and filled by a full backup.
+ * Simulates a watch that drops events, as old etcd versions can. The archiver must detect the loss, record a gap and
+ * take a new full backup.
  */
 
 const VICTIM = Buffer.from('victim');
@@ -29,26 +29,26 @@ const deletion: IRequestOp = { request_delete_range: { key: VICTIM } };
 
 interface Loss {
   readonly what: string;
-  /** One transaction. The watch omits its effect on the victim key. */
+  /** The operations of one transaction. The watch drops the event for the victim key. */
   readonly operations: readonly IRequestOp[];
   readonly type: EtcdEvent['type'];
-  /** Whether the next revision reveals the loss. Otherwise, only a hash does. */
+  /** True if the next revision reveals the loss, false if only a hash comparison does. */
   readonly isFoundAtOnce: boolean;
   readonly compacts: boolean;
 }
 const LOSSES: readonly Loss[] = [false, true].flatMap((compacts) => {
-  const after = compacts ? ', and a compaction' : '';
+  const after = compacts ? ', followed by a compaction' : '';
   return [
     { what: `a revision${after}`, operations: [put('victim')], type: 'put', isFoundAtOnce: true, compacts },
     {
-      what: `a change of a revision${after}`,
+      what: `one put within a revision${after}`,
       operations: [put('a'), put('victim')],
       type: 'put',
       isFoundAtOnce: false,
       compacts,
     },
     {
-      what: `a deletion of a revision${after}`,
+      what: `one deletion within a revision${after}`,
       operations: [put('a'), deletion],
       type: 'delete',
       isFoundAtOnce: false,
@@ -87,7 +87,7 @@ describe.for(restorableBinaries().map((binary) => ({ binary, name: binary.versio
     };
 
     test.for(LOSSES)(
-      '$what: the loss is found, recorded as a gap, and filled by a full backup',
+      '$what: the loss is detected, recorded as a gap, and filled by a full backup',
       async (loss) => {
         const stop = new AbortController();
         const archiver = archiveEtcd(
@@ -136,7 +136,7 @@ describe.for(restorableBinaries().map((binary) => ({ binary, name: binary.versio
   },
 );
 
-/** A client whose watch omits what happens to the victim key. */
+/** Wraps a client so that its watch drops the victim key's events of the given type. */
 function omitVictim(client: StreamClient, type: EtcdEvent['type']): StreamClient {
   const isLost = (bytes: Uint8Array): boolean => {
     const event = readEvent(bytes);
@@ -145,10 +145,10 @@ function omitVictim(client: StreamClient, type: EtcdEvent['type']): StreamClient
   return {
     ...client,
     watchAll: async function* (startRevision, signal) {
-      for await (const answer of client.watchAll(startRevision, signal)) {
-        const events = answer.events.filter((event) => !isLost(event));
-        // A response without events would mean that the watch has reached this revision.
-        if (events.length > 0 || answer.events.length === 0) yield { ...answer, events };
+      for await (const response of client.watchAll(startRevision, signal)) {
+        const events = response.events.filter((event) => !isLost(event));
+        // Skip a response that lost all its events, because it would look like a progress notification.
+        if (events.length > 0 || response.events.length === 0) yield { ...response, events };
       }
     },
   };

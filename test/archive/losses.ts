@@ -15,36 +15,33 @@ import { observe } from './workload.ts';
 /** Maximum number of attempts with an etcd version whose watch loses events. */
 const ATTEMPTS_MAX = 5;
 
-/**
- * The result of a run. `loss` describes events that the watch omitted and the archive's checks found; `null`
- * if there were none.
- */
+/** The result of a run. `loss` describes the events that the watch dropped, or is `null` if none were dropped. */
 export interface RunResult {
   readonly loss: string | null;
 }
 
 /**
- * Repeats `run` until the watch has reported all events. Only versions with listed watch defects may lose
- * events, and `run` must fail if a loss is not found.
+ * Repeats `run` until an attempt loses no watch events. Only etcd versions with known watch defects may lose events.
+ * `run` must fail if a loss goes undetected.
  */
-export async function runWithoutLoss<Life extends RunResult>(
+export async function runWithoutLoss<Result extends RunResult>(
   { version }: EtcdBinary,
-  run: (attempt: number) => Promise<Life>,
-): Promise<Life> {
+  run: (attempt: number) => Promise<Result>,
+): Promise<Result> {
   const mayLose = watchDefectsOf(version.text).length > 0;
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
     const result = await run(attempt);
     if (result.loss === null) return result;
-    if (!mayLose) expect.fail(`etcd ${version.text}, whose watch has no listed defect, lost: ${result.loss}`);
-    console.log(`etcd ${version.text} lost events on its watch, which were found: ${result.loss}`);
+    if (!mayLose)
+      expect.fail(`etcd ${version.text} has no known watch defect but lost events: ${result.loss}`);
+    console.log(`etcd ${version.text} lost watch events, and the loss was detected: ${result.loss}`);
   }
-  return expect.fail(`etcd ${version.text} lost events on its watch in each of ${ATTEMPTS_MAX} attempts`);
+  return expect.fail(`etcd ${version.text} lost watch events in all ${ATTEMPTS_MAX} attempts`);
 }
 
 /**
- * Verifies the archive of an idle etcd with the next archiver: missing events must become a gap, a full
- * backup must fill the gap, and a restore must equal etcd's data. Returns the lost revisions, or `null` if
- * there are none.
+ * Starts another archiver to verify the archive of an idle etcd. Expects a gap and a new full backup for any missing
+ * events, and expects a restore to match etcd's data. Returns the lost revisions, or `null` if there are none.
  */
 export async function findLoss(
   target: ArchiveTarget,

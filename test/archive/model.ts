@@ -3,8 +3,8 @@ import { type RevisionEvents, readEvent } from '../../src/backup/format/events.t
 import type { Observation } from './workload.ts';
 
 /**
- * Computes the keys of a store at a revision from the events of a watch that began with the first revision.
- * The creation revision and the version of a key are counted here, not taken from the events.
+ * Computes the keys at a revision by applying all watch events since the first revision. Each key's creation revision
+ * and version are computed independently instead of being copied from the events.
  */
 export function modelAt(watched: readonly RevisionEvents[], revision: bigint): Observation {
   const keys = new Map<string, IKeyValue & { count: bigint }>();

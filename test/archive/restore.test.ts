@@ -145,7 +145,7 @@ describe.for(restorableBinaries())('an archive of etcd $version.text', (binary) 
     return { database, backend, hash: await hashKv(backend), leases };
   };
 
-  test('is verified, also by starting an etcd with the restored data', async () => {
+  test('passes verification, including starting etcd on the restored data', async () => {
     const verified = await withWorkDirectory(
       directory,
       async (work) =>
@@ -172,7 +172,7 @@ describe.for(restorableBinaries())('an archive of etcd $version.text', (binary) 
   });
 });
 
-/** Adds a bucket to a snapshot that no current etcd version has. */
+/** Returns a copy of the snapshot with an extra bucket that is unknown to all current etcd versions. */
 async function withUnknownBucket(snapshot: Uint8Array | undefined): Promise<Buffer> {
   const database = await openBolt(await checkedDatabase(createMemoryFile(snapshot)));
   const file = createMemoryFile();

@@ -1,8 +1,4 @@
-/**
- * Multiplies the amount of random work, for example for a nightly run: ARCHIVE_SCALE=20 npm run test:archive
- * does twenty times as much.
- */
+/** Multiplies the number of random test cases, for example `ARCHIVE_SCALE=20 npm run test:archive`. */
 const SCALE = Number(process.env['ARCHIVE_SCALE'] ?? 1);
 
-/** The scaled amount of work. */
 export const scaled = (count: number): number => Math.ceil(count * SCALE);

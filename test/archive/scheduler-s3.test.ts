@@ -76,7 +76,7 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
   };
   /** Acknowledged writes that are missing in an etcd restored from the archive. */
   const missingFromArchive = async (ledger: Ledger): Promise<readonly string[]> => {
-    if (binary === undefined) throw new Error('no etcd with a program that restores snapshots was found');
+    if (binary === undefined) throw new Error('no etcd with a snapshot restore tool was found');
     const data = join(trial.directory, 'restored');
     const peer = 'http://127.0.0.1:2380';
     const member = ['--name', 'm0', '--initial-cluster', `m0=${peer}`, '--initial-advertise-peer-urls', peer];
@@ -87,8 +87,8 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
     return await missingFromData(binary, data, ledger);
   };
   /**
-   * Checks that the archive is complete: its log has no gap except at its beginning, a restore matches all
-   * hashes, and no acknowledged write is missing.
+   * Checks that the log has only its initial gap, that a restore matches all recorded hashes, and that no acknowledged
+   * write is missing.
    */
   const expectCompleteArchive = async (): Promise<void> => {
     await writer.stop();
@@ -116,7 +116,7 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
     await awaitWrites(300);
     start();
     await awaitArchive('the archive follows the cluster again', ({ state }) => state === 'following');
-    const now = await runOnScheduler('backup', 'now', '--reason', 'a trial');
+    const now = await runOnScheduler('backup', 'now', '--reason', 'a test');
     expect(now.stdout).toContain('was taken and verified');
     expect(now.code).toBe(0);
     await awaitWrites(300);
@@ -124,19 +124,19 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
   });
 
   test.for([
-    ['stopped answering', 'SIGSTOP'],
+    ['was unresponsive', 'SIGSTOP'],
     ['was down', 'SIGKILL'],
-  ] as const)('has every acknowledged write after the server %s for a while', async ([, how]) => {
+  ] as const)('has every acknowledged write after the server %s for a while', async ([, signal]) => {
     await awaitWrites(100);
-    server.signal(how);
-    await awaitArchive('the status reports it', ({ state }) => state === 'away');
+    server.signal(signal);
+    await awaitArchive('the outage is reported', ({ state }) => state === 'away');
     await awaitWrites(300);
     const status = await runOnScheduler('backup', 'status');
     expect(status.stdout).toContain(`${archiveUrl}: the storage is not accepting writes`);
     expect(status.code).toBe(1);
-    // Spooled revisions survive the scheduler.
+    // Revisions are spooled to disk so that they survive a scheduler restart.
     await awaitArchive('revisions are spooled', ({ spooledBytes }) => spooledBytes > 0);
-    if (how === 'SIGSTOP') server.signal('SIGCONT');
+    if (signal === 'SIGSTOP') server.signal('SIGCONT');
     else await server.start();
     await awaitArchive(
       'the spool is written to the archive',

@@ -21,14 +21,14 @@ import {
 import { clock, until } from '../wait.ts';
 import { restorableBinaries, restoreTo, withRestored } from './checks.ts';
 
-/** Several schedulers share their state in ZooKeeper, and one archive, which the leader writes. */
+/** Several schedulers share one archive and their state in ZooKeeper. Only the active scheduler archives. */
 
 const [binary] = restorableBinaries();
-/** A while after the client has started to write. */
+/** The call before which the scheduler is paused. By the 200th append, the client has been writing for a while. */
 const APPEND = 'archive append 200';
 
 describe.skipIf(binary === undefined || lacks('setpriv') || lacksZooKeeper())(
-  'an archive of several schedulers',
+  'an archive shared by several schedulers',
   () => {
     let directory: string;
     let world: SeveralSchedulers;
@@ -53,7 +53,7 @@ describe.skipIf(binary === undefined || lacks('setpriv') || lacksZooKeeper())(
           ...['--archive-segment-interval', '0s', '--archive-proof-interval', '1s'],
         ],
       });
-    /** Starts a leader, which archives while a client writes steadily, and a standby. */
+    /** Starts an active scheduler, a standby, and a client that writes continuously. */
     const startTwoSchedulers = async (
       ...pausesBefore: readonly string[]
     ): Promise<readonly [PausableScheduler, PausableScheduler]> => {
@@ -61,21 +61,21 @@ describe.skipIf(binary === undefined || lacks('setpriv') || lacksZooKeeper())(
       await world.awaitLeader([first]);
       const second = start('b');
       await world.settled('three members');
-      await awaitArchive(first, 'the leader archives');
+      await awaitArchive(first, 'the first scheduler is archiving');
       world.startWriting();
       await world.awaitWrite();
-      await until('the standby knows the leader', SETTLE_MS, async () => {
+      await until('the standby knows the active scheduler', SETTLE_MS, async () => {
         return (await second.liveness()).leader === first.url();
       });
       return [first, second];
     };
     const awaitArchive = async (
-      one: PausableScheduler,
+      scheduler: PausableScheduler,
       what: string,
       condition: (archive: PublishedArchive) => boolean = () => true,
     ): Promise<PublishedArchive> =>
       await until(what, SETTLE_MS, async () => {
-        const { archive } = await one.view();
+        const { archive } = await scheduler.view();
         return archive?.state === 'following' && archive.lastFull !== null && condition(archive)
           ? archive
           : null;
@@ -85,13 +85,13 @@ describe.skipIf(binary === undefined || lacks('setpriv') || lacksZooKeeper())(
       await until(`${count} more writes`, SETTLE_MS, () => world.ledger.acknowledged() >= target);
     };
     /**
-     * Checks that the archive is complete: one log with all acknowledged writes, without a gap, and without
-     * the additions of a former leader.
+     * Checks that the archive has a single gapless log that contains all acknowledged writes. Late writes from the
+     * previously active scheduler must not be part of the log.
      */
-    const expectCompleteArchive = async (leading: PausableScheduler): Promise<void> => {
-      if (binary === undefined) throw new Error('no etcd with a program that restores snapshots was found');
+    const expectCompleteArchive = async (active: PausableScheduler): Promise<void> => {
+      if (binary === undefined) throw new Error('no etcd with a snapshot restore tool was found');
       await world.stopWriting();
-      const { archivedRevision } = await awaitArchive(leading, 'all revisions are archived', (archive) => {
+      const { archivedRevision } = await awaitArchive(active, 'all revisions are archived', (archive) => {
         const isComplete = Number(archive.archivedRevision) > world.ledger.acknowledged();
         return isComplete && archive.lastProof?.revision === archive.seenRevision;
       });
@@ -99,7 +99,7 @@ describe.skipIf(binary === undefined || lacks('setpriv') || lacksZooKeeper())(
       const { cluster } = await world.record();
       const archive = await openArchive(store, { archiveId: null, owner: cluster }, never);
       const { epochs, problems } = await verifyArchive(archive, { signal: never });
-      // Data that a former leader added is reported, and ignored.
+      // Ignore the trailing bytes that the previously active scheduler appended.
       expect(problems.filter(({ problem }) => !problem.includes('are an incomplete frame'))).toEqual([]);
       expect(epochs.map(({ gaps, runs }) => [gaps.map(({ reason }) => reason), runs.length])).toEqual([
         [['begin'], 1],
@@ -119,28 +119,28 @@ describe.skipIf(binary === undefined || lacks('setpriv') || lacksZooKeeper())(
       });
     };
 
-    test('a leader that was paused while writing is fenced when it resumes, and does not fork the archive', async () => {
+    test('a scheduler paused mid-write is fenced when it resumes, and does not fork the archive', async () => {
       const [first, second] = await startTwoSchedulers(APPEND);
-      await until('it is paused just before a write', SETTLE_MS, () => {
+      await until('the first scheduler is paused just before a write', SETTLE_MS, () => {
         return first.journal().some(({ moment, kinds }) => moment === 'paused' && kinds.includes(APPEND));
       });
       await world.awaitLeader([second]);
-      await awaitArchive(second, 'the next leader archives');
+      await awaitArchive(second, 'the second scheduler is archiving');
       await awaitWrites(200);
       first.kill('SIGCONT');
-      await until('it has finished the write', SETTLE_MS, () => {
+      await until('the first scheduler has finished the write', SETTLE_MS, () => {
         return first.journal().some(({ moment, kinds }) => moment === 'after' && kinds.includes(APPEND));
       });
-      await until('it is a standby', SETTLE_MS, async () => {
+      await until('the first scheduler is on standby', SETTLE_MS, async () => {
         const { role, leader } = await first.liveness();
         return role === 'standby' && leader === second.url();
       });
       await awaitWrites(200);
-      await awaitArchive(second, 'the next leader still archives');
+      await awaitArchive(second, 'the second scheduler is still archiving');
       await expectCompleteArchive(second);
     });
 
-    test('a full backup that is requested from a standby is taken by the leader', async () => {
+    test('a full backup that is requested from a standby is taken by the active scheduler', async () => {
       const [first, second] = await startTwoSchedulers();
       const request = async (path: string, init: RequestInit = {}): Promise<BackupAnswer> => {
         const headers = { 'content-type': 'application/json', authorization: `Bearer ${API_TOKEN}` };
@@ -148,13 +148,13 @@ describe.skipIf(binary === undefined || lacks('setpriv') || lacksZooKeeper())(
         expect([200, 202]).toContain(response.status);
         return backupAnswerSchema.parse(await response.json());
       };
-      let answer = await request('/v1/backup', {
+      let result = await request('/v1/backup', {
         method: 'POST',
         body: JSON.stringify({ reason: 'through a standby' }),
       });
       const taken = await until('the full backup is taken', SETTLE_MS, async () => {
-        if (answer.outcome === 'under-way') answer = await request(`/v1/backup/requests/${answer.id}`);
-        return answer.outcome === 'taken' ? answer : null;
+        if (result.outcome === 'under-way') result = await request(`/v1/backup/requests/${result.id}`);
+        return result.outcome === 'taken' ? result : null;
       });
       expect((await first.view()).archive?.lastFull?.name).toBe(taken.name);
 

@@ -31,7 +31,7 @@ import { recordWatch } from './watch-recorder.ts';
 import { observe, proofAt, runWorkload, type WorkloadResult } from './workload.ts';
 
 const SEED = Number(process.env['SEED'] ?? 1);
-/** Number of histories for each version and kind. */
+/** The number of random histories for each etcd version and configuration. */
 const ROUNDS = Number(process.env['ROUNDS'] ?? 2);
 const STEPS = 60;
 const RAISE = 1_000_000_000n;
@@ -62,7 +62,7 @@ describe.for(cases)('$name', ({ binary, compacts, seed }) => {
   let history: History;
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
-    console.log(`seed ${seed}; to repeat it: SEED=${seed} ROUNDS=1 npm run test:archive`);
+    console.log(`seed ${seed}; to reproduce: SEED=${seed} ROUNDS=1 npm run test:archive`);
     const random = createChance(seed).stream(`history ${compacts}`);
     history = await runWithoutLoss(binary, async (attempt) => {
       const workload = await recordHistory(binary, join(directory, `attempt-${attempt}`), random, compacts);
@@ -98,8 +98,8 @@ describe.for(cases)('$name', ({ binary, compacts, seed }) => {
       expect(result).toMatchObject({ revision: seen.revision, unknownLeases: [] });
       await expectSame(backend, seen);
       for (const proof of history.workload.proofs) {
-        const isIn = proof.revision >= history.full.revision && proof.revision <= seen.revision;
-        if (!isIn || proof.compactRevision < history.full.compactRevision) continue;
+        const isInRange = proof.revision >= history.full.revision && proof.revision <= seen.revision;
+        if (!isInRange || proof.compactRevision < history.full.compactRevision) continue;
         expect(await hashKv(backend, proof), `proof at ${proof.revision}`).toMatchObject({
           hash: proof.hash,
         });
@@ -111,9 +111,9 @@ describe.for(cases)('$name', ({ binary, compacts, seed }) => {
     expect(compared).toBeGreaterThan(0);
   });
 
-  // A compaction also removes the records that would reveal the missing ones.
+  // These tests need the entire history, because compaction removes the evidence of a missing event.
   if (!compacts) {
-    test('a change that the watch omitted is found by the next hash, and an omitted revision immediately', async () => {
+    test('a dropped event changes the next hash, and a dropped revision fails the splice', async () => {
       const proof = history.workload.proofs.at(-1);
       const after = history.watched.filter(({ revision }) => revision > history.full.revision);
       const at = after.findIndex(({ events }) => events.length > 1);
@@ -145,7 +145,7 @@ describe.for(cases)('$name', ({ binary, compacts, seed }) => {
     });
   }
 
-  test('etcd restores the result, including the check of its hash, and continues to work', async () => {
+  test('etcd verifies and restores the spliced snapshot, and works normally afterwards', async () => {
     const seen = history.workload.observations.findLast(({ keys }) =>
       keys.some(({ lease }) => lease !== '0'),
     );
@@ -158,7 +158,7 @@ describe.for(cases)('$name', ({ binary, compacts, seed }) => {
       expect(await hashKv(backend, { revision: seen.revision })).toMatchObject({ hash: proof?.hash });
       expect(await leasesOf(etcd, seen)).toEqual(expectedLeases(seen, history.workload.granted));
 
-      // A compaction by etcd does not change later hashes.
+      // Our hash must still match etcd's hash after a compaction.
       const compactRevision =
         seen.revision - 3n > history.full.compactRevision ? seen.revision - 3n : seen.revision;
       await etcd.client.compact(String(compactRevision), true, AbortSignal.timeout(10_000));
@@ -183,7 +183,7 @@ describe.for(cases)('$name', ({ binary, compacts, seed }) => {
     });
   });
 
-  test('with a raised revision, etcd continues at it, and a watch of an old revision fails as compacted', async () => {
+  test('etcd resumes at the raised revision, and a watch of an old revision fails as compacted', async () => {
     const seen = history.workload.observations.at(-1) ?? { revision: 0n, keys: [] };
     const raiseTo = seen.revision + RAISE;
     const { path, backend } = await spliceTo('raised.db', watched(history), seen.revision, raiseTo);
@@ -230,7 +230,7 @@ async function recordHistory(
       });
     };
     const workload = await runWorkload(etcd, random, { steps: STEPS, compacts, atHalf, watched: watchedTo });
-    // Leases of one second may still expire, but only after the last observation.
+    // Ignore revisions after the last observation, because short leases may still expire.
     const last = workload.observations.at(-1)?.revision ?? 0n;
     await watchedTo(last);
     if (full === null) throw new Error('no full backup was taken');
@@ -246,7 +246,7 @@ async function recordHistory(
   }
 }
 
-/** Describes what the watch omitted, as found by a missing revision or the last hash; `null` if nothing. */
+/** Detects dropped watch events from a missing revision or a wrong final hash. Returns `null` if there are none. */
 async function lossOf(history: History): Promise<string | null> {
   const proof = history.workload.proofs.at(-1) ?? expect.fail('there is no hash');
   const file = createMemoryFile();
@@ -270,7 +270,7 @@ function* watched({ watched, workload }: History): Generator<SpliceBatch> {
   }
 }
 
-test('a snapshot of each version can be restored by the programs of the same and newer versions', async () => {
+test('a snapshot of each version can be restored by the tools of the same or a newer version', async () => {
   expect(binaries.length).toBeGreaterThan(0);
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
   for (const binary of binaries) {

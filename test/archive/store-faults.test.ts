@@ -28,23 +28,23 @@ import { startLoneEtcd } from './lone-etcd.ts';
 import { modelAt } from './model.ts';
 import { recordWatch } from './watch-recorder.ts';
 
-/** When a call to the store fails. */
-const FAULTS = ['before it is done', 'after it is done', 'in its middle'] as const;
+/** The points at which a call to the store can fail. */
+const FAULTS = ['before executing', 'after executing', 'halfway through'] as const;
 type Fault = (typeof FAULTS)[number];
 
-/** Number of faults that are tested at the same time: each waits for the archiver's next attempt. */
+/** The number of faults tested in parallel. Each case spends time waiting for the archiver to retry. */
 const LANES = 12;
 
-const failure = () => new ArchiveStoreError('unavailable', 'planned by the test');
+const failure = () => new ArchiveStoreError('unavailable', 'injected by the test');
 
 /** A store in which one call fails. `calls()` returns the number of calls so far. */
 function faultyStore(store: ArchiveStore, failingCall: number, fault: Fault) {
   let calls = 0;
-  const around = async <T>(work: () => Promise<T>, half: () => Promise<unknown>): Promise<T> => {
+  const withFault = async <T>(work: () => Promise<T>, half: () => Promise<unknown>): Promise<T> => {
     calls += 1;
     if (calls !== failingCall) return await work();
-    if (fault === 'after it is done') await work();
-    if (fault === 'in its middle') await half();
+    if (fault === 'after executing') await work();
+    if (fault === 'halfway through') await half();
     throw failure();
   };
   const nothing = async (): Promise<void> => await Promise.resolve();
@@ -53,16 +53,16 @@ function faultyStore(store: ArchiveStore, failingCall: number, fault: Fault) {
     ...store,
     // A failed upload stores nothing, but has already read part of the content.
     put: async (key, content, options) =>
-      await around(
+      await withFault(
         async () => await store.put(key, content, options),
         async () => await takeHalf(content),
       ),
-    head: async (key, signal) => await around(async () => await store.head(key, signal), nothing),
+    head: async (key, signal) => await withFault(async () => await store.head(key, signal), nothing),
     read: async function* (key, options) {
       calls += 1;
-      if (calls === failingCall && fault === 'before it is done') throw failure();
+      if (calls === failingCall && fault === 'before executing') throw failure();
       for await (const part of store.read(key, options)) {
-        yield calls === failingCall && fault === 'in its middle'
+        yield calls === failingCall && fault === 'halfway through'
           ? part.subarray(0, part.byteLength / 2)
           : part;
       }
@@ -78,14 +78,14 @@ function faultyStore(store: ArchiveStore, failingCall: number, fault: Fault) {
         ? null
         : {
             create: async (key, first, signal) => {
-              const object = await around(async () => await growing.create(key, first, signal), nothing);
+              const object = await withFault(async () => await growing.create(key, first, signal), nothing);
               let isBroken = false;
               return {
                 close: object.close,
                 append: async (bytes) => {
                   if (isBroken) throw failure();
                   try {
-                    await around(
+                    await withFault(
                       async () => await object.append(bytes),
                       async () => await object.append(bytes.subarray(0, bytes.byteLength / 2)),
                     );
@@ -121,15 +121,15 @@ describe.for([
     const { store, calls } = faultyStore(memory, failingCall, fault);
     member.write(3);
     const run = start(member, target, { store, limits: { segmentBytesMax: 1_500 } });
-    const all = async () =>
+    const awaitArchived = async () =>
       void (await until('all revisions are archived', 30_000, () => {
         const { archivedRevision, fullWanted } = run.archiver.status();
         return archivedRevision === member.revision && fullWanted === null;
       }));
-    await all();
+    await awaitArchived();
     for (let round = 0; round < 4; round += 1) {
       member.write(6);
-      await all();
+      await awaitArchived();
     }
     // A requested full backup is attempted only once, and its failure is reported.
     await run.archiver.fullNow('test').catch((error: unknown) => {
@@ -140,8 +140,8 @@ describe.for([
     return calls();
   };
 
-  test('can fail once at any call without lost or additional revisions in the archive', async () => {
-    const calls = await archiveWith(0, 'before it is done');
+  test('can fail once at any call without the archive losing or duplicating revisions', async () => {
+    const calls = await archiveWith(0, 'before executing');
     expect(calls).toBeGreaterThan(20);
     // A failure causes a few additional calls.
     const tries = FAULTS.flatMap((fault) =>
@@ -159,7 +159,7 @@ describe.for([
     await Promise.all(Array.from({ length: LANES }, lane));
   });
 
-  test('can be slow: the status reports the lag, and the archive is complete in the end', async () => {
+  test('can be slow: the status reports the lag, and the archive eventually catches up', async () => {
     const memory = createMemoryArchiveStore({ grows });
     const target = await sampleArchive(memory);
     const member = createFakeMember();
@@ -212,9 +212,7 @@ function slowStore(store: ArchiveStore, delayMs: number): ArchiveStore {
   };
 }
 
-/**
- * Checks that the log is complete since the member was first archived, and that every full backup is valid.
- */
+/** Checks that the log has only its initial gap, and that every full backup is valid. */
 async function expectCompleteArchive(target: Place, last: bigint): Promise<void> {
   const { revisions, gaps } = await contentOf(target);
   expect(gaps.map(({ reason }) => reason)).toEqual(['begin']);
@@ -270,13 +268,13 @@ test('only one framework gets the archive if several create it at the same time'
   for (let round = 0; round < 50; round += 1) {
     const root = join(directory, String(round));
     const owners = ['one', 'other', 'third'];
-    const made = await Promise.allSettled(
+    const results = await Promise.allSettled(
       owners.map(async (owner) => {
         const store = await openDirectoryArchiveStore(root);
         return await createArchive(store, { archiveId: `archive of ${owner}`, owner, atMs: 1 }, never);
       }),
     );
-    const refused = made.filter((each) => each.status === 'rejected');
+    const refused = results.filter((each) => each.status === 'rejected');
     expect(refused).toHaveLength(2);
     for (const { reason } of refused) {
       expect(reason).toBeInstanceOf(ArchiveError);
@@ -289,7 +287,7 @@ test('only one framework gets the archive if several create it at the same time'
 describe.for(restorableBinaries().map((binary) => ({ binary, name: binary.version.text })))(
   'etcd $name, compacted while the archive storage is unavailable',
   ({ binary }) => {
-    test('leaves a known gap, which a full backup fills and no restore crosses', async () => {
+    test('causes a recorded gap and a new full backup, and revisions in the gap cannot be restored', async () => {
       const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
       await mkdir(join(directory, 'data'));
       const etcd = await startLoneEtcd(binary, join(directory, 'data'));
@@ -299,22 +297,22 @@ describe.for(restorableBinaries().map((binary) => ({ binary, name: binary.versio
         const memory = createMemoryArchiveStore();
         const { clusterId } = await etcd.client.status(AbortSignal.timeout(10_000));
         const target = await createArchiveTarget(memory, clusterId);
-        let isAway = false;
-        const away: ArchiveStore = {
+        let isDown = false;
+        const unreliable: ArchiveStore = {
           ...memory,
           put: async (key, content, options) => {
-            if (isAway) throw failure();
+            if (isDown) throw failure();
             return await memory.put(key, content, options);
           },
           growing: {
             create: async (key, first, signal) => {
-              if (isAway) throw failure();
+              if (isDown) throw failure();
               const object = await memory.growing?.create(key, first, signal);
               if (object === undefined) throw failure();
               return {
                 close: object.close,
                 append: async (bytes) => {
-                  if (isAway) throw failure();
+                  if (isDown) throw failure();
                   await object.append(bytes);
                 },
               };
@@ -322,7 +320,7 @@ describe.for(restorableBinaries().map((binary) => ({ binary, name: binary.versio
           },
         };
         const archiver = archiveEtcd(
-          { ...target, archive: { ...target.archive, store: away } },
+          { ...target, archive: { ...target.archive, store: unreliable } },
           etcd.url,
           {
             generation: 1,
@@ -346,16 +344,15 @@ describe.for(restorableBinaries().map((binary) => ({ binary, name: binary.versio
         await until('the first full backup', 30_000, () => archiver.status().lastFull);
         await write(20);
         await archived();
-        isAway = true;
-        // Write more than the archiver and the connection buffer, so that the archiver stops reading from the
-        // member.
+        isDown = true;
+        // Write enough to fill the buffers of the archiver and the connection, so that the watch falls behind.
         for (let round = 0; round < 8; round += 1) {
           await write(100);
           await etcd.client.compact(String((await revision()) - 1n), true, AbortSignal.timeout(20_000));
         }
         expect(archiver.status().state).toBe('away');
         expect(archiver.status().waitingBytes).toBeLessThan(10_000_000);
-        isAway = false;
+        isDown = false;
         await archived();
         await write(20);
         await archived();

@@ -16,7 +16,7 @@ import { smallAgents } from '../e2e/small-agents.ts';
 import { lacks } from '../needs.ts';
 import { until } from '../wait.ts';
 
-/** Two frameworks on one Mesos are configured with the same archive: it remains that of the first one. */
+/** Two frameworks on one Mesos cluster are configured with the same archive. The first framework owns it. */
 
 const PHASE_MS_MAX = 120_000;
 /** Exit code for a first start that is rejected because of existing data. */
@@ -74,11 +74,11 @@ describe.skipIf(lacks('etcd', 'setpriv'))('an archive that is configured for two
   const isFollowing = ({ archive }: PublishedView): boolean =>
     archive?.state === 'following' && archive.lastFull !== null;
 
-  test('remains that of the first one; the second one cannot change it, but its cluster keeps running', async () => {
+  test('belongs to the first framework, while the second framework keeps running without writing to it', async () => {
     const first = start('first', ...archiveArgs());
     const second = start('second');
-    await awaitView(first, 'the first archives', isFollowing);
-    await awaitView(second, 'the second has its members', ({ health }) => health.state === 'healthy');
+    await awaitView(first, 'the first framework is archiving', isFollowing);
+    await awaitView(second, 'the second cluster is healthy', ({ health }) => health.state === 'healthy');
     await stop(first);
     await stop(second);
     const owner = recordOf('first').cluster;
@@ -93,11 +93,11 @@ describe.skipIf(lacks('etcd', 'setpriv'))('an archive that is configured for two
       `${archiveDirectory()} holds the archive of ${owner}, not of ${other}. Use a separate archive for each cluster.`,
     );
     expect(warnings.map(({ code }) => code)).toContain('archive-refused');
-    await awaitView(rejected, 'its cluster is healthy', ({ health }) => health.state === 'healthy');
+    await awaitView(rejected, 'the cluster is healthy', ({ health }) => health.state === 'healthy');
     expect(contentOf(archiveDirectory())).toEqual(before);
 
     const again = start('first', ...archiveArgs());
-    await awaitView(again, 'the first one archives again, next to the rejected one', isFollowing);
+    await awaitView(again, 'the first framework is archiving again', isFollowing);
     expect((await rejected.view()).archive?.state).toBe('refused');
     await stop(rejected);
     await stop(again);
@@ -110,7 +110,7 @@ describe.skipIf(lacks('etcd', 'setpriv'))('an archive that is configured for two
 
   test('prevents the first start of another framework, which reports the reason', async () => {
     const first = start('first', ...archiveArgs());
-    await awaitView(first, 'the first archives', isFollowing);
+    await awaitView(first, 'the first framework is archiving', isFollowing);
     await stop(first);
     const before = contentOf(archiveDirectory());
     const { code, stderr } = await start('other', ...archiveArgs()).ended;

@@ -3,7 +3,7 @@ import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { readEvent } from '../../src/backup/format/events.ts';
 import { bytesOf, decodeFields, encodeFields, uint64Of } from '../../src/etcd/protobuf.ts';
 
-/** An uninterrupted watch of all keys, as simple as possible. The archive must contain the same events. */
+/** A minimal, uninterrupted watch on all keys. Tests compare the archive with the events that it records. */
 export interface WatchRecorder {
   /** The revisions received so far. Only the last one may be incomplete. */
   revisions(): readonly RevisionEvents[];

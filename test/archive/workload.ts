@@ -9,7 +9,7 @@ export interface Observation {
   readonly revision: bigint;
   readonly keys: readonly IKeyValue[];
 }
-/** A response of etcd's HashKV request. */
+/** The result of a HashKV request to etcd. */
 export interface LiveProof {
   readonly hash: number;
   readonly revision: bigint;
@@ -24,7 +24,7 @@ export interface WorkloadResult {
 
 const ALL = { key: Buffer.of(0), range_end: Buffer.of(0) };
 const WRITERS = 3;
-/** TTL of leases that expire during the test. etcd grants at least two seconds if its elections take long. */
+/** The longest TTL that expires during the test. etcd may round a TTL up to 2 s, based on its election timeout. */
 const SHORT_TTL_SECONDS = 2n;
 /** etcd's default limit of operations in a transaction. */
 const OPERATIONS_MAX = 128;
@@ -40,10 +40,7 @@ export async function runWorkload(
     readonly steps: number;
     readonly compacts: boolean;
     readonly atHalf: () => Promise<void>;
-    /**
-     * Awaited before a compaction, which would end a watch that has not reached this revision. Default: there
-     * is no watch.
-     */
+    /** Waits until the caller's watch, if any, reaches `revision`. Compacting earlier would cancel the watch. */
     readonly watched?: (revision: bigint) => Promise<void>;
   },
 ): Promise<WorkloadResult> {
@@ -53,18 +50,18 @@ export async function runWorkload(
   const writers = Array.from({ length: WRITERS }, async (_, number) => {
     for (let step = 0; step < options.steps; step += 1) await act(etcd3, random, granted, number);
   });
-  const keeper = (async () => {
+  const observer = (async () => {
     const halfStep = random.integer(2, 10);
     let compactedAt = 1n;
-    for (let look = 0; look < 14; look += 1) {
+    for (let round = 0; round < 14; round += 1) {
       await clock.sleep(random.integer(1, 30));
-      if (look === halfStep) await options.atHalf();
+      if (round === halfStep) await options.atHalf();
       const seen = await observe(etcd3);
       observations.push(seen);
       const proof = await proofAt(client, seen.revision);
       if (proof !== null) proofs.push(proof);
-      if (look % 6 === 3) await etcd3.maintenance.defragment();
-      if (options.compacts && look % 4 === 1) {
+      if (round % 6 === 3) await etcd3.maintenance.defragment();
+      if (options.compacts && round % 4 === 1) {
         const at = seen.revision - BigInt(random.integer(0, 20));
         if (at <= compactedAt) continue;
         compactedAt = at;
@@ -73,8 +70,8 @@ export async function runWorkload(
       }
     }
   })();
-  await Promise.all([...writers, keeper]);
-  // Always include a revision with more changes than a transaction may have.
+  await Promise.all([...writers, observer]);
+  // Always include one revision with more changes than etcd allows in a transaction.
   await revokeWith(etcd3, 3, 100, random, granted);
   for (const [id] of [...granted].filter(([, ttlSeconds]) => ttlSeconds <= SHORT_TTL_SECONDS)) {
     await until(`lease ${id} has expired`, 20_000, async () => {
@@ -149,11 +146,11 @@ async function act(
       await etcd.kv.deleteRange({ key });
       return;
     }
-    case 1: // a prefix
+    case 1: // Delete all keys with a prefix.
       await etcd.kv.deleteRange({ key: Buffer.from('b/1'), range_end: Buffer.from('b/2') });
       return;
     case 2: {
-      // Many keys, up to the limit. etcd rejects a put and a delete of the same key.
+      // A transaction of up to the maximum size. The keys are distinct because etcd rejects duplicates.
       const count = random.pick([2, 10, OPERATIONS_MAX]);
       const success = Array.from({ length: count }, (_, index): IRequestOp => {
         const key = Buffer.from(`t/${index}`);
@@ -163,7 +160,7 @@ async function act(
       return;
     }
     case 3: {
-      // A transaction that writes nothing because of its condition, and a nested one.
+      // A transaction whose condition fails. The failure branch is either empty or a nested transaction.
       const compare = [{ key: Buffer.from('nothing'), target: 'Version' as const, version: '1' }];
       const inner: IRequestOp = { request_txn: { success: [put(Buffer.from('nested'))] } };
       await etcd.kv.txn({
@@ -181,7 +178,7 @@ async function act(
   }
 }
 
-/** Grants a lease with some keys, which remains, is revoked or expires. */
+/** Grants a lease and attaches keys to it. The lease is then randomly kept, revoked or left to expire. */
 async function lease(
   etcd: Etcd3,
   random: RandomStream,

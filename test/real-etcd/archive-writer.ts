@@ -4,9 +4,9 @@ import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-a
 import { archiveEtcd } from '../archive/archiving.ts';
 
 /*
- * Archives an etcd to a directory until it is killed or fenced; says what is durable whenever that changes:
+ * Archives etcd to a directory until this process is killed or fenced. Prints the archived revision when it changes.
  *
- *     node archive-writer.ts <directory> <url of etcd> <generation> [<limits as JSON>]
+ *     node archive-writer.ts <directory> <etcd URL> <generation> [<limits as JSON>]
  */
 const [, , directory = '', url = '', generation = '', limits = '{}'] = process.argv;
 const signal = new AbortController().signal;

@@ -22,10 +22,7 @@ import { etcdBinaries } from './binaries.ts';
 import { expectFollowed, startCuttingLanes } from './cut-streams.ts';
 import { awaitLeader, type PlainCluster, startPlainCluster } from './plain-cluster.ts';
 
-/**
- * Distance in bytes between the positions at which a stream is cut; test/archive/cuts.test.ts cuts at every
- * byte.
- */
+/** The number of bytes between cut positions. test/archive/cuts.test.ts cuts the stream at every byte. */
 const CUT_STEP = 61;
 
 describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as const))(
@@ -55,8 +52,8 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const { revision } = await client.status(never);
       const assembly = createWatchAssembly(clusterId, start);
       const revisions: RevisionEvents[] = [];
-      for await (const answer of client.watchAll(start, never)) {
-        const step = assembly.take(answer);
+      for await (const response of client.watchAll(start, never)) {
+        const step = assembly.take(response);
         expect(step.ending).toBeNull();
         revisions.push(...step.revisions);
         if (assembly.next > BigInt(revision)) break;
@@ -64,10 +61,10 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       return revisions;
     };
 
-    test('a watch can be ended or aborted at any time', async () => {
+    test('a watch can be closed or aborted at any time', async () => {
       await kv.put('left', 'x', never);
-      for await (const answer of client.watchAll(1n, never)) {
-        if (answer.events.length > 0) break;
+      for await (const response of client.watchAll(1n, never)) {
+        if (response.events.length > 0) break;
       }
       const abortWatch = new AbortController();
       const watch = client.watchAll(1n, abortWatch.signal)[Symbol.asyncIterator]();
@@ -95,7 +92,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect(createHash('sha256').update(data).digest()).toEqual(bytes?.subarray(-32));
     });
 
-    test('each revision arrives complete and once if a stream is cut at any byte', async () => {
+    test('each revision arrives intact and exactly once if a stream is cut at any byte', async () => {
       const first = BigInt((await client.status(never)).revision) + 1n;
       for (let at = 0; at < 48; at += 1) await kv.put(`cut/${at % 9}`, 'v'.repeat((at * 7) % 330), never);
       const history = await historyFrom(first);
@@ -134,11 +131,11 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
             () => archiver.archivedRevision() > durable,
           );
           await clock.sleep(random.integer(0, 120));
-          // Some archivers keep running: the next one fences them.
+          // Leave some archivers running, so that the next archiver has to fence them.
           if (random.chance(0.7)) archiver.child.kill('SIGKILL');
           else
             await until(
-              'it archives more revisions',
+              'more revisions are archived',
               30_000,
               () => archiver.archivedRevision() > durable + 5n,
             );
@@ -193,7 +190,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       });
       const stop = new AbortController();
       const running = follower.run(stop.signal);
-      await until('it has caught up', 20_000, () => follower.status().seenRevision === newest);
+      await until('the follower has caught up', 20_000, () => follower.status().seenRevision === newest);
       stop.abort();
       await running;
       expect(gaps).toEqual([{ reason: 'compacted', from: String(start), to: String(compactTo) }]);

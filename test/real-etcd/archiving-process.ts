@@ -8,7 +8,7 @@ export interface ArchiverProcess {
   readonly child: ChildProcess;
   readonly lines: string[];
   readonly closed: Promise<unknown>;
-  /** The latest revision that it reported as archived. */
+  /** The latest revision that the process reported as archived. */
   archivedRevision(): bigint;
 }
 

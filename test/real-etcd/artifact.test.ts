@@ -12,17 +12,17 @@ const run = promisify(execFile);
 /** No environment variables, as in an empty sandbox. */
 const NO_ENVIRONMENT = { env: {} };
 
-describe.skipIf(lacks('etcd', 'etcdctl'))('a tarball of this build in an empty folder', () => {
-  let folder = '';
+describe.skipIf(lacks('etcd', 'etcdctl'))('a tarball of this build in an empty directory', () => {
+  let directory = '';
   let top = '';
   let artifact: BuiltArtifact;
   beforeAll(async () => {
-    folder = await mkdtemp(path.join(tmpdir(), 'artifact-real-'));
-    artifact = await buildArtifact({ cacheDirectory: path.join(folder, 'cache') });
-    await run('tar', ['-xf', artifact.path, '-C', folder]);
-    top = path.join(folder, 'etcd-mesos');
+    directory = await mkdtemp(path.join(tmpdir(), 'artifact-real-'));
+    artifact = await buildArtifact({ cacheDirectory: path.join(directory, 'cache') });
+    await run('tar', ['-xf', artifact.path, '-C', directory]);
+    top = path.join(directory, 'etcd-mesos');
   });
-  afterAll(() => rm(folder, { recursive: true, force: true }));
+  afterAll(() => rm(directory, { recursive: true, force: true }));
 
   it('runs etcd-mesos with its own node', async () => {
     const entry = path.join(top, 'lib/etcd-mesos.js');

@@ -12,8 +12,8 @@ export interface EtcdBinary {
 const CACHE = join(import.meta.dirname, '..', '..', '.cache', 'etcd');
 
 /**
- * The available etcd programs, one of each version: those named in ETCD_BINARIES (separated by colons), those
- * in the folders of `.cache/etcd`, and those in PATH. If there is none, a skipped test says so.
+ * Finds one etcd binary per version by searching ETCD_BINARIES (colon-separated), the subdirectories of `.cache/etcd`,
+ * and PATH.
  */
 export function etcdBinaries(): readonly EtcdBinary[] {
   const named = (process.env['ETCD_BINARIES'] ?? '').split(':').filter((path) => path !== '');
@@ -26,14 +26,12 @@ export function etcdBinaries(): readonly EtcdBinary[] {
   }
   const binaries = [...found.values()];
   console.log(`etcd versions found: ${binaries.map((binary) => binary.version.text).join(', ') || 'none'}`);
-  // The caller creates tests for each program, so without one no test would report the reason.
+  // Callers define their tests per binary. If there is no binary, a skipped test explains why nothing ran.
   if (binaries.length === 0) test.skip('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
   return binaries;
 }
 
-/**
- * The program that restores snapshots, of the same release and in the same folder; `null` if there is none.
- */
+/** Returns the snapshot restore tool (etcdutl or etcdctl) next to the etcd binary, or `null` if it is missing. */
 export function restoreProgram({ path, version }: EtcdBinary): string | null {
   const program = join(dirname(path), version.minor >= 5 ? 'etcdutl' : 'etcdctl');
   return existsSync(program) ? program : null;

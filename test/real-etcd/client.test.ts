@@ -14,7 +14,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
   ([, binary]) => {
     etcdClientContract(async (size, quotaBytes) => await startPlainCluster(binary, size, quotaBytes));
 
-    test('with authentication enabled, a quorum is confirmed if and only if there is one', async () => {
+    test('with authentication enabled, the quorum check succeeds only while there is a quorum', async () => {
       const cluster = await startPlainCluster(binary, 3);
       try {
         const [first, ...others] = cluster.members;
@@ -22,17 +22,13 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         const confirmQuorum = async () => await first.client.confirmQuorum(AbortSignal.timeout(3000));
         await until('a quorum is available', 20_000, async () => !(await confirmQuorum()).needsUser);
         await enableAuthentication(first.clientUrl);
-        await until('it requires authentication', 5000, async () => (await confirmQuorum()).needsUser);
+        await until('etcd requires authentication', 5000, async () => (await confirmQuorum()).needsUser);
         // Some versions report their status without authentication, others do not.
         expect(['done', 'needs-user']).toContain(
           await codeOf(first.client.status(AbortSignal.timeout(3000))),
         );
         for (const { process } of others) process.signal('SIGKILL');
-        await until(
-          'no quorum is confirmed any more',
-          10_000,
-          async () => (await codeOf(confirmQuorum())) !== 'done',
-        );
+        await until('the quorum check fails', 10_000, async () => (await codeOf(confirmQuorum())) !== 'done');
         expect(await codeOf(confirmQuorum())).not.toBe('needs-user');
       } finally {
         await cluster.close();
@@ -51,7 +47,7 @@ test('a downgrade by one minor version can be enabled and cancelled', async (con
     const timeout = (): AbortSignal => AbortSignal.timeout(5000);
     const older = `3.${binary.version.minor - 1}`;
     const awaitStorageVersion = async (minor: number): Promise<void> =>
-      void (await until(`storage of 3.${minor}`, 30_000, async () => {
+      void (await until(`storage version 3.${minor}`, 30_000, async () => {
         const { storageVersion } = await client.status(timeout());
         return storageVersion === `3.${minor}.0`;
       }));

@@ -7,7 +7,7 @@ import { silentLogger } from '../silent-logger.ts';
 import { clock, until } from '../wait.ts';
 import { type CuttingProxy, startCuttingProxy } from './cutting-proxy.ts';
 
-/** Number of streams that are cut and followed at the same time. */
+/** The number of streams that are tested in parallel. */
 const LANES = 12;
 
 /** Several proxies for one etcd. Each cuts only its own connections. */
@@ -37,8 +37,8 @@ export async function startCuttingLanes(url: string): Promise<CuttingLanes> {
 }
 
 /**
- * Follows etcd through a proxy like an archiver, and checks that every revision arrives complete and once,
- * whatever the proxy does.
+ * Watches etcd through the proxy, as an archiver would. Checks that every revision arrives intact and exactly once,
+ * even if the proxy cuts the connection.
  */
 export async function expectFollowed(
   proxy: CuttingProxy,

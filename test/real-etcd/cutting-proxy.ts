@@ -6,18 +6,18 @@ export interface CuttingProxy {
   /** Cuts the next connection after this many bytes from the server. Later connections are not cut. */
   cutNextAfter(bytes: number): void;
   /**
-   * Cuts the next connection this many bytes after (or, if negative, before) the end of this HTTP/2 frame,
-   * counted from 0.
+   * Cuts the next connection at an offset from the end of an HTTP/2 frame. `frame` is a zero-based index, and
+   * `offsetBytes` may be negative.
    */
   cutNextAtFrame(frame: number, offsetBytes: number): void;
-  /** Bytes from the server on the last connection. */
+  /** The number of bytes forwarded from the server on the most recent connection. */
   readonly passedBytes: number;
-  /** The end of each HTTP/2 frame in these bytes. */
+  /** The end offset of each HTTP/2 frame that the server sent on the most recent connection. */
   readonly frameEnds: readonly number[];
   close(): Promise<void>;
 }
 
-/** The position of the cut, as far as the frames that have begun determine it. */
+/** Returns the byte offset at which to cut, or infinity if the target frame has not arrived yet. */
 type Cut = (frameEnds: readonly number[]) => number;
 const NEVER: Cut = () => Number.POSITIVE_INFINITY;
 
@@ -26,32 +26,32 @@ export async function startCuttingProxy(targetPort: number): Promise<CuttingProx
   let passedBytes = 0;
   let frameEnds: readonly number[] = [];
   const open = new Set<Socket>();
-  const server = createServer((near) => {
+  const server = createServer((client) => {
     const cut = nextCut;
     nextCut = NEVER;
     let passed = 0;
     const frames = createFrameMeter();
     frameEnds = frames.ends;
-    const far = createConnection({ host: '127.0.0.1', port: targetPort });
-    for (const socket of [near, far]) {
+    const upstream = createConnection({ host: '127.0.0.1', port: targetPort });
+    for (const socket of [client, upstream]) {
       open.add(socket);
       socket.on('error', () => undefined);
       socket.on('close', () => {
         open.delete(socket);
-        near.destroy();
-        far.destroy();
+        client.destroy();
+        upstream.destroy();
       });
     }
-    near.on('data', (chunk) => far.write(chunk));
-    far.on('data', (chunk: Buffer) => {
+    client.on('data', (chunk) => upstream.write(chunk));
+    upstream.on('data', (chunk: Buffer) => {
       frames.push(chunk);
       const left = Math.max(0, cut(frames.ends) - passed);
       const passing = chunk.subarray(0, Math.min(left, chunk.byteLength));
       passed += passing.byteLength;
       passedBytes = passed;
-      // Bytes that were already written still arrive.
-      if (left <= chunk.byteLength) near.end(passing, () => far.destroy());
-      else near.write(passing);
+      // Close gracefully, so that the client receives every byte before the cut.
+      if (left <= chunk.byteLength) client.end(passing, () => upstream.destroy());
+      else client.write(passing);
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -78,26 +78,23 @@ export async function startCuttingProxy(targetPort: number): Promise<CuttingProx
 
 const FRAME_HEAD_BYTES = 9;
 
-/**
- * Finds the HTTP/2 frames in the bytes from a server. Each frame has a header of nine bytes, and the first
- * three are its length.
- */
+/** Tracks HTTP/2 frame boundaries. Each frame has a 9-byte header that starts with a 3-byte payload length. */
 function createFrameMeter() {
   const ends: number[] = [];
-  let waiting = Buffer.alloc(0);
-  /** Position of the first byte of `waiting`. */
-  let at = 0;
+  let buffered = Buffer.alloc(0);
+  /** The stream offset of the first byte in `buffered`. */
+  let offset = 0;
   return {
     ends,
     push: (chunk: Buffer): void => {
-      waiting = Buffer.concat([waiting, chunk]);
+      buffered = Buffer.concat([buffered, chunk]);
       for (;;) {
         const end = ends.at(-1) ?? 0;
-        const skipped = Math.min(end - at, waiting.byteLength);
-        waiting = waiting.subarray(skipped);
-        at += skipped;
-        if (at < end || waiting.byteLength < FRAME_HEAD_BYTES) return;
-        ends.push(at + FRAME_HEAD_BYTES + waiting.readUIntBE(0, 3));
+        const skipped = Math.min(end - offset, buffered.byteLength);
+        buffered = buffered.subarray(skipped);
+        offset += skipped;
+        if (offset < end || buffered.byteLength < FRAME_HEAD_BYTES) return;
+        ends.push(offset + FRAME_HEAD_BYTES + buffered.readUIntBE(0, 3));
       }
     },
   };

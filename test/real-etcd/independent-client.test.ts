@@ -8,11 +8,10 @@ import { etcdBinaries } from './binaries.ts';
 import { awaitLeader, type PlainCluster, type PlainEtcd, startPlainCluster } from './plain-cluster.ts';
 
 const timeout = () => AbortSignal.timeout(5_000);
-/** Converts an ID of etcd3 (decimal) to an ID of our client (hexadecimal). */
+/** Converts an ID from etcd3's decimal format to our client's hexadecimal format. */
 const hexOf = (id: string): string => BigInt(id).toString(16);
 
-// The codec of our client is handwritten. An independent client must be able to read what ours writes, and
-// the reverse.
+// Cross-checks our custom protobuf codec against an independent etcd client, in both directions.
 describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as const))(
   'etcd %s with our client and etcd3',
   ([, binary]) => {
@@ -63,7 +62,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       );
     });
 
-    test('both report the same status', async () => {
+    test('both clients report the same status', async () => {
       const [status, seen] = [await member.client.status(timeout()), await etcd3.maintenance.status()];
       expect(status).toMatchObject({
         version: seen.version,
@@ -77,10 +76,10 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect(await member.client.alarms(timeout())).toEqual([]);
     });
 
-    test('both list the same members, including a learner that our client added', async () => {
+    test('both clients list the same members, including a learner that our client added', async () => {
       const peerUrl = 'http://127.0.0.1:1';
       const { memberId } = await until(
-        'the add is accepted',
+        'the learner is added',
         20_000,
         async () => await member.client.memberAddLearner(peerUrl, timeout()),
       );

@@ -25,24 +25,22 @@ export interface PlainEtcd {
   readonly startedAtMs: number;
   readonly lines: readonly string[];
 }
-/** Requests of a client that writes, and of a member that finds its data to differ from another's. */
+/** Lets a test write keys like a client, and raise alarms like a member that has detected corruption. */
 export interface PlainKeys {
   put(key: string, value: string, signal: AbortSignal): Promise<unknown>;
   raiseAlarm(memberId: string, alarm: AlarmName, signal: AbortSignal): Promise<void>;
 }
 export interface PlainCluster {
   readonly members: readonly PlainEtcd[];
-  /** Starts another member, which the cluster has already added to its member list. */
+  /** Starts a new member. The member must already be in etcd's member list. */
   join(name: string, ports: { peer: number; client: number }): Promise<PlainEtcd>;
-  /** Restarts a member that has ended, with its data. */
+  /** Restarts a terminated member with its existing data. */
   restart(member: PlainEtcd): Promise<PlainEtcd>;
   /** Stops all members and deletes their data. */
   close(): Promise<void>;
 }
 
-/**
- * Starts etcd processes and connects to them: either real ones, or the model of the simulation in real time.
- */
+/** Starts and connects to etcd processes, which are either real or simulated in real time. */
 interface EtcdProvider {
   readonly binary: EtcdBinary;
   readonly processes: Processes;
@@ -65,7 +63,7 @@ export async function startPlainCluster(
   return await startCluster({ binary, processes: createProcesses(), connect, keys }, size, quotaBytes);
 }
 
-/** Raises alarms over etcd's JSON gateway, as no client of the framework does. */
+/** Raises alarms through etcd's JSON gateway, because our own clients have no such call. */
 function alarmRaiser(url: string): PlainKeys['raiseAlarm'] {
   return async (memberId, alarm, signal) => {
     const body = { action: 'ACTIVATE', memberID: BigInt(`0x${memberId}`).toString(), alarm };
@@ -181,12 +179,12 @@ async function startCluster(
   };
 }
 
-/** Waits until every member answers and knows the leader. Returns the status of each member, in order. */
+/** Waits until every member reports a leader. Returns the status of each member, in order. */
 export async function awaitLeader(cluster: PlainCluster) {
   return await Promise.all(
     cluster.members.map(
       async ({ name, client }) =>
-        await until(`${name} answers with a leader`, 20_000, async () => {
+        await until(`${name} reports a leader`, 20_000, async () => {
           const status = await client.status(AbortSignal.timeout(1000));
           return status.leaderId === null ? null : status;
         }),

@@ -50,7 +50,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const filling = Array.from({ length: 40 }, () => ['key', 1_000_000] as const);
       await expect(put(filling)).rejects.toMatchObject({ code: 'no-space' });
       const full = await member.statusWhere(
-        'it reports the alarm',
+        'the alarm is reported',
         ({ probe }) => probe?.alarms[0]?.alarm === 'NOSPACE',
       );
       const { revision = '0', memberId = '', dbSizeBytes = 0 } = full.probe ?? {};
@@ -59,7 +59,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const run = { kind: 'defragment', args: { run: 'run-1', limitMs: 20_000 } } as const;
       expect(await member.order(run)).toMatchObject({ outcome: 'done' });
       const after = await member.statusWhere(
-        'it answers',
+        'the database has shrunk',
         ({ probe }) => (probe?.dbSizeBytes ?? dbSizeBytes) < dbSizeBytes,
       );
       expect(after).toMatchObject({ busy: null, space: { defragmented: 'run-1', compacted: revision } });

@@ -51,7 +51,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
   ([, binary]) => {
     streamClientContract(async () => await startSubject(binary));
 
-    test('a change of users causes a full backup, if etcd reports it', async () => {
+    test('adding a user triggers a full backup if etcd reports its auth revision', async () => {
       const subject = await startSubject(binary);
       const client = subject.connect();
       const { clusterId } = await client.status(never);
@@ -75,7 +75,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         if (subject.reportsAuth)
           await until('the second full backup', 20_000, async () => (await fulls()).length === 2);
         else await archiver.fullNow('test');
-        // The data contains the change even if etcd does not report it.
+        // The full backup records the new auth revision even if etcd's API does not report it.
         expect(await fulls()).toEqual(['1', '2']);
         await clock.sleep(200);
         expect(await fulls()).toHaveLength(2);

@@ -18,9 +18,9 @@ export interface SupervisedMember {
   readonly launch: Launch;
   readonly sandbox: string;
   readonly volumePath: string;
-  /** Path of a second volume, mounted at `wal`. Only a launch that names it uses it. */
+  /** The path of a second volume, mounted at `wal`. The volume is used only if `launch.wal` is set. */
   readonly walPath: string;
-  /** Starts a supervisor as a new task. Resolves when it answers. */
+  /** Starts a supervisor as a new task and waits until it responds. */
   start(changes?: { launch?: Partial<Launch>; env?: Record<string, string> }): Promise<void>;
   /** Starts a supervisor and returns its exit code and output. */
   startAndFail(changes?: { launch?: Partial<Launch>; env?: Record<string, string> }): Promise<Ended>;
@@ -34,7 +34,7 @@ export interface SupervisedMember {
   /** Prepares and starts a cluster with one member, and waits until it is healthy. */
   bootstrap(): Promise<MemberStatus>;
   signal(name: 'SIGTERM' | 'SIGKILL'): void;
-  /** Resolves when the latest supervisor has ended. */
+  /** Resolves when the most recently started supervisor has exited. */
   readonly ended: Promise<Ended>;
   close(): Promise<void>;
 }
@@ -70,14 +70,14 @@ export const resume = (changes: Partial<(OrderBody & { kind: 'start' })['args']>
 
 const key = createOrderKey().key;
 /**
- * A starting supervisor kills all other processes of its cluster and seat, as leftovers of the previous task.
- * Test files run at the same time, so each needs its own cluster.
+ * At startup, a supervisor kills all other processes with the same cluster and seat, assuming that they are left over
+ * from the previous task. Test files run in parallel, so each file needs a unique cluster name.
  */
 const CLUSTER = `cluster-${randomUUID()}`;
 
 export async function createSupervisedMember(etcdBinary: string): Promise<SupervisedMember> {
   const sandbox = await mkdtemp(join(tmpdir(), 'etcd-mesos-member-'));
-  // As in Mesos, the agent has the volumes, and the sandbox links to them.
+  // As in Mesos, the volumes are in the agent's directory and are symlinked into the sandbox.
   const agent = await mkdtemp(join(tmpdir(), 'etcd-mesos-agent-'));
   const [volumePath, walPath] = [join(agent, 'volume'), join(agent, 'wal')];
   for (const directory of [volumePath, walPath]) await mkdir(directory);
@@ -174,9 +174,9 @@ export async function createSupervisedMember(etcdBinary: string): Promise<Superv
       const { ended, child } = spawnNext(changes);
       void ended.then(({ code, stdout, stderr }) => {
         if (code !== 0 && code !== null)
-          console.log(`supervisor ${child.pid} ended with ${code}\n${stdout}\n${stderr}`);
+          console.log(`supervisor ${child.pid} exited with code ${code}\n${stdout}\n${stderr}`);
       });
-      await until('the supervisor answers', 20_000, status);
+      await until('the supervisor responds', 20_000, status);
     },
     startAndFail: async (changes) => await spawnNext(changes).ended,
     status,
@@ -196,7 +196,7 @@ export async function createSupervisedMember(etcdBinary: string): Promise<Superv
         },
       });
       return await statusWhere(
-        'it is healthy and has confirmed a quorum',
+        'etcd is healthy and has confirmed a quorum',
         ({ probe, floor, identity }) =>
           probe !== null && probe.confirmedMembers !== null && floor !== null && identity?.clusterId !== null,
       );
@@ -208,14 +208,14 @@ export async function createSupervisedMember(etcdBinary: string): Promise<Superv
     async close() {
       for (const { child } of children) child.kill('SIGKILL');
       await Promise.all(children.map(({ ended }) => ended));
-      await until('all etcds have ended', 10_000, async () => [...etcdPids].every((pid) => !isAlive(pid)));
+      await until('etcd has exited', 10_000, async () => [...etcdPids].every((pid) => !isAlive(pid)));
       await http.close();
       for (const directory of [sandbox, agent]) await rm(directory, { recursive: true, force: true });
     },
   };
 }
 
-/** A zombie counts as ended. */
+/** Returns false for a zombie process. */
 export function isAlive(pid: number): boolean {
   return readProcessTable().has(pid);
 }

@@ -61,7 +61,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const before = await member.bootstrap();
       await rm(join(member.volumePath, 'epoch-1', 'data'), { recursive: true });
       process.kill(before.etcd?.pid ?? 0, 'SIGKILL');
-      const after = await member.statusWhere('it has failed', ({ phase }) => phase === 'failed');
+      const after = await member.statusWhere('the member has failed', ({ phase }) => phase === 'failed');
       expect(after).toMatchObject({ dataProblem: 'data-missing', probe: null });
     });
 
@@ -81,11 +81,11 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         await stop();
         await member.start({ launch });
         expect(await member.order(resume())).toMatchObject({ outcome: 'done' });
-        const after = await member.statusWhere('it is healthy again', ({ probe }) => probe?.leaderId != null);
+        const after = await member.statusWhere('etcd is healthy', ({ probe }) => probe?.leaderId != null);
         expect(after.probe?.memberId).toBe(before.probe?.memberId);
       });
 
-      test('etcd is not started on its database if the WAL is missing, empty, old or of another member', async () => {
+      test('etcd is not started if the WAL is missing, empty, stale or from another member', async () => {
         await member.start({ launch });
         await member.bootstrap();
         await stop();
@@ -118,7 +118,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         await rm(join(member.volumePath, 'epoch-1', 'data', 'member'), { recursive: true });
         await member.start({ launch });
         expect(await member.order(resume())).toMatchObject({ outcome: 'done' });
-        const after = await member.statusWhere('it serves again', ({ probe }) => probe?.leaderId != null);
+        const after = await member.statusWhere('etcd is serving', ({ probe }) => probe?.leaderId != null);
         expect(after.identity).toEqual(before.identity);
         expect(BigInt(after.floor?.index ?? 0)).toBeGreaterThanOrEqual(BigInt(before.floor?.index ?? 0));
       });

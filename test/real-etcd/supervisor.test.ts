@@ -14,7 +14,7 @@ import {
   TOKEN,
 } from './supervised-member.ts';
 
-/** The launch of a member on another seat. */
+/** Launch settings for a second member with its own seat. */
 const OTHER_SEAT = {
   slot: 'etcd-1',
   seat: 'seat-2',
@@ -57,7 +57,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const before = await member.bootstrap();
       process.kill(before.etcd?.pid ?? 0, 'SIGKILL');
       const after = await member.statusWhere(
-        'it serves again',
+        'etcd is serving again',
         ({ probe, etcd }) => probe !== null && (etcd?.restarts ?? 0) > 0,
       );
       expect(after.etcd).toMatchObject({ restarts: 1, lastExit: { code: null, signal: 'SIGKILL' } });
@@ -72,7 +72,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect(isAlive(pid)).toBe(true);
       member.signal('SIGKILL');
       await member.ended;
-      await until('etcd has ended', 5000, async () => !isAlive(pid));
+      await until('etcd has exited', 5000, async () => !isAlive(pid));
       await member.start();
       const { clusterId = null, memberId = null } = before.identity ?? {};
       expect(await member.status()).toMatchObject({
@@ -83,7 +83,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect(await member.order(resume({ clusterId, memberId, floor: before.floor }))).toMatchObject({
         outcome: 'done',
       });
-      const after = await member.statusWhere('it serves again', ({ probe }) => probe !== null);
+      const after = await member.statusWhere('etcd is serving again', ({ probe }) => probe !== null);
       expect(after.identity).toEqual(before.identity);
     });
 
@@ -100,8 +100,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       await member.bootstrap();
       member.signal('SIGTERM');
       await member.ended;
-      // Start an etcd that does not end with a supervisor and has no environment variable of ours: only its
-      // open files identify it.
+      // Start an orphaned etcd without our environment variables. It can be identified only by its open files.
       const orphan = spawn(
         binary.path,
         [
@@ -124,17 +123,17 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect(await ended).toBe('SIGKILL');
       expect(await member.status()).toMatchObject({ phase: 'stopped', problem: null });
       expect(await member.order(resume())).toMatchObject({ outcome: 'done' });
-      await member.statusWhere('it serves', ({ probe }) => probe !== null);
+      await member.statusWhere('etcd is serving', ({ probe }) => probe !== null);
     });
 
-    test('a new supervisor kills the old one of the same member', async () => {
+    test('a new supervisor kills the previous supervisor of the same member', async () => {
       await member.start();
       const before = await member.bootstrap();
       const old = member.ended;
       await member.start();
       expect(await old).toMatchObject({ signal: 'SIGKILL' });
       await member.statusWhere(
-        'the new one answers',
+        'the new supervisor responds',
         ({ task, phase }) => task === 'etcd-0__2' && phase === 'stopped',
       );
       expect(isAlive(before.etcd?.pid ?? 0)).toBe(false);
@@ -161,7 +160,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       }
     });
 
-    test('a started member is never prepared again, and orders of lower generations and older tasks are rejected', async () => {
+    test('a started member is never prepared again, and stale orders are rejected', async () => {
       await member.start();
       await member.bootstrap();
       const prepare: OrderBody = { kind: 'prepare', args: { token: TOKEN } };
@@ -180,7 +179,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         problem: 'wrong-task',
       });
       expect(await member.status()).toMatchObject({ phase: 'running', fence: { epoch: 1, generation: 5 } });
-      // The fence is still valid for the next supervisor.
+      // The fence survives a supervisor restart.
       member.signal('SIGKILL');
       await member.ended;
       await member.start();
@@ -236,7 +235,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         expect(joined).toMatchObject({ outcome: 'done' });
         const learner = await other.statusWhere('the learner serves', ({ probe }) => probe !== null, 20_000);
         expect(learner.probe).toMatchObject({ isLearner: true, memberId, confirmedMembers: null });
-        await until('it is promoted', 20_000, async () => {
+        await until('the learner is promoted', 20_000, async () => {
           const receipt = await member.order({
             kind: 'member-promote',
             args: { memberId, voters: founders },
@@ -248,16 +247,19 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         ).toMatchObject({
           outcome: 'done',
         });
-        await other.statusWhere('it is a voter', ({ probe }) => probe?.isLearner === false);
-        await until('it is removed', 20_000, async () => {
+        await other.statusWhere('the new member is a voter', ({ probe }) => probe?.isLearner === false);
+        await until('the new member is removed', 20_000, async () => {
           const receipt = await member.order({
             kind: 'member-remove',
             args: { memberId, voters: [...founders, memberId] },
           });
           return receipt.outcome === 'done';
         });
-        const removed = await other.statusWhere('it has ended', ({ phase }) => phase === 'removed');
-        // The exit code is 0, or 2 if etcd fails while it stops. In both cases, its log contains the reason.
+        const removed = await other.statusWhere(
+          'the removal is reported',
+          ({ phase }) => phase === 'removed',
+        );
+        // etcd exits with code 0, or 2 if it fails during shutdown. It logs the removal in both cases.
         expect(removed.etcd?.lastExit?.code).toBeOneOf([0, 2]);
         expect(await other.order(resume())).toMatchObject({ outcome: 'refused', problem: 'removed' });
         other.signal('SIGTERM');

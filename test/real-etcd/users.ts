@@ -2,14 +2,14 @@
 
 const ROOT = { name: 'root', password: 'a-password' };
 
-/** Does the same as `etcdctl auth enable`, and creates a user with all permissions. */
+/** Creates the root user and enables authentication, like `etcdctl auth enable`. */
 export async function enableAuthentication(url: string): Promise<void> {
   await post(url, 'user/add', ROOT);
   await post(url, 'user/grant', { user: ROOT.name, role: 'root' });
   await post(url, 'enable', {});
 }
 
-/** Does the same as `etcdctl auth disable`, as this user. */
+/** Logs in as root and disables authentication, like `etcdctl auth disable`. */
 export async function disableAuthentication(url: string): Promise<void> {
   const { token } = (await post(url, 'authenticate', ROOT)) as { readonly token: string };
   await post(url, 'disable', {}, token);
@@ -22,7 +22,7 @@ async function post(url: string, path: string, body: object, token?: string): Pr
     headers: token === undefined ? {} : { authorization: token },
     signal: AbortSignal.timeout(5_000),
   });
-  const answer = await response.text();
-  if (!response.ok) throw new Error(`${path}: ${response.status} ${answer}`);
-  return JSON.parse(answer);
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${path}: ${response.status} ${text}`);
+  return JSON.parse(text);
 }

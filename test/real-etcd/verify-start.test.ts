@@ -12,9 +12,9 @@ import { runCli } from '../cli/run-cli.ts';
 import { clock } from '../wait.ts';
 import { etcdBinaries, restoreProgram } from './binaries.ts';
 
-const ENDS_MS_MAX = 100_000;
+const TIMEOUT_MS = 100_000;
 /** The largest response that a gRPC client accepts by default. */
-const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 
 describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as const))(
   'backup verify --start with etcd %s',
@@ -27,10 +27,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
     });
     afterEach(async () => await rm(directory, { recursive: true }));
 
-    /**
-     * Creates an archive with a full backup of 5,000 keys with 1,200 bytes each, and one value larger than
-     * any response may be.
-     */
+    /** Archives a full backup with 5,000 values of 1,200 bytes and one value that exceeds the gRPC response limit. */
     const createLargeArchive = async (): Promise<void> => {
       const etcd = await startLoneEtcd(binary, await mkdtemp(join(directory, 'data-')));
       const client = createStreamClient({ url: etcd.url }, clock);
@@ -43,7 +40,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
           );
           await transaction.then(...puts).commit();
         }
-        await etcd.etcd3.put('large').value(Buffer.alloc(ANSWER_BYTES_MAX + 1000, 'y'));
+        await etcd.etcd3.put('large').value(Buffer.alloc(RESPONSE_BYTES_MAX + 1000, 'y'));
         const { clusterId } = await client.status(never);
         const target = await createArchiveTarget(await openDirectoryArchiveStore(archive), clusterId);
         await takeFull({ ...target, generation: 1, client, clock, reason: 'test' }, never);
@@ -60,7 +57,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         ],
         {},
         null,
-        ENDS_MS_MAX,
+        TIMEOUT_MS,
       );
 
     test('counts the keys of more than 4 MiB of data, and prints its findings even if etcd cannot start', async () => {
