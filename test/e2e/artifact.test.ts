@@ -134,7 +134,7 @@ test('nothing runs from a tarball with the wrong checksum', async () => {
     return now.members.some(({ mesosState }) => mesosState === 'TASK_FAILED') ? now : null;
   });
   expect(view.members[0]?.problem).toMatch(
-    'TASK_FAILED: Command exited with status 9: the archive that it was to run from is not the one that was meant',
+    'TASK_FAILED: Command exited with status 9: the downloaded tarball has the wrong checksum',
   );
   expect(view.health.healthyVoters).toBe(0);
   const record = readRecord(stateOf(directory));

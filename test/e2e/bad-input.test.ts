@@ -102,7 +102,7 @@ test('a wrong second start reports the reason and does not affect the running cl
   expect(await first.stop()).toBe(0);
 
   const unknown = start('second');
-  expect(await endOf(unknown)).toMatchObject({ code: 8, ...stderrWith('another order key', 'key file') });
+  expect(await endOf(unknown)).toMatchObject({ code: 8, ...stderrWith('a different order key', 'key file') });
   const nothing = start('third', '--framework-name', 'other', '--bootstrap', 'adopt');
   expect(await endOf(nothing)).toMatchObject({ code: 8, ...stderrWith("'other'", '--bootstrap=adopt') });
   const renamed = start(

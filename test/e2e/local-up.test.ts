@@ -165,13 +165,13 @@ describe('etcd-mesos local up', () => {
     const trial = startLocalUp('--', '--heartbeat-interval', '9s');
     await once(trial.child, 'close', { signal: AbortSignal.timeout(END_MS_MAX) });
     expect(trial.child.exitCode).toBe(2);
-    expect(trial.output()).toContain('the scheduler ended (exit code 2): --heartbeat-interval is "9s"');
+    expect(trial.output()).toContain('the scheduler exited (exit code 2): --heartbeat-interval is "9s"');
     expect(processesIn(directory)).toEqual([]);
   });
 
   test('an interrupted --check does not exit with 0, and leaves no process running', async () => {
     const trial = startLocalUp('--check');
-    await waitFor('the start', trial, () => trial.output().includes('waits for a whole cluster'));
+    await waitFor('the start', trial, () => trial.output().includes('waiting for a healthy cluster'));
     expect(await end(trial.child)).toBe(130);
     expect(processesIn(directory)).toEqual([]);
   });
@@ -192,7 +192,10 @@ describe('etcd-mesos local up', () => {
     const first = startLocalUp();
     await waitFor('its scheduler', first, () => first.output().includes('starting in'));
     const { code, stderr } = await runCli(['local', 'up', '--dir', directory, '--port', '0']);
-    expect([code, stderr]).toEqual([5, expect.stringContaining(`already (pid ${first.child.pid})`)]);
+    expect([code, stderr]).toEqual([
+      5,
+      expect.stringContaining(`already running in ${directory} (pid ${first.child.pid})`),
+    ]);
     expect(await end(first.child)).toBe(0);
   });
 
@@ -215,7 +218,7 @@ describe('etcd-mesos local up', () => {
     try {
       const { code, stderr } = await runCli(['local', 'up'], { TMPDIR: disk.path });
       expect(code).toBe(1);
-      expect(stderr).toMatch(/has 1 MiB free, and 3 members of etcd take 450 MiB\n.*--dir/);
+      expect(stderr).toMatch(/has 1 MiB free, but 3 etcd members need 450 MiB\n.*--dir/);
       expect(await readdir(disk.path)).toEqual([]);
     } finally {
       await disk.close();

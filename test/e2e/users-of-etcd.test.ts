@@ -95,7 +95,7 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
       const isAsExpected = members.every(({ revision }) => (revision === null) === isStatusDenied);
       const state = isStatusDenied ? 'needs-user' : 'healthy';
       const isCounted = health.state === state && health.healthyVoters === 3;
-      return reason.includes('told by etcd-0, etcd-1, etcd-2') && isAsExpected && isCounted;
+      return reason.includes('reported by etcd-0, etcd-1, etcd-2') && isAsExpected && isCounted;
     };
     await until('the status reports that members require authentication', 30_000, isReported);
     const untilMs = clock.monotonicMs() + WATCHED_MS;
@@ -127,7 +127,7 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
       const { archive, blocked, counters, endpoints, health } = await scheduler.view();
       expect(endpoints).toEqual(before.endpoints);
       expect(counters.quorumLosses).toBe(0);
-      const isArchiveBlocked = archive?.problem?.includes('authentication is on') === true;
+      const isArchiveBlocked = archive?.problem?.includes('authentication is enabled') === true;
       return (
         isArchiveBlocked && health.healthyVoters === 3 && blocked.some(({ code }) => code === 'needs-user')
       );

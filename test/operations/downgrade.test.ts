@@ -123,7 +123,7 @@ test('a downgrade can be cancelled after its first member by starting the schedu
     'back to 3.5, and paused after the first member',
     async () => {
       await until('the update to be accepted', PHASE_MS_MAX, async () =>
-        (await trial.command('update', 'start')).includes('one after the other'),
+        (await trial.command('update', 'start')).includes('one at a time'),
       );
       await until('the update of the first member', PHASE_MS_MAX, () => trial.record().disruption !== null);
       await trial.command('update', 'pause');

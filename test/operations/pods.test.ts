@@ -131,7 +131,7 @@ test('commands survive a crash of the scheduler, a failed member is replaced at 
         (await trial.cli('status')).stdout.includes('2 of 3'),
       );
       const held = await trial.cli('pod', 'replace', follower);
-      expect([held.code, held.stderr]).toEqual([1, expect.stringContaining('recovery is paused')]);
+      expect([held.code, held.stderr]).toEqual([1, expect.stringContaining('the recovery plan is paused')]);
       expect(await trial.command('plan', 'show', 'recovery')).toContain(`${follower}:[server]`);
       await trial.command('plan', 'resume', 'recovery');
       expect(await trial.command('pod', 'replace', follower)).toContain(`${follower} was replaced`);
@@ -144,7 +144,7 @@ test('commands survive a crash of the scheduler, a failed member is replaced at 
   const forced = await trial.observe('restart by force while another is paused', async () => {
     await trial.command('pod', 'pause', other);
     const refused = await trial.cli('pod', 'restart', follower);
-    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('takes no writes')]);
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('will not accept writes')]);
     expect(await trial.command('pod', 'restart', follower, '--force')).toContain('forced');
     await trial.command('pod', 'resume', other);
   });

@@ -155,7 +155,7 @@ test('defragmenting makes one member unavailable at a time, even if the schedule
   const crashed = await trial.observe(
     'defragmenting, while the scheduler is killed',
     async () => {
-      expect(await trial.command('defragment', '--no-wait')).toContain('one at a time, the leader last');
+      expect(await trial.command('defragment', '--no-wait')).toContain('one at a time, leader last');
       await trial.crash();
     },
     isSpaceResolved,

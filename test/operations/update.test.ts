@@ -104,13 +104,13 @@ test.for([
     const waiting = await planOf('update');
     expect(waiting.status).toBe('WAITING');
     expect(waiting.phases[0]?.steps[0]?.message).toMatch(
-      /becomes etcd 3.*no archive: no full backup is taken; waits for etcd-mesos update start/,
+      /becomes etcd 3.*no full backup will be taken because no archive is configured; to start, run etcd-mesos update start/,
     );
 
     const paused = await trial.observe(
       `3.${from} to 3.${to}, paused after the first member`,
       async () => {
-        expect(await trial.command('update', 'start')).toContain('one after the other, the leader last');
+        expect(await trial.command('update', 'start')).toContain('one at a time, leader last');
         await until(
           'the update of the first member',
           PHASE_MS_MAX,
@@ -157,7 +157,7 @@ test.for([
           const answer = await trial.cli('update', 'start');
           return /has not formed|not subscribed/.test(answer.stderr) ? null : answer;
         });
-        return refused.stderr.includes('a downgrade takes a backup') ? refused : null;
+        return refused.stderr.includes('To downgrade, restore a pre-upgrade backup') ? refused : null;
       });
       expect((await planOf('update')).status).toBe('ERROR');
       await restartWith(trial, '--etcd-binary', next.path);
@@ -188,7 +188,9 @@ test.for([
     await restartWith(trial, '--etcd-binary', next.path, ...archived);
     await until('the plan to begin with a full backup', PHASE_MS_MAX, async () => {
       const [first] = (await planOf('update')).phases[0]?.steps ?? [];
-      return first?.name === 'full-backup' && first.message.endsWith('; waits for etcd-mesos update start');
+      return (
+        first?.name === 'full-backup' && first.message.endsWith('; to start, run etcd-mesos update start')
+      );
     });
 
     await trial.observe(
@@ -215,7 +217,7 @@ test.for([
       await until('the return to be rejected, with the name of the full backup', PHASE_MS_MAX, async () => {
         await restartWith(trial, '--etcd-binary', old.path, ...archived);
         const { stderr } = await trial.cli('update', 'start');
-        return stderr.includes(`restore --to ${takenAt}, when a full of etcd ${old.version.text} was taken`);
+        return stderr.includes(`restore --to ${takenAt} (the full backup of etcd ${old.version.text})`);
       });
       await restartWith(trial, '--etcd-binary', next.path, ...archived);
     }
@@ -266,7 +268,9 @@ test('an update stops at a member that fails, and the previous options repair it
         PHASE_MS_MAX,
         async () => (await planOf('update')).status === 'ERROR',
       );
-      expect(await trial.command('update', 'status')).toMatch(/\(ERROR\): it did not serve again in 1\d s/);
+      expect(await trial.command('update', 'status')).toMatch(
+        /\(ERROR\): the member did not become healthy within 1\d s/,
+      );
       expect(trial.record().seats.filter(({ launches }) => launches > 1)).toHaveLength(1);
       await restartWith(trial, '--etcd-binary', binary.path, ...shortTimeout);
     },

@@ -86,11 +86,11 @@ test('without a free agent, a member is relaunched at growing intervals, the sta
   const reported = await until('the status reports the growing intervals', 300_000, async () => {
     const { blocked } = await scheduler.view();
     return blocked.find(
-      ({ code, message }) => code === 'launch-backs-off' && /next try in [3-9]\d s/.test(message),
+      ({ code, message }) => code === 'launch-backs-off' && /retrying in [3-9]\d s/.test(message),
     );
   });
   expect(reported.message).toMatch(
-    /a port that was reserved for it is in use.*; next try in \d+ s; tried again now and then until another host has room for its member/,
+    /a reserved port is already in use.*; retrying in \d+ s; retries continue until another host has capacity for the member/,
   );
   expect(launchesOn(old)).toBeLessThanOrEqual(10);
   holder.close();

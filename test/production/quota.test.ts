@@ -23,7 +23,7 @@ test('the status names the quota that prevents a launch, and the member is launc
     const { blocked: all } = await scheduler.view();
     return all.find(({ code }) => code === 'quota-reached');
   });
-  expect(blocked.message).toContain("quota of role 'etcd-role'");
+  expect(blocked.message).toContain("role 'etcd-role' has too little quota left");
   expect(blocked.message).toContain('0.22 of 0.25 are used');
   await limit(1);
   await trial.settled('three members');

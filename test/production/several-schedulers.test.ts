@@ -172,7 +172,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     const outsider = subscribeOutside(before.record);
     const { code, stderr } = await first.ended;
     expect(code).toBe(6);
-    expect(stderr).toContain('only one may run');
+    expect(stderr).toContain('Only one scheduler can be subscribed at a time');
     await world.awaitLeader(others);
     expect(await outsider).toMatchObject({ code: 'failed-over' });
     await expectUnchanged(before, sinceMs);
@@ -244,7 +244,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     const keyless = world.start('keyless');
     const { code, stderr } = await keyless.ended;
     expect(code).toBe(8);
-    expect(stderr).toContain('members that were launched with another order key');
+    expect(stderr).toContain('members that were launched with a different order key');
     const session = await world.client.session();
     expect(await session.stat(world.nodes.record)).toBeNull();
     expect(await session.stat(world.nodes.orderKey), 'it does not store its own key').toBeNull();

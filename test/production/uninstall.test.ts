@@ -177,7 +177,7 @@ test('SDK_UNINSTALL, which DC/OS sets, uninstalls the service, even if an agent 
   const second = start(mesos, 'files', [], SDK_UNINSTALL);
   const end = await awaitUninstalled(second);
   expect(await deployPlanStatus(second)).toBe(200);
-  expect(end.uninstall?.skipped.join()).toMatch(/the agent is gone/);
+  expect(end.uninstall?.skipped.join()).toMatch(/the agent and its volumes are gone/);
   const runOnScheduler = async (...args: readonly string[]) =>
     await runCli([...args, `--scheduler=${second.apiUrl()}`]);
   expect((await runOnScheduler('status')).stdout).toContain(`${FRAMEWORK} is uninstalled\n`);
@@ -237,7 +237,7 @@ test('the command uninstalls the service through a standby, even if an agent nev
   ]);
   expect(output).toMatchObject({ code: 0, stderr: '' });
   const end = await awaitUninstalled(leader);
-  expect(end.uninstall?.skipped.join()).toContain('out of reach');
+  expect(end.uninstall?.skipped.join()).toContain('was unreachable for');
   await expectNoLeftovers(mesos, view, [lost]);
   expect(await isRegistered(mesos)).toBe(false);
   // The standby now leads, finds the service uninstalled, and starts nothing.
