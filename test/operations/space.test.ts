@@ -7,13 +7,13 @@ import { clock, until } from '../wait.ts';
 import { type OperationsTrial, PHASE_MS_MAX, type SettledCluster, startTrial } from './trial.ts';
 
 /*
- * A client fills a small quota. The scheduler frees the space of old revisions by itself; live data needs an
- * operator and is reported. During a defragmentation, at most one member is unavailable at a time.
+ * A client fills a small quota. The scheduler reclaims space from old revisions automatically, but only reports a quota
+ * that is full of live data. Defragmentation makes at most one member unavailable at a time.
  */
 
 const QUOTA_BYTES = 16 * 1024 * 1024;
 const VALUE = 'x'.repeat(1024 * 1024);
-/** 2.5 times the size that fits into the quota. */
+/** These writes add up to 2.5 times the quota. */
 const WRITES = 40;
 
 let trial: OperationsTrial & { readonly initial: SettledCluster };
@@ -116,8 +116,8 @@ test('a quota filled with live data is reported, and writes are rejected until a
   expect(await trial.command('status')).toContain('nearly-full');
   const shown = await trial.command('space');
   expect(shown).toMatch(/\d\d % +\d+ +bulk\//);
-  expect(shown).toContain('NOSPACE of');
-  // The state of the alarm must survive the scheduler.
+  expect(shown).toContain('NOSPACE on');
+  // The alarm state must survive a scheduler crash.
   await trial.crash();
   await until('the next scheduler also reports the lack of space', PHASE_MS_MAX, needsOperator);
   const report = await trial.observe(
