@@ -29,14 +29,14 @@ describe.skipIf(missing !== null)('a tarball in a minimal Debian', () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  /** Runs a script like a task: in the sandbox, and with no environment variable except PATH. */
+  /** Runs a script as a task would run: in the sandbox, with PATH as the only environment variable. */
   const sh = async (script: string) => {
     if (container === null) throw new Error('the container was not started');
     const command = ['env', '-i', 'PATH=/usr/bin:/bin', 'sh', '-euc', script];
     return await container.exec(command, { workingDir: '/srv/etcd-mesos' });
   };
 
-  it('contains programs that the Debian does not have', async () => {
+  it('is the only source of node and etcd', async () => {
     const { exitCode, output } = await sh(
       'for p in node npm etcd etcdctl; do command -v $p && exit 1; done; :',
     );
@@ -55,7 +55,7 @@ describe.skipIf(missing !== null)('a tarball in a minimal Debian', () => {
     expect(exitCode).toBe(2);
   });
 
-  it('runs etcd under `setpriv`, which every Debian has', async () => {
+  it('runs etcd under `setpriv`, which is part of the Debian base system', async () => {
     const { exitCode, output } = await sh('setpriv --pdeathsig KILL bin/etcd --version');
     expect(output).toContain(`etcd Version: ${artifact.etcdVersion}`);
     expect(exitCode).toBe(0);

@@ -20,7 +20,7 @@ const DEBOOTSTRAP_MS_MAX = 15 * 60_000;
  */
 export const BARE_DEBIAN = `etcd-mesos-test/bare-debian:${SUITE}`;
 
-/** Why the image cannot be used, or `null` if it is ready. */
+/** `missing` is the reason why the image cannot be used, or `null` if the image is ready. */
 export type BareDebian = { readonly missing: string } | { readonly missing: null };
 
 /** Builds the image with debootstrap if it does not exist. No registry is needed. */
@@ -29,7 +29,7 @@ export async function prepareBareDebian(): Promise<BareDebian> {
   try {
     engine = await getContainerRuntimeClient();
   } catch {
-    return { missing: 'no container engine answers; set DOCKER_HOST' };
+    return { missing: 'no container engine is reachable; set DOCKER_HOST' };
   }
   if (await hasImage(engine)) return { missing: null };
   if (process.getuid?.() !== 0) return { missing: 'building a minimal Debian needs root' };

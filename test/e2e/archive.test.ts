@@ -19,7 +19,7 @@ import { readRecord } from './etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-process.ts';
 import { smallAgents } from './small-agents.ts';
 
-/** A cluster is archived while a client writes steadily and the scheduler is killed and restarted. */
+/** Tests archiving under continuous writes while the scheduler is killed and restarted. */
 
 /** The archive is restored with the first of these etcd releases. */
 const RESTORABLE = restorableBinaries();
@@ -89,7 +89,7 @@ const awaitWrites = async (ledger: Ledger, count: number): Promise<void> => {
   await until(`${count} more writes`, 60_000, () => ledger.acknowledged() >= target);
 };
 
-/** Acknowledged writes that are missing in an etcd restored from the archive. */
+/** Restores the archive and returns the acknowledged writes that are missing from the restored data. */
 async function missingFromArchive(ledger: Ledger): Promise<readonly string[]> {
   const store = await openDirectoryArchiveStore(archiveDirectory(), { readOnly: true });
   const archive = await openArchive(store, { archiveId: null, owner: null }, never);
@@ -97,7 +97,7 @@ async function missingFromArchive(ledger: Ledger): Promise<readonly string[]> {
   expect(report.proofs.agreeing).toBeGreaterThan(0);
   await snapshot.close();
   const [binary] = RESTORABLE;
-  if (binary === undefined) throw new Error('no etcd with a program that restores snapshots was found');
+  if (binary === undefined) throw new Error('no etcd release with a snapshot restore tool was found');
   const data = join(directory, 'restored');
   await restoreSnapshot(binary, snapshot.path, data);
   return await missingFromData(binary, data, ledger);
@@ -107,7 +107,7 @@ describe.skipIf(lacks('etcd') || RESTORABLE.length === 0)('an archived cluster',
   test('has every write in its archive after the scheduler was killed and restarted', async () => {
     start();
     await awaitArchive(
-      'the archive follows the cluster',
+      'archiving to start',
       ({ state, lastFull }) => state === 'following' && lastFull !== null,
     );
     const { archive: recorded } = record();
@@ -117,7 +117,7 @@ describe.skipIf(lacks('etcd') || RESTORABLE.length === 0)('an archived cluster',
     await scheduler.kill();
     await awaitWrites(ledger, 500);
     start();
-    await awaitArchive('the archive follows the cluster again', ({ state }) => state === 'following');
+    await awaitArchive('archiving to resume', ({ state }) => state === 'following');
     await awaitWrites(ledger, 500);
     await stopWriting();
     const { id } = await awaitArchive(

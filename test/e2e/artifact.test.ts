@@ -30,7 +30,7 @@ import { etcdProcesses, readRecord, taskProcesses, votersOf } from './etcd-on-me
 import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-process.ts';
 
 const ROOT = resolve(import.meta.dirname, '../..');
-/** All programs that an agent's machine needs. Every Linux base system has them. */
+/** The only programs required on an agent host. Every Linux base system includes them. */
 const BASE_SYSTEM = ['sh', 'sha256sum', 'tar', 'gzip', 'mkfifo', 'rm', 'setpriv', 'mount', 'umount'];
 const LIMIT_MS = 120_000;
 
@@ -56,7 +56,7 @@ beforeEach(async (context) => {
   directory = mkdtempSync(join(top, 'trial-'));
   mkdirSync(join(directory, 'bin'));
   for (const name of BASE_SYSTEM) symlinkSync(findProgram(name) ?? '', join(directory, 'bin', name));
-  // The PATH that tasks inherit from the agent contains neither node nor etcd nor etcd-mesos.
+  // Tasks inherit this PATH from the agent, so they cannot find a preinstalled node, etcd or etcd-mesos.
   cluster = await startMesos(
     {
       directory: join(directory, 'mesos'),
@@ -67,7 +67,7 @@ beforeEach(async (context) => {
   cleanups = [() => cluster.close()];
 });
 afterEach(async () => {
-  for (const end of cleanups.toReversed()) await end();
+  for (const cleanup of cleanups.toReversed()) await cleanup();
 });
 
 function start(...args: readonly string[]): void {
@@ -79,7 +79,7 @@ function start(...args: readonly string[]): void {
   cleanups.push(() => scheduler.stop());
 }
 
-test('a member downloads node, etcd-mesos and etcd from the scheduler, and runs only these', async () => {
+test('a member downloads node, etcd-mesos and etcd from the scheduler, and uses no preinstalled copies', async () => {
   start('--artifact-file', artifact.path);
   const record = await until('the voter', LIMIT_MS, async () => {
     await scheduler.view();
@@ -93,9 +93,9 @@ test('a member downloads node, etcd-mesos and etcd from the scheduler, and runs 
   const etcds = etcdProcesses(record.cluster).map(({ pid }) => pid);
   const programs = [...etcds, ...supervisors]
     .map((pid) => readlinkSync(`/proc/${pid}/exe`))
-    // The agent's executor has the environment of its task, too.
+    // Exclude the Mesos executor, which has the same environment variables as its task.
     .filter((program) => basename(program) !== 'mesos-executor');
-  // The shell is still there because it deletes the programs when the task has ended.
+  // The shell keeps running so that it can delete the unpacked binaries when the supervisor exits.
   const shell = realpathSync(findProgram('sh') ?? '');
   expect(programs.toSorted()).toEqual(
     [join(sandbox, 'etcd-mesos/bin/etcd'), join(sandbox, 'etcd-mesos/bin/node'), shell].toSorted(),
@@ -129,7 +129,7 @@ test('nothing runs from a tarball with the wrong checksum', async () => {
   const uri = await serveFile(tampered);
   start('--artifact-uri', uri, '--artifact-sha256', artifact.sha256);
 
-  const view = await until('the reason', LIMIT_MS, async () => {
+  const view = await until('the task to fail', LIMIT_MS, async () => {
     const now = await scheduler.view();
     return now.members.some(({ mesosState }) => mesosState === 'TASK_FAILED') ? now : null;
   });
@@ -141,7 +141,7 @@ test('nothing runs from a tarball with the wrong checksum', async () => {
   expect(etcdProcesses(record.cluster)).toEqual([]);
   const agent = join(cluster.directory, 'agents/agent-1');
   const files = readdirSync(agent, { recursive: true }).map(String);
-  // The member may have been launched again in the meantime: read the output of all its tasks.
+  // The member may have been relaunched by now, so read the output of all its tasks.
   const outputs = files
     .filter((path) => path.endsWith('/stderr'))
     .map((path) => readFileSync(join(agent, path)));

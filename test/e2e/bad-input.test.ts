@@ -14,9 +14,8 @@ import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-proc
 import { agentNames, smallAgents } from './small-agents.ts';
 
 /*
- * Wrong starts of a second scheduler, and a volume with foreign data, next to a running cluster: the error
- * message and the exit code say what is wrong, and the cluster is not affected. Errors that need no cluster
- * are tested in test/cli.
+ * Tests misconfigured schedulers and a volume with foreign data against a running cluster. The error message and exit
+ * code must identify the problem, and the cluster must be unaffected. Errors that need no cluster are in test/cli.
  */
 
 const LIMIT_MS = 60_000;
@@ -42,7 +41,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Starts a scheduler that stores its state in this folder of the test's directory. */
+/** Starts a scheduler that stores its state in the given subdirectory of the test directory. */
 function start(folder: string, ...args: readonly string[]): SchedulerProcess {
   const scheduler = startScheduler({
     masterUrl: cluster.masterUrl,
@@ -65,7 +64,7 @@ async function awaitHealthyCluster(scheduler: SchedulerProcess): Promise<Publish
 const identities = (view: PublishedView) =>
   view.members.map(({ slot, seat, task, memberId }) => [slot, seat, task, memberId]);
 
-/** Copies the state of the first scheduler to another folder and changes the copy. */
+/** Copies the first scheduler's state to the subdirectory `name` and applies `change` to the copy. */
 function copyOfState(name: string, change: (state: string) => void): string {
   cpSync(stateOf(join(directory, 'first')), stateOf(join(directory, name)), { recursive: true });
   change(stateOf(join(directory, name)));
@@ -80,37 +79,40 @@ function changeRecord(state: string, change: (record: Record<string, unknown>) =
   writeFileSync(path, encodeStateFile({ version, bytes: Buffer.from(JSON.stringify(record)) }));
 }
 
-async function endOf(scheduler: SchedulerProcess) {
+async function awaitExit(scheduler: SchedulerProcess) {
   const { code, stderr } = await scheduler.ended;
   expect(stderr).not.toMatch(/\n\s+at /);
   return { code, stderr };
 }
 
-test('a wrong second start reports the reason and does not affect the running cluster', async () => {
+test('a misconfigured second scheduler exits with an error and does not affect the running cluster', async () => {
   const first = start('first', '--cluster-size', '1');
   const before = await awaitHealthyCluster(first);
   const stderrWith = (...texts: readonly string[]) => ({ stderr: expect.stringMatching(texts.join('[^]*')) });
 
-  expect(await endOf(start('first'))).toMatchObject({
+  expect(await awaitExit(start('first'))).toMatchObject({
     code: 5,
     ...stderrWith('in use by process \\d+', 'Stop'),
   });
-  expect(await endOf(start('second'))).toMatchObject({
+  expect(await awaitExit(start('second'))).toMatchObject({
     code: 6,
     ...stderrWith("'etcd' is connected", 'Stop it'),
   });
   expect(await first.stop()).toBe(0);
 
   const unknown = start('second');
-  expect(await endOf(unknown)).toMatchObject({ code: 8, ...stderrWith('a different order key', 'key file') });
+  expect(await awaitExit(unknown)).toMatchObject({
+    code: 8,
+    ...stderrWith('a different order key', 'key file'),
+  });
   const nothing = start('third', '--framework-name', 'other', '--bootstrap', 'adopt');
-  expect(await endOf(nothing)).toMatchObject({ code: 8, ...stderrWith("'other'", '--bootstrap=adopt') });
+  expect(await awaitExit(nothing)).toMatchObject({ code: 8, ...stderrWith("'other'", '--bootstrap=adopt') });
   const renamed = start(
     copyOfState('renamed', () => undefined),
     '--framework-name',
     'other',
   );
-  expect(await endOf(renamed)).toMatchObject({
+  expect(await awaitExit(renamed)).toMatchObject({
     code: 5,
     ...stderrWith("'etcd', not 'other'", 'cannot be renamed'),
   });
@@ -119,19 +121,28 @@ test('a wrong second start reports the reason and does not affect the running cl
       record['schemaVersion'] = 99;
     });
   });
-  expect(await endOf(start(newer))).toMatchObject({ code: 5, ...stderrWith('schema 99', 'newer release') });
+  expect(await awaitExit(start(newer))).toMatchObject({
+    code: 5,
+    ...stderrWith('schema 99', 'newer release'),
+  });
   const malformed = copyOfState('malformed', (state) => {
     changeRecord(state, (record) => {
       record['generation'] = 'many';
     });
   });
-  expect(await endOf(start(malformed))).toMatchObject({ code: 5, ...stderrWith('malformed', 'generation') });
-  const cut = copyOfState('cut', (state) => {
+  expect(await awaitExit(start(malformed))).toMatchObject({
+    code: 5,
+    ...stderrWith('malformed', 'generation'),
+  });
+  const truncated = copyOfState('cut', (state) => {
     writeFileSync(join(state, 'record'), readFileSync(join(state, 'record')).subarray(0, -10));
   });
-  expect(await endOf(start(cut))).toMatchObject({ code: 5, ...stderrWith('is damaged', 'from a copy') });
+  expect(await awaitExit(start(truncated))).toMatchObject({
+    code: 5,
+    ...stderrWith('is damaged', 'from a copy'),
+  });
   const keyless = copyOfState('keyless', (state) => rmSync(join(state, 'order-key.pem')));
-  expect(await endOf(start(keyless))).toMatchObject({
+  expect(await awaitExit(start(keyless))).toMatchObject({
     code: 5,
     ...stderrWith('order key', '--order-key-file'),
   });
@@ -141,14 +152,14 @@ test('a wrong second start reports the reason and does not affect the running cl
   expect(after.framework.id).toBe(before.framework.id);
 });
 
-test('a volume with data of another cluster is never used: a new member replaces the one on it', async () => {
+test('a volume with data from another cluster is never used, and its member is replaced', async () => {
   const scheduler = start('first', '--cluster-size', '3');
   const before = await awaitHealthyCluster(scheduler);
   const victim = before.members.find(({ slot }) => slot === 'etcd-1');
   const agent = cluster.agents.findIndex(({ hostname }) => hostname === victim?.hostname);
   const task = cluster.tasks(agent).find(({ taskId }) => taskId === victim?.task);
   if (task?.taskPid == null) throw new Error('etcd-1 has no process');
-  // Use the task's view of its sandbox, as it may have its own mounts.
+  // Access the sandbox through /proc because the task may have its own mount namespace.
   const identityFile = join('/proc', String(task.taskPid), 'cwd/etcd-volume/volume.json');
   writeFileSync(
     identityFile,
@@ -156,7 +167,7 @@ test('a volume with data of another cluster is never used: a new member replaces
   );
   process.kill(task.taskPid, 'SIGKILL');
 
-  const problem = await until('the problem of the volume', LIMIT_MS, async () => {
+  const problem = await until('the volume error to be reported', LIMIT_MS, async () => {
     const { story, members } = await scheduler.view();
     const texts = [
       ...story.flatMap(({ text, reason }) => [text, reason]),
@@ -176,12 +187,12 @@ test('a volume with data of another cluster is never used: a new member replaces
   expect(serving.toSorted()).toEqual(seats.toSorted());
 });
 
-test('a scheduler exits with the reason when another one takes over its framework', async () => {
+test('a scheduler exits with an error when another scheduler takes over its framework', async () => {
   const first = start('first', '--cluster-size', '1');
   const { framework } = await awaitHealthyCluster(first);
   const rival = subscribe(cluster.masterUrl, framework.id, { principal: 'etcd-principal' });
   try {
-    expect(await endOf(first)).toMatchObject({ code: 6, stderr: expect.stringContaining('failed over') });
+    expect(await awaitExit(first)).toMatchObject({ code: 6, stderr: expect.stringContaining('failed over') });
   } finally {
     await rival.close();
   }

@@ -13,13 +13,13 @@ beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-owner-'));
 });
 afterEach(() => {
-  // The killed owner cannot clean up. Only linux isolation, which needs control groups, leaves anything.
+  // The killed owner cannot clean up. Agents leave mounts and cgroups behind only with linux isolation.
   const agents = join(directory, 'agents');
   if (hasControlGroups()) for (const name of readdirSync(agents)) removeAgentLeftovers(join(agents, name));
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Processes started for this directory: the command lines of master and agents contain it. */
+/** Returns the processes whose command line contains `path`, which includes the master and the agents. */
 function processesOf(path: string): number[] {
   return [...readProcessTable().keys()].filter((pid) => {
     try {
@@ -42,8 +42,8 @@ test('a local cluster stops when its owner is killed, even while an agent is pau
   expect(processesOf(directory).length).toBeGreaterThan(1);
   owner.kill('SIGKILL');
   await until(
-    'the end of all processes',
+    'all processes to exit',
     () => processesOf(directory).length === 0 && task !== null && !isAlive(task),
   );
-  await until('the end of the reaper', () => !reapers.some(isAlive));
+  await until('the reaper to exit', () => !reapers.some(isAlive));
 });

@@ -1,7 +1,7 @@
 import { startScheduler } from '../local/scheduler-client.ts';
 import { startMesos } from '../mesos-under-test.ts';
 
-// A process that owns a local cluster with a running task. A test kills it.
+// Starts a local cluster with one running task. cluster-owner.test.ts spawns this script and then kills it.
 const [directory = ''] = process.argv.slice(2);
 const cluster = await startMesos({
   directory,

@@ -26,9 +26,9 @@ import { keepScheduler, type SchedulerKeeper } from './scheduler-keeper.ts';
 import { agentNames, smallAgents } from './small-agents.ts';
 
 /**
- * Every kind of action of a scheduler in this test: it forms the cluster, replaces a task that ended and a
- * member whose host is lost, and releases a seat whose agent returns too late. One scheduler is killed just
- * before each kind of action, and one just after it.
+ * All action kinds that a scheduler performs in this test. The scheduler forms the cluster, relaunches a killed task,
+ * replaces a member whose host is lost, and releases a seat whose agent reconnects too late. The scheduler is killed
+ * once just before and once just after each action kind.
  */
 const ACTIONS = [
   'save the first record',
@@ -39,7 +39,7 @@ const ACTIONS = [
   'save the phase go',
   'save the phase formed',
   'save a log position',
-  'save the end of a task',
+  'save a task termination',
   'save a relaunch',
   'save a lost seat',
   'save elapsed time',
@@ -76,9 +76,9 @@ const ACTIONS = [
   'order move-leader',
 ] as const;
 
-/** Actions that depend on the race between Mesos and etcd: the test does not wait for them. */
+/** These actions depend on a race between Mesos and etcd, so the test does not require them. */
 const MAY_HAPPEN: readonly string[] = [
-  'save how often a task ended soon',
+  'save the early exit count',
   'save that a task is back',
   'save that a seat is found again',
   'save the learner of an intent',
@@ -86,9 +86,9 @@ const MAY_HAPPEN: readonly string[] = [
 
 const SIZE = 3;
 const AGENTS = 5;
-/** Limit of one phase, in which dozens of schedulers may be killed. */
+/** The timeout for one phase. Dozens of schedulers may be killed during a phase. */
 const PHASE_MS_MAX = 420_000;
-/** Limit of all phases together; an idle machine with two cores needs far less. */
+/** The timeout for the entire test. An idle two-core machine needs far less time. */
 const TEST_MS_MAX = 900_000;
 
 let directory = '';
@@ -96,7 +96,7 @@ let cluster: LocalCluster;
 let keeper: SchedulerKeeper;
 let ledger: Ledger;
 let state: TrialState;
-/** The record as last read. */
+/** The most recently read cluster record. */
 let lastRecord: ClusterRecord | null = null;
 let cleanups: (() => Promise<void>)[] = [];
 const transport = createHttpTransport();
@@ -105,7 +105,7 @@ const transport = createHttpTransport();
 export interface TrialState {
   /** Scheduler options that select this storage. */
   readonly args: readonly string[];
-  /** The stored record. Rejects if there is none. */
+  /** Loads the cluster record. Rejects if no record is stored. */
   record(): Promise<ClusterRecord>;
   close(): Promise<void>;
 }
@@ -117,12 +117,12 @@ export function crashTrial(open: (directory: string) => Promise<TrialState>): vo
     await setUp(open);
   });
   afterEach(async ({ task }) => {
-    for (const end of cleanups.toReversed()) await end();
+    for (const cleanup of cleanups.toReversed()) await cleanup();
     if (task.result?.state === 'fail') console.log(`the files of the failed test are in ${directory}`);
     else rmSync(directory, { recursive: true, force: true });
   });
   test(
-    'after every crash, the next scheduler completes what the killed one had begun',
+    'after every crash, the next scheduler completes the interrupted operation',
     { timeout: TEST_MS_MAX },
     runClusterWithCrashes,
   );
@@ -156,7 +156,7 @@ async function runClusterWithCrashes(): Promise<void> {
   await until('a scheduler was killed after it suppressed offers', PHASE_MS_MAX, () =>
     hasCrashedAt('after call SUPPRESS'),
   );
-  const relaunched = await endTask(formed, 'etcd-1');
+  const relaunched = await killTask(formed, 'etcd-1');
   const replaced = await loseHost(relaunched, 'etcd-2');
   const { record } = await loseAgentForAWhile(replaced, await leaderOf(replaced));
 
@@ -164,7 +164,7 @@ async function runClusterWithCrashes(): Promise<void> {
   const known = new Set([...ACTIONS, ...MAY_HAPPEN].flatMap(pointsOf));
   expect(
     [...keeper.reached()].filter((point) => !known.has(point)),
-    'actions missing in ACTIONS',
+    'actions missing from ACTIONS',
   ).toEqual([]);
   await expectOnlyRecorded(record);
   await expectAllWrites(record);
@@ -174,11 +174,11 @@ async function runClusterWithCrashes(): Promise<void> {
 
 const pointsOf = (kind: string): readonly string[] => [`before ${kind}`, `after ${kind}`];
 
-/** A task ends: a new task runs the same member on the same seat. */
-async function endTask(before: HealthyCluster, slot: string): Promise<HealthyCluster> {
+/** Kills a task and checks that the same member is relaunched on the same seat. */
+async function killTask(before: HealthyCluster, slot: string): Promise<HealthyCluster> {
   const ended = seatOf(before.record, slot);
   process.kill(supervisorOf(ended), 'SIGKILL');
-  const after = await awaitSettledCluster('the member of the ended task', (record) => {
+  const after = await awaitSettledCluster('the killed task to be relaunched', (record) => {
     return seatOf(record, slot).task !== ended.task;
   });
   expect(after.voters).toEqual(before.voters);
@@ -188,7 +188,7 @@ async function endTask(before: HealthyCluster, slot: string): Promise<HealthyClu
   return after;
 }
 
-/** A host is lost with its disk: a new member replaces the old one. */
+/** Destroys a host and its disk, and checks that the member on that host is replaced. */
 async function loseHost(before: HealthyCluster, slot: string): Promise<HealthyCluster> {
   const lost = seatOf(before.record, slot);
   const agent = agentOf(lost);
@@ -196,7 +196,7 @@ async function loseHost(before: HealthyCluster, slot: string): Promise<HealthyCl
   cluster.wipe(agent);
   await cluster.markGone(agent);
   const after = await awaitSettledCluster(
-    'the member of the lost host',
+    'the lost member to be replaced',
     (record) => seatOf(record, slot).id !== lost.id,
   );
   expectReplaced(before, after, slot);
@@ -205,22 +205,22 @@ async function loseHost(before: HealthyCluster, slot: string): Promise<HealthyCl
 }
 
 /**
- * The leader's agent is unreachable for too long, then returns with its task: a new member replaces the
- * leader, the old task ends, and its reservation is released.
+ * Pauses an agent until its member is replaced, then resumes the agent. Checks that the old task, which kept running,
+ * is terminated and that its reservation is released.
  */
 async function loseAgentForAWhile(before: HealthyCluster, slot: string): Promise<HealthyCluster> {
-  const away = seatOf(before.record, slot);
-  const agent = agentOf(away);
-  const supervisor = identify(supervisorOf(away));
+  const unreachable = seatOf(before.record, slot);
+  const agent = agentOf(unreachable);
+  const supervisor = identify(supervisorOf(unreachable));
   const isRunning = (): boolean => supervisor !== null && isAlive(supervisor);
   cluster.stopAgent(agent);
-  const moved = await awaitHealthyCluster('the member of the agent that is away', (record) => {
-    return seatOf(record, slot).id !== away.id;
+  const moved = await awaitHealthyCluster('the unreachable member to be replaced', (record) => {
+    return seatOf(record, slot).id !== unreachable.id;
   });
   expectReplaced(before, moved, slot);
   expect(isRunning()).toBe(true);
   cluster.resumeAgent(agent);
-  const after = await awaitSettledCluster('the returned task has ended and its seat is released');
+  const after = await awaitSettledCluster('the old task to exit and its seat to be released');
   expect(after.voters).toEqual(moved.voters);
   expect(isRunning()).toBe(false);
   await awaitWrite();
@@ -265,9 +265,9 @@ async function awaitHealthyCluster(
 /** Like {@link awaitHealthyCluster}, and also waits until no seat is being released. */
 async function awaitSettledCluster(
   what: string,
-  also: (record: ClusterRecord) => boolean = () => true,
+  extraCondition: (record: ClusterRecord) => boolean = () => true,
 ): Promise<HealthyCluster> {
-  return await awaitHealthyCluster(what, (record) => record.leaving.length === 0 && also(record));
+  return await awaitHealthyCluster(what, (record) => record.leaving.length === 0 && extraCondition(record));
 }
 
 function seatOf(record: ClusterRecord, slot: string): Seat {
@@ -290,7 +290,7 @@ function expectReplaced(before: HealthyCluster, after: HealthyCluster, slot: str
   }
 }
 
-/** The slot of the leader. */
+/** Returns the leader's slot. */
 async function leaderOf({ record, voters }: HealthyCluster): Promise<string> {
   return await until('a leader', PHASE_MS_MAX, async () => {
     const leader = await leaderId(clientUrlOf(seatOf(record, 'etcd-0')));
@@ -325,15 +325,12 @@ function startWriter(): Ledger {
   return writer;
 }
 
-/** Waits for another acknowledged write. */
 async function awaitWrite(): Promise<void> {
   const before = ledger.acknowledged();
   await until('another acknowledged write', 30_000, () => ledger.acknowledged() > before);
 }
 
-/**
- * The master's tasks and reservations, and the processes of this machine, are exactly those in the record.
- */
+/** Checks that the Mesos tasks, the reservations and the local processes match the cluster record exactly. */
 async function expectOnlyRecorded(record: ClusterRecord): Promise<void> {
   const state = 'TASK_RUNNING';
   const frameworkId = record.framework.id;
@@ -345,8 +342,8 @@ async function expectOnlyRecorded(record: ClusterRecord): Promise<void> {
   expect([...taskProcesses(record.cluster).keys()].toSorted()).toEqual(members);
   const serving = etcdProcesses(record.cluster).map(({ seat }) => seat);
   expect(serving.toSorted()).toEqual(record.seats.map(({ id }) => id).toSorted());
-  const holdings = await reservationsOfMaster(cluster, transport);
-  expect(Object.fromEntries(holdings)).toEqual(
+  const reservations = await reservationsOfMaster(cluster, transport);
+  expect(Object.fromEntries(reservations)).toEqual(
     Object.fromEntries(record.seats.map((seat) => [seat.id, reservedResourcesOf(seat)])),
   );
 }

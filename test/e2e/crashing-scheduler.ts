@@ -4,22 +4,22 @@ import { runScheduler } from '../../src/runtime/scheduler/scheduler-role.ts';
 import { watchPorts } from './watched-ports.ts';
 
 /*
- * The real scheduler, which kills itself before or after certain actions:
+ * Runs the real scheduler and makes it kill itself before or after selected actions:
  *
- *     node crashing-scheduler.ts <journal> <points> [OPTIONS OF THE SCHEDULER]
+ *     node crashing-scheduler.ts <journal> <points> [SCHEDULER OPTIONS]
  *
- * <points> is a JSON array of these actions, such as "before call KILL" or "after save the phase go"; <journal> gets
- * a line for every action: {"point": …, "died": …}.
+ * <points> is a JSON array of crash points, such as "before call KILL" or "after save the phase go".
+ * One line is appended to <journal> for every point reached: {"point": …, "died": …}.
  */
 
 const [journalPath = '', pointsText = '[]', ...argv] = process.argv.slice(2);
 const points = new Set(JSON.parse(pointsText) as readonly string[]);
 const journal = openSync(journalPath, 'a');
 
-// Store the compiled code for the next scheduler now: a killed process cannot do it.
+// Flush the compile cache for the next scheduler now, because SIGKILL prevents the flush on exit.
 flushCompileCache();
 
-// The test holds the other end of stdin: the scheduler exits when the test does.
+// The test holds the other end of stdin, so the scheduler exits when the test does.
 process.stdin.on('end', () => process.exit(1)).resume();
 
 const watcher = {
@@ -34,7 +34,7 @@ try {
   process.stdin.destroy();
 }
 
-/** Writes the action to the journal, and kills this process if it is one of `points`. */
+/** Writes the action to the journal, and kills this process if the action is a crash point. */
 function reach(moment: 'before' | 'after', kinds: readonly string[]): void {
   const reached = kinds.map((kind) => `${moment} ${kind}`);
   const died = reached.some((point) => points.has(point));

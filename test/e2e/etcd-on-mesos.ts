@@ -18,11 +18,11 @@ import { decodeStateFile } from '../../src/runtime/state/state-header.ts';
 import { clock } from '../wait.ts';
 
 /*
- * These functions examine a cluster without asking its scheduler: they read its record on disk, etcd's member
- * list, the master's state and the processes of this machine.
+ * These functions inspect a cluster without querying its scheduler. They read the cluster record on disk, etcd's member
+ * list, the master's state and the local process table.
  */
 
-const ANSWER_MS_MAX = 3_000;
+const RESPONSE_MS_MAX = 3_000;
 const NEVER = new AbortController().signal;
 
 export function readRecord(stateDirectory: string): ClusterRecord {
@@ -30,11 +30,11 @@ export function readRecord(stateDirectory: string): ClusterRecord {
   return parseRecord(decodeStateFile(readFileSync(path), path).bytes);
 }
 
-/** The member list of a member that has just completed a linearizable read. */
+/** Fetches the member list from `url` after confirming the quorum with a linearizable read. */
 export async function listMembers(url: string): Promise<readonly EtcdMember[]> {
   const client = createEtcdClient({ url }, clock);
   try {
-    return await withDeadline(clock, ANSWER_MS_MAX, NEVER, async (signal) => {
+    return await withDeadline(clock, RESPONSE_MS_MAX, NEVER, async (signal) => {
       await client.confirmQuorum(signal);
       return await client.members(signal);
     });
@@ -43,11 +43,11 @@ export async function listMembers(url: string): Promise<readonly EtcdMember[]> {
   }
 }
 
-/** The ID of the member that this member considers the leader. */
+/** Returns the leader ID reported by the member at `url`. */
 export async function leaderId(url: string): Promise<string | null> {
   const client = createEtcdClient({ url }, clock);
   try {
-    return await withDeadline(clock, ANSWER_MS_MAX, NEVER, async (signal) => {
+    return await withDeadline(clock, RESPONSE_MS_MAX, NEVER, async (signal) => {
       return (await client.status(signal)).leaderId;
     });
   } finally {
@@ -55,10 +55,7 @@ export async function leaderId(url: string): Promise<string | null> {
   }
 }
 
-/**
- * The member ID of the voter of each slot. Throws if a slot has no voter, or if the member list has other
- * members.
- */
+/** Returns each slot's member ID. Throws if a slot has no voter or if etcd lists unexpected members. */
 export async function votersOf(record: ClusterRecord): Promise<ReadonlyMap<string, string>> {
   const voters = new Map<string, string>();
   for (const seat of record.seats) {
@@ -77,7 +74,7 @@ export async function votersOf(record: ClusterRecord): Promise<ReadonlyMap<strin
   return voters;
 }
 
-/** Processes of this machine that were started in tasks of this cluster, by task ID. */
+/** Returns the PIDs of the local processes that belong to the cluster's tasks, keyed by task ID. */
 export function taskProcesses(cluster: string): ReadonlyMap<string, readonly number[]> {
   const found = new Map<string, number[]>();
   for (const pid of readProcessTable().keys()) {
@@ -89,7 +86,7 @@ export function taskProcesses(cluster: string): ReadonlyMap<string, readonly num
   return found;
 }
 
-/** The etcd processes of this machine that belong to this cluster, each with its seat. */
+/** Returns the PID and seat ID of each local etcd process that belongs to the cluster. */
 export function etcdProcesses(cluster: string): readonly { readonly pid: number; readonly seat: string }[] {
   return [...readProcessTable().keys()].flatMap((pid) => {
     const [owner, seat] = environmentOf(pid).get('MEMBER_OF_ETCD_MESOS')?.split('/') ?? [];
@@ -131,7 +128,7 @@ export function reservedResourcesOf(seat: Seat): ReservedResources {
   };
 }
 
-/** Tasks that have not ended, by task ID, as the master reports them. */
+/** Fetches the non-terminal tasks from the master, keyed by task ID. */
 export async function tasksOfMaster(cluster: LocalCluster, transport: HttpTransport) {
   const { tasks, unreachable_tasks } = await operator(cluster, transport).getTasks(NEVER);
   return new Map(
@@ -142,7 +139,7 @@ export async function tasksOfMaster(cluster: LocalCluster, transport: HttpTransp
   );
 }
 
-/** The resources reserved on all agents, by seat, as the master reports them. */
+/** Fetches the reserved resources of all agents from the master, keyed by seat ID. */
 export async function reservationsOfMaster(
   cluster: LocalCluster,
   transport: HttpTransport,

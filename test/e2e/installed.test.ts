@@ -32,7 +32,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test('the npm package contains only what it needs, and runs as the Marathon app of docs/install.md', async (context) => {
+test('the npm package contains no extra files, and runs as the Marathon app in docs/install.md', async (context) => {
   skipWithout(context, 'npm', 'etcd', 'etcdctl');
   const packing = await run('npm', ['pack', '--silent', '--pack-destination', directory], { cwd: ROOT });
   const name = packing.stdout.trim();
@@ -49,7 +49,7 @@ test('the npm package contains only what it needs, and runs as the Marathon app 
   const app = marathonApp();
   const [packageName, release] = app.fetch.map(({ uri }) => path.basename(uri));
   expect(packageName).toBe(name);
-  // The same folder as when Mesos unpacks etcd's release.
+  // Create the directory that Mesos would create by unpacking the etcd release.
   const etcd = path.join(sandbox, (release ?? '').replace('.tar.gz', ''));
   await mkdir(etcd);
   for (const program of ['etcd', 'etcdctl']) {
@@ -83,7 +83,7 @@ test('the npm package contains only what it needs, and runs as the Marathon app 
   );
 });
 
-/** Lets members fit on small agents. */
+/** Resource settings that fit on the small test agents. */
 const SMALL = {
   ETCD_MESOS_CPUS: '0.2',
   ETCD_MESOS_MEM: '256',

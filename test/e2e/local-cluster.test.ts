@@ -17,13 +17,13 @@ import { startMesos } from '../mesos-under-test.ts';
 let directory = '';
 let cluster: LocalCluster;
 let scheduler: ReturnType<typeof startScheduler>;
-/** Stop what the test started, the most recent first. */
+/** Cleanup functions, most recently added first. */
 let cleanups: (() => Promise<void>)[] = [];
 
 const size = { cpus: 2, memMb: 1024, diskMb: 2048 };
 /**
- * @param silenceMs time without an answer after which an agent is unreachable. Short for tests of unreachable
- * agents, long for tests that restart an agent before that.
+ * @param silenceMs how long an agent may be unresponsive before it is marked unreachable. Use a short time to test
+ * unreachable agents, and a long time if the agent must restart without becoming unreachable.
  */
 async function start(silenceMs = 15_000, frameworkId: string | null = null): Promise<void> {
   cluster = await startMesos({
@@ -44,7 +44,7 @@ beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-cluster-'));
 });
 afterEach(async () => {
-  for (const end of cleanups) await end();
+  for (const cleanup of cleanups) await cleanup();
   cleanups = [];
   rmSync(directory, { recursive: true, force: true });
 });
@@ -59,7 +59,7 @@ async function taskOf(index: number, taskId: string) {
   return { ...task, identity };
 }
 const awaitExit = (identity: ProcessIdentity) =>
-  until(`the end of ${identity.pid}`, () => !isAlive(identity));
+  until(`process ${identity.pid} to exit`, () => !isAlive(identity));
 
 test('offers show the agents as configured', async () => {
   await start();
@@ -90,7 +90,7 @@ test('a task is launched and killed, and each of its states is reported', async 
   await scheduler.awaitUpdate('t2', { state: 'TASK_FAILED', message: 'Command exited with status 9' });
 });
 
-test('an agent that stops answering becomes unreachable, and returns with its task still running', async () => {
+test('an agent that stops responding becomes unreachable, and reconnects with its task still running', async () => {
   await start(300);
   await scheduler.launch('t1', 'a.example', SLEEP);
   await scheduler.awaitUpdate('t1', { state: 'TASK_RUNNING' });
@@ -127,7 +127,7 @@ test.for(['SIGTERM', 'SIGKILL'] as const)(
   },
 );
 
-test('a killed host leaves no process; wiped and marked gone, it returns as a new agent', async () => {
+test('a killed host leaves no process, and registers as a new agent after being wiped and marked gone', async () => {
   await start(300);
   // One child runs in its own session with an empty environment, the other ignores SIGTERM.
   const commandWithChildren = 'env -i setsid sleep 601 & (trap "" TERM; echo x > up; sleep 600) & wait';
@@ -137,7 +137,7 @@ test('a killed host leaves no process; wiped and marked gone, it returns as a ne
   await until('the children of the task', () => existsSync(join(sandbox, 'up')));
   const executor = identify(executorPid ?? 0);
   const child = await until('the child', () =>
-    // The task may have its own PID namespace, so the child is searched from the outside.
+    // The task may have its own PID namespace, so look up the child in the host's process table.
     [...readProcessTable().values()]
       .filter(({ pid, parentPid }) => parentPid === identity.pid && commandOf(pid).includes('601'))
       .map(({ pid }) => identify(pid))
@@ -168,7 +168,7 @@ test('an agent that is rebuilt at the same address loses its tasks', async () =>
   expect(scheduler.failures).toContain(before);
 });
 
-test('an agent that is marked gone exits, and its tasks end', async () => {
+test('an agent that is marked gone exits, and its tasks terminate', async () => {
   await start();
   await scheduler.launch('t1', 'a.example', SLEEP);
   await scheduler.awaitUpdate('t1', { state: 'TASK_RUNNING' });
@@ -188,7 +188,7 @@ test('an agent that is shut down kills its tasks and unregisters', async () => {
   await awaitExit(identity);
 });
 
-test('a restarted master knows its agents, framework and task again', async () => {
+test('a restarted master recovers its agents, framework and task', async () => {
   await start();
   await scheduler.launch('t1', 'a.example', SLEEP);
   await scheduler.awaitUpdate('t1', { state: 'TASK_RUNNING' });
@@ -197,7 +197,7 @@ test('a restarted master knows its agents, framework and task again', async () =
   await cluster.restartMaster();
   await until('a second subscription', () => scheduler.subscriptions() === 2);
   await until(
-    'offers of both',
+    'offers from both agents',
     () => new Set([...scheduler.offers.values()].map((o) => o.hostname)).size === 2,
   );
   expect(scheduler.frameworkId()).toBe(framework);
@@ -207,21 +207,21 @@ test('a restarted master knows its agents, framework and task again', async () =
   expect(isAlive(identity)).toBe(true);
 });
 
-test('a cluster started in the directory of an earlier one has the same ports and agents', async () => {
+test('a cluster that is restarted in the same directory keeps its ports and agents', async () => {
   await start();
   const agents = cluster.agents;
   const ids = [cluster.agentId(0), cluster.agentId(1)];
   await scheduler.launch('t1', 'a.example', SLEEP);
   await scheduler.awaitUpdate('t1', { state: 'TASK_RUNNING' });
   const framework = scheduler.frameworkId();
-  for (const end of cleanups.splice(0)) await end();
+  for (const cleanup of cleanups.splice(0)) await cleanup();
   await start(undefined, framework);
   expect(cluster.agents).toEqual(agents);
   expect([cluster.agentId(0), cluster.agentId(1)]).toEqual(ids);
   await scheduler.awaitUpdate('t1', { state: 'TASK_FAILED' });
 });
 
-test('a start on a port in use fails with the port in its message, and leaves no process', async () => {
+test('startup fails if the master port is in use, reports the port, and leaves no process running', async () => {
   await start();
   const port = Number(new URL(cluster.masterUrl).port);
   const other = join(directory, 'other');

@@ -17,7 +17,7 @@ describe.skipIf(lacksZooKeeper())('two local masters and a ZooKeeper', () => {
   let directory = '';
   let zooKeeper: ZooKeeperServer;
   let cluster: LocalCluster;
-  /** Stop what the test started, the most recent first. */
+  /** Cleanup functions, most recently added first. */
   let cleanups: (() => Promise<void>)[] = [];
 
   beforeEach(async () => {
@@ -38,7 +38,7 @@ describe.skipIf(lacksZooKeeper())('two local masters and a ZooKeeper', () => {
     cleanups.unshift(cluster.close);
   });
   afterEach(async () => {
-    for (const end of cleanups) await end();
+    for (const cleanup of cleanups) await cleanup();
     cleanups = [];
     rmSync(directory, { recursive: true, force: true });
   });
@@ -52,7 +52,7 @@ describe.skipIf(lacksZooKeeper())('two local masters and a ZooKeeper', () => {
   const tasksAlive = () => cluster.tasks(0).map(({ taskPid }) => identify(taskPid ?? 0) !== null);
   const agentIds = () => cluster.agents.map((_, index) => cluster.agentId(index));
 
-  test('when the leader is killed, the other takes over, with the same agents and the task still running', async () => {
+  test('when the leading master is killed, the standby takes over and keeps the agents and the task', async () => {
     const scheduler = startSubscribedScheduler();
     await scheduler.launch('t1', 'a.example', 'exec sleep 600');
     await scheduler.awaitUpdate('t1', { state: 'TASK_RUNNING', source: 'SOURCE_EXECUTOR' });
@@ -62,7 +62,7 @@ describe.skipIf(lacksZooKeeper())('two local masters and a ZooKeeper', () => {
     await cluster.terminateMaster(first, 'SIGKILL');
     expect(await leader()).toBe(1 - first);
     await until('the second subscription', () => scheduler.subscriptions() === 2);
-    await until('the agent is back', () =>
+    await until('the agent to re-register', () =>
       [...scheduler.offers.values()].some(({ hostname }) => hostname === 'a.example'),
     );
     await scheduler.call({ type: 'RECONCILE', reconcile: { tasks: [] } });
@@ -77,7 +77,7 @@ describe.skipIf(lacksZooKeeper())('two local masters and a ZooKeeper', () => {
     expect(await leader()).toBe(1 - first);
   });
 
-  test('while ZooKeeper is stopped, there is no leader and tasks keep running; afterwards one leads again', async () => {
+  test('tasks keep running without a leader while ZooKeeper is down, and a leader is elected afterwards', async () => {
     const scheduler = startSubscribedScheduler();
     await scheduler.launch('t1', 'a.example', 'exec sleep 600');
     await scheduler.awaitUpdate('t1', { state: 'TASK_RUNNING', source: 'SOURCE_EXECUTOR' });
@@ -89,13 +89,13 @@ describe.skipIf(lacksZooKeeper())('two local masters and a ZooKeeper', () => {
     await zooKeeper.start();
     await leader();
     await until('the second subscription', () => scheduler.subscriptions() >= 2);
-    await until('an offer of the agent that has room', () =>
+    await until('an offer from the idle agent', () =>
       [...scheduler.offers.values()].some(({ hostname }) => hostname === 'b.example'),
     );
     expect(agentIds()).toEqual(before);
   });
 
-  test('a leader that was paused finds that the other leads, and exits', async () => {
+  test('a master that lost the leadership while paused exits when it is resumed', async () => {
     const first = await leader();
     cluster.stopMaster(first);
     await until('the other master leads', async () => (await cluster.leadingMaster()) === 1 - first);

@@ -10,7 +10,7 @@ import { isRealMesos, startMesos } from '../mesos-under-test.ts';
 let directory = '';
 let cluster: LocalCluster;
 let scheduler: ReturnType<typeof startScheduler>;
-/** Stop what the test started, the most recent first. */
+/** Cleanup functions, most recently added first. */
 let cleanups: (() => Promise<void>)[] = [];
 
 const size = { cpus: 2, memMb: 1024, diskMb: 2048 };
@@ -35,7 +35,7 @@ beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-operator-'));
 });
 afterEach(async () => {
-  for (const end of cleanups) await end();
+  for (const cleanup of cleanups) await cleanup();
   cleanups = [];
   rmSync(directory, { recursive: true, force: true });
 });
@@ -49,11 +49,11 @@ test('a drained agent kills its task, and is offered again once it is reactivate
   const id = cluster.agentId(0);
   await cluster.restartAgent(0);
   expect(cluster.agentId(0)).toBe(id);
-  await until('the end of the drain', () => cluster.reactivateAgent(0).then(() => true));
+  await until('the drain to finish', () => cluster.reactivateAgent(0).then(() => true));
   await until('an offer', isOffered);
 });
 
-test('offers of an agent contain the scheduled maintenance of its machine', async () => {
+test('offers include the maintenance window scheduled for the agent', async () => {
   await start();
   scheduler = startScheduler(cluster.masterUrl);
   cleanups.unshift(scheduler.close);
@@ -63,7 +63,7 @@ test('offers of an agent contain the scheduled maintenance of its machine', asyn
   );
 });
 
-test('a rebooted host has the same agent, and its task is reported as failed', async () => {
+test('a rebooted host keeps its agent ID, and its task is reported as failed', async () => {
   await start();
   await launchTask('exec sleep 600');
   const before = cluster.agentId(0);
@@ -76,7 +76,7 @@ test('a rebooted host has the same agent, and its task is reported as failed', a
 const ACLS = { register_frameworks: [{ principals: { type: 'ANY' }, roles: { values: ['etcd'] } }] };
 const CREDENTIALS = { operator: 'o', 'etcd-principal': 's' };
 
-/** HTTP status of a subscription with this `Authorization` header. */
+/** Sends a SUBSCRIBE call with the given `Authorization` header and returns the HTTP status. */
 async function subscriptionStatus(authorization: string | null): Promise<number> {
   const info = { user: 'root', name: 'x', roles: ['etcd'], principal: 'etcd-principal' };
   const capabilities = ['MULTI_ROLE', 'RESERVATION_REFINEMENT', 'PARTITION_AWARE', 'TASK_KILLING_STATE'].map(
@@ -95,7 +95,7 @@ async function subscriptionStatus(authorization: string | null): Promise<number>
   return response.status;
 }
 
-test('a master that requires credentials checks those of schedulers and operators', async () => {
+test('a master that requires credentials authenticates both schedulers and operators', async () => {
   await start({ access: { credentials: CREDENTIALS, acls: ACLS } });
   const basic = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`;
   expect(await subscriptionStatus(null)).toBe(401);
@@ -105,7 +105,7 @@ test('a master that requires credentials checks those of schedulers and operator
   await cluster.drainAgent(0);
 });
 
-// DC/OS adds tokens to Mesos; an Apache Mesos has none.
+// Token authentication is a DC/OS extension that Apache Mesos does not support.
 if (!isRealMesos) {
   test('a master accepts a token only while it is in the tokens file', async () => {
     const tokensFile = join(directory, 'tokens');

@@ -15,11 +15,11 @@ import { openSmallDisk } from '../small-disk.ts';
 import { processesIn } from './processes.ts';
 
 const run = promisify(execFile);
-/** Limits in milliseconds: until the cluster is healthy, and until every process has ended. */
+/** The timeouts for the cluster to become healthy and for all processes to exit. */
 const HEALTHY_MS_MAX = 60_000;
-const END_MS_MAX = 30_000;
+const EXIT_MS_MAX = 30_000;
 
-/** Milliseconds for a complete `--check`, including start and stop. */
+/** The timeout for an entire `--check` run, including startup and shutdown. */
 const CHECK_MS_MAX = 150_000;
 
 interface RunningLocalUp {
@@ -36,7 +36,7 @@ beforeEach(async (context) => {
   started = [];
 });
 afterEach(async () => {
-  for (const { child } of started) await end(child);
+  for (const { child } of started) await stop(child);
   await rm(directory, { recursive: true, force: true });
 });
 
@@ -62,9 +62,9 @@ function startLocalUp(...args: readonly string[]): RunningLocalUp {
   return trial;
 }
 
-async function end(child: ChildProcess): Promise<number | null> {
+async function stop(child: ChildProcess): Promise<number | null> {
   if (child.exitCode !== null || child.signalCode !== null) return child.exitCode;
-  const ended = once(child, 'exit', { signal: AbortSignal.timeout(END_MS_MAX) });
+  const ended = once(child, 'exit', { signal: AbortSignal.timeout(EXIT_MS_MAX) });
   child.kill('SIGINT');
   await ended;
   return child.exitCode;
@@ -78,7 +78,7 @@ async function waitFor(
   const endMs = performance.now() + HEALTHY_MS_MAX;
   while (!(await isReached())) {
     if (performance.now() > endMs || trial.child.exitCode !== null) {
-      throw new Error(`not reached: ${what}:\n${trial.output()}`);
+      throw new Error(`gave up waiting for ${what}:\n${trial.output()}`);
     }
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
@@ -140,12 +140,12 @@ describe('etcd-mesos local up', () => {
       view.members.map(({ slot, task, memberId }) => [slot, task, memberId]);
     expect(identities(after)).toEqual(identities(before));
 
-    expect(await end(trial.child)).toBe(0);
+    expect(await stop(trial.child)).toBe(0);
     expect(processesIn(directory)).toEqual([]);
     expect(existsSync(path.join(directory, 'scheduler.log'))).toBe(true);
   });
 
-  test('reports which resource is too small on every agent, and how much is missing', async () => {
+  test('reports which resource is insufficient on every agent, and how much is missing', async () => {
     const trial = startLocalUp('--', '--mem', '64GiB');
     await waitFor(
       'the scheduler',
@@ -153,17 +153,17 @@ describe('etcd-mesos local up', () => {
       () => existsSync(path.join(directory, 'scheduler.log')) && apiPort() !== null,
     );
     const api = `http://127.0.0.1:${apiPort()}`;
-    await waitFor('the reason', trial, async () => {
+    await waitFor('the shortage report', trial, async () => {
       const { stdout } = await runCli(['status', '--scheduler', api]);
       return /memory: 65568 MB needed, at most 1024 MB on agent-\d, 64544 MB missing/.test(stdout);
     });
-    expect(await end(trial.child)).toBe(0);
+    expect(await stop(trial.child)).toBe(0);
     expect(processesIn(directory)).toEqual([]);
   });
 
   test('exits with the exit code and message of its scheduler', async () => {
     const trial = startLocalUp('--', '--heartbeat-interval', '9s');
-    await once(trial.child, 'close', { signal: AbortSignal.timeout(END_MS_MAX) });
+    await once(trial.child, 'close', { signal: AbortSignal.timeout(EXIT_MS_MAX) });
     expect(trial.child.exitCode).toBe(2);
     expect(trial.output()).toContain('the scheduler exited (exit code 2): --heartbeat-interval is "9s"');
     expect(processesIn(directory)).toEqual([]);
@@ -172,7 +172,7 @@ describe('etcd-mesos local up', () => {
   test('an interrupted --check does not exit with 0, and leaves no process running', async () => {
     const trial = startLocalUp('--check');
     await waitFor('the start', trial, () => trial.output().includes('waiting for a healthy cluster'));
-    expect(await end(trial.child)).toBe(130);
+    expect(await stop(trial.child)).toBe(130);
     expect(processesIn(directory)).toEqual([]);
   });
 
@@ -183,7 +183,7 @@ describe('etcd-mesos local up', () => {
     // Kill a supervisor so that there is something to print.
     const supervisor = processesIn(directory).find((line) => line.includes('run-member'));
     process.kill(Number.parseInt(supervisor ?? '', 10), 'SIGKILL');
-    await once(trial.child, 'exit', { signal: AbortSignal.timeout(END_MS_MAX) });
+    await once(trial.child, 'exit', { signal: AbortSignal.timeout(EXIT_MS_MAX) });
     expect(trial.child.exitCode).toBe(0);
     expect(processesIn(directory)).toEqual([]);
   });
@@ -196,14 +196,14 @@ describe('etcd-mesos local up', () => {
       5,
       expect.stringContaining(`already running in ${directory} (pid ${first.child.pid})`),
     ]);
-    expect(await end(first.child)).toBe(0);
+    expect(await stop(first.child)).toBe(0);
   });
 
   test.for([
     ['a file', (): string => path.join(directory, 'file'), 'is a file, not a directory'],
     ['below a file', (): string => path.join(directory, 'file/below'), 'ENOTDIR'],
-    ['where the system makes no directories', (): string => '/proc/etcd-mesos', 'ENOENT'],
-  ] as const)('rejects a --dir that is %s, in one line', async ([, target, reason]) => {
+    ['impossible to create', (): string => '/proc/etcd-mesos', 'ENOENT'],
+  ] as const)('rejects a --dir that is %s, with a one-line error', async ([, target, reason]) => {
     await writeFile(path.join(directory, 'file'), '');
     const { code, stderr } = await runCli(['local', 'up', '--dir', target()]);
     expect([code, stderr.split('\n')]).toEqual([
@@ -212,7 +212,7 @@ describe('etcd-mesos local up', () => {
     ]);
   });
 
-  test('rejects a disk without room for the members before anything starts', async (context) => {
+  test('fails before starting anything if the disk has too little space for the members', async (context) => {
     const disk = await openSmallDisk(directory, { sizeBytes: 1_000_000 });
     if (disk === null) return context.skip('this user cannot mount a small file system');
     try {

@@ -11,7 +11,7 @@ import { until } from '../wait.ts';
 import { readRecord } from './etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-process.ts';
 
-/** Placement constraints on agents with racks and zones, and how rejected offers are reported. */
+/** Tests placement constraints on agents with racks and zones, and the reporting of rejected offers. */
 
 let directory = '';
 let cluster: LocalCluster;
@@ -68,7 +68,7 @@ describe.skipIf(lacks('etcd'))('placement constraints', () => {
     expect((await scheduler.view()).warnings.map(({ code }) => code)).toEqual(['no-archive']);
   });
 
-  test('leave a member without an agent if none fits, and the reasons are reported', async () => {
+  test('leave a member unplaced if no agent matches, and the reasons are reported', async () => {
     await start('[["rack","LIKE","r1"]]');
     await until('two healthy members', 60_000, async () => {
       const { members } = await scheduler.view();

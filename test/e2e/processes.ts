@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { readProcessTable } from '../../src/local/containers/process-table.ts';
 
-/** Processes of this machine whose command line, working directory or open files are in a directory. */
+/** Lists the local processes whose command line, working directory or open files refer to `directory`. */
 export function processesIn(directory: string): readonly string[] {
   return [...readProcessTable().keys()].flatMap((pid) => {
     if (pid === process.pid) return [];
@@ -16,7 +16,7 @@ function openFiles(pid: number): readonly (string | null)[] {
   return names.map((name) => attempt(() => readlinkSync(`/proc/${pid}/fd/${name}`)));
 }
 
-/** `null` if the process has ended in the meantime. */
+/** Returns `null` if the read fails, which happens when the process has just exited. */
 function attempt<T>(read: () => T): T | null {
   try {
     return read();

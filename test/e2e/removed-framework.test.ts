@@ -17,8 +17,8 @@ import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-proc
 import { agentNames, smallAgents } from './small-agents.ts';
 
 /*
- * Mesos removes the framework and ends all its tasks. Only the reservations and volumes of its role remain,
- * and these volumes hold the only copy of the data.
+ * Tests recovery after Mesos removes the framework and kills all its tasks. Only the role's reservations and volumes
+ * remain, and the volumes hold the only copy of the data.
  */
 
 const LIMIT_MS = 90_000;
@@ -38,7 +38,7 @@ beforeEach(async (context) => {
   cleanups = [cluster.close];
 });
 afterEach(async () => {
-  for (const end of cleanups) await end();
+  for (const cleanup of cleanups) await cleanup();
   if (directory !== '') rmSync(directory, { recursive: true, force: true });
 });
 
@@ -57,13 +57,16 @@ interface HealthyCluster {
   readonly voters: ReadonlyMap<string, string>;
 }
 
-/** Waits for three voters under another framework ID than `not`. */
-async function awaitHealthyCluster(scheduler: SchedulerProcess, not: string | null): Promise<HealthyCluster> {
+/** Waits until three voters are running under a framework ID other than `oldId`. */
+async function awaitHealthyCluster(
+  scheduler: SchedulerProcess,
+  oldId: string | null,
+): Promise<HealthyCluster> {
   return await until('three voters', LIMIT_MS, async () => {
     await scheduler.view();
     const record = readRecord(stateOf(directory));
     const { id } = record.framework;
-    if (id === null || id === not || record.epoch.phase !== 'formed') return null;
+    if (id === null || id === oldId || record.epoch.phase !== 'formed') return null;
     if (record.seats.some(({ taskEnd }) => taskEnd !== null) || record.intent !== null) return null;
     return { record, voters: await votersOf(record) };
   });
@@ -98,7 +101,7 @@ async function expectSameMembers(before: HealthyCluster, after: HealthyCluster):
   const transport = createHttpTransport();
   const tasks = await tasksOfMaster(cluster, transport);
   await transport.close();
-  // DNS names are launched later, one by one, when their members serve.
+  // Ignore name tasks, which are launched later as each member becomes healthy.
   const members = [...tasks.keys()].filter((task) => !isNameTaskId(task));
   expect(members.toSorted()).toEqual(after.record.seats.map(({ task }) => task).toSorted());
 }
@@ -123,7 +126,7 @@ async function tearDown(frameworkId: string | null): Promise<void> {
   expect(response.status).toBe(200);
 }
 
-test('a framework that an operator tore down returns with the same members and all data', {
+test('a framework that an operator tore down is restored with the same members and all data', {
   timeout: TEST_MS_MAX,
 }, async () => {
   const scheduler = start();
@@ -144,7 +147,7 @@ test('a framework that was removed while no scheduler ran is restored by the nex
   const before = await awaitHealthyCluster(first, null);
   const { ledger, stop } = await startWriter();
   expect(await first.stop()).toBe(0);
-  await until('the end of every etcd', LIMIT_MS, () => etcdProcesses(before.record.cluster).length === 0);
+  await until('every etcd to exit', LIMIT_MS, () => etcdProcesses(before.record.cluster).length === 0);
   await stop();
   const after = await awaitHealthyCluster(start(), before.record.framework.id);
   await expectSameMembers(before, after);

@@ -6,11 +6,11 @@ import type { Seat } from '../../src/protocol/record/seat.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 
 /*
- * Classifies what a scheduler stores, calls and orders. The names are derived from the data, so that an
- * unexpected kind of action gets a name of its own, too.
+ * Classifies a scheduler's record writes, Mesos calls and orders into action kinds. The kind names are derived from the
+ * data, so even an unexpected action gets a distinct name.
  */
 
-/** The kinds of action in a call to Mesos; none for a request that changes nothing. */
+/** Returns the action kinds in a call to the Mesos scheduler API. */
 export function callKinds(body: string | undefined): readonly string[] {
   const call = JSON.parse(body ?? '{}') as {
     readonly type?: string;
@@ -24,7 +24,7 @@ export function callKinds(body: string | undefined): readonly string[] {
   const launched = operations.flatMap(({ launch }) => launch?.task_infos ?? []);
   const names = launched.filter(({ task_id }) => isNameTaskId(task_id.value));
   const kinds: string[] = [];
-  // One call has all operations for an agent: it may reserve one seat and release another.
+  // A single call carries all operations for an agent, so it may reserve one seat and release another.
   if (types.has('CREATE')) kinds.push('call ACCEPT, reserve');
   else if (launched.length > names.length) kinds.push('call ACCEPT, relaunch');
   if (names.length > 0) kinds.push('call ACCEPT, name');
@@ -45,7 +45,7 @@ export function orderKinds(signed: SignedOrder): readonly string[] {
   return [`order ${order.kind}${order.args.mode === undefined ? '' : `, ${order.args.mode}`}`];
 }
 
-/** Differences between a stored record and the previous one. */
+/** Returns the action kinds of a record write by comparing the new record with the previous record. */
 export function saveKinds(before: Uint8Array | null, after: Uint8Array): readonly string[] {
   const next = parseRecord(after);
   if (before === null) return ['save the first record'];
@@ -76,12 +76,12 @@ const heldBy = (record: ClusterRecord) => new Map(record.seats.map((seat) => [se
 const leaving = (record: ClusterRecord) => new Map(record.leaving.map(({ seat }) => [seat.id, seat]));
 
 function seatChanges(before: Seat, after: Seat): readonly string[] {
-  // The end of the previous task is deleted with the relaunch.
+  // A relaunch also clears `taskEnd`, which does not count as a separate action.
   if (before.task !== after.task) return ['a relaunch'];
   return changedFields(before, after).map((field) => {
     switch (field) {
       case 'taskEnd':
-        return after.taskEnd === null ? 'that a task is back' : 'the end of a task';
+        return after.taskEnd === null ? 'that a task is back' : 'a task termination';
       case 'lost':
         return after.lost === null ? 'that a seat is found again' : 'a lost seat';
       case 'data':
@@ -91,7 +91,7 @@ function seatChanges(before: Seat, after: Seat): readonly string[] {
       case 'absentMs':
         return 'elapsed time';
       case 'quickEnds':
-        return 'how often a task ended soon';
+        return 'the early exit count';
       default:
         return `the field seat.${field}`;
     }
@@ -106,7 +106,7 @@ function dataChange(before: Seat['data'], after: Seat['data']): string {
 
 function intentKinds(before: Intent | null, after: Intent | null): readonly string[] {
   if (after === null) return before === null ? [] : ['that an intent is closed'];
-  // An intent that does not have to wait is opened and committed at once.
+  // An intent that does not have to wait is opened and committed in the same write.
   if (before?.id !== after.id)
     return ['an intent', ...(after.committed ? ['that an intent is committed'] : [])];
   return changedFields(before, after).map((field) => {
@@ -116,7 +116,7 @@ function intentKinds(before: Intent | null, after: Intent | null): readonly stri
 }
 
 function epochKinds(before: Epoch, after: Epoch): readonly string[] {
-  // `go` comes with the members, and `formed` with the cluster ID: the phase is enough.
+  // Ignore the fields that change along with the phase (the members for `go`, the cluster ID for `formed`).
   if (before.phase !== after.phase) return [`the phase ${after.phase}`];
   return changedFields(before, after).map((field) =>
     field === 'waitedMs' || field === 'withoutSeatMs' ? 'elapsed time' : `the field epoch.${field}`,

@@ -3,22 +3,22 @@ import { createWriteStream, mkdirSync, readFileSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { GiveUp } from '../wait.ts';
 
-/** Milliseconds for a scheduler to end after SIGTERM. */
+/** How long a scheduler may take to exit after SIGTERM. */
 const STOP_MS_MAX = 10_000;
 const ENTRY = join(import.meta.dirname, 'crashing-scheduler.ts');
 
 /**
- * Runs a scheduler that kills itself at the first of `points` that it reaches, then starts the next one with
- * the remaining points. So there is one crash at each point, in the order in which they occur.
+ * Runs a scheduler that kills itself at the first crash point it reaches, then starts a new scheduler with the
+ * remaining points. As a result, each point causes exactly one crash.
  */
 export interface SchedulerKeeper {
-  /** Points without a crash so far. */
+  /** The crash points that have not been triggered yet. */
   readonly left: ReadonlySet<string>;
   /** Number of schedulers started. */
   readonly starts: number;
   /** Every point that any scheduler has reached. */
   reached(): ReadonlySet<string>;
-  /** Throws if a scheduler ended in any other way than by killing itself at a point. */
+  /** Throws if a scheduler exited for any reason other than reaching a crash point. */
   assertNoOtherEnd(): void;
   /** Stops the running scheduler with SIGTERM and returns its exit code. */
   stop(): Promise<number | null>;
@@ -45,7 +45,7 @@ export function keepScheduler(options: {
     const args = [ENTRY, journal, JSON.stringify([...left]), ...options.args];
     child = spawn(process.execPath, args, {
       stdio: ['pipe', 'pipe', 'pipe'],
-      // Dozens of schedulers are started: they share their compiled code.
+      // Share a compile cache, because the test starts dozens of schedulers.
       env: { ...process.env, NODE_COMPILE_CACHE: join(options.directory, 'compile-cache') },
     });
     child.stdin?.on('error', () => undefined);
@@ -57,19 +57,19 @@ export function keepScheduler(options: {
     const current = child;
     ended = new Promise((resolve) => {
       current.once('close', (code, signal) => {
-        handleEnd(code, signal, errorOutput);
+        handleExit(code, signal, errorOutput);
         resolve(code);
       });
     });
   };
 
-  const handleEnd = (code: number | null, signal: string | null, errorOutput: string): void => {
+  const handleExit = (code: number | null, signal: string | null, errorOutput: string): void => {
     if (stopping) return;
     const died = readJournal(journal).filter((entry) => entry.died && left.has(entry.point));
     if (signal === 'SIGKILL' && died.length > 0) {
       for (const { point } of died) left.delete(point);
       start();
-    } else problem = `scheduler ${starts} ended with ${signal ?? `exit code ${code}`}: ${errorOutput}`;
+    } else problem = `scheduler ${starts} terminated with ${signal ?? `exit code ${code}`}: ${errorOutput}`;
   };
 
   start();

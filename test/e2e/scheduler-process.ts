@@ -8,31 +8,31 @@ import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.t
 import { PROGRAM } from '../built-program.ts';
 import { GiveUp } from '../wait.ts';
 
-/** Milliseconds for a scheduler to end after SIGTERM. */
+/** How long a scheduler may take to exit after SIGTERM. */
 const STOP_MS_MAX = 10_000;
 
-/** `etcd-mesos scheduler` as a child of the test, on a free port of loopback. */
+/** An `etcd-mesos scheduler` child process that listens on a free loopback port. */
 export interface SchedulerProcess {
-  /** Its published view. Throws while the scheduler is not listening; throws `GiveUp` if it has ended. */
+  /** Fetches the published view. Throws if the scheduler is not listening yet, and `GiveUp` if it has exited. */
   view(): Promise<PublishedView>;
-  /** Its address; `null` until it listens. */
+  /** Returns `null` if the scheduler is not listening yet. */
   apiUrl(): string | null;
-  /** Resolves with its exit code and stderr when it has ended. */
+  /** Resolves when the process has exited. */
   readonly ended: Promise<{ readonly code: number | null; readonly stderr: string }>;
-  /** Sends SIGKILL. Resolves when it has ended. */
+  /** Sends SIGKILL and waits for the process to exit. */
   kill(): Promise<void>;
-  /** Sends SIGTERM if it still runs, and returns its exit code. */
+  /** Sends SIGTERM if the process is still running, and returns the exit code. */
   stop(): Promise<number | null>;
 }
 
 export function startScheduler(options: {
   readonly masterUrl: string;
-  /** For its state and its log. */
+  /** The directory for the scheduler's state and log. */
   readonly directory: string;
   readonly args: readonly string[];
-  /** Default: the program of these sources. */
+  /** The script to run. Defaults to the etcd-mesos program of this checkout. */
   readonly entry?: string;
-  /** Environment variables, in addition to those of the test. */
+  /** Variables to add to the environment inherited from the test. */
   readonly environment?: Readonly<Record<string, string>>;
 }): SchedulerProcess {
   const { directory } = options;
@@ -65,8 +65,8 @@ export function startScheduler(options: {
     apiUrl: () => url,
     ended,
     view: async () => {
-      if (child.exitCode !== null) throw new GiveUp(`the scheduler ended with ${child.exitCode}: ${stderr}`);
-      if (url === null) throw new Error('the scheduler does not listen yet');
+      if (child.exitCode !== null) throw new GiveUp(`the scheduler exited with ${child.exitCode}: ${stderr}`);
+      if (url === null) throw new Error('the scheduler is not listening yet');
       return await createSchedulerClient(url).view();
     },
     kill: async () => {

@@ -17,7 +17,7 @@ import {
 import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-process.ts';
 import { smallAgents } from './small-agents.ts';
 
-/** Storage options: a second volume for the WAL, and no volume at all. */
+/** Tests two storage configurations: a separate WAL volume, and sandbox storage without any volume. */
 
 const transport = createHttpTransport();
 let directory = '';
@@ -52,7 +52,7 @@ const record = () => readRecord(stateOf(join(directory, 'scheduler')));
 const healthy = async () =>
   await until('a healthy cluster', 90_000, async () => (await scheduler.view()).health.state === 'healthy');
 
-/** Kills every process of the task of a slot. */
+/** Kills all processes of the slot's task and returns the seat ID. */
 function killTask(slot: string): string {
   const seat = record().seats.find((candidate) => candidate.slot === slot);
   const task = seat?.task ?? '';
@@ -87,7 +87,7 @@ describe.skipIf(lacks('etcd'))('storage', () => {
     });
   });
 
-  test('without reservations, a member is replaced when its task ends, and nothing is reserved', async () => {
+  test('without reservations, a member is replaced when its task terminates, and nothing is reserved', async () => {
     await start(['--storage', 'sandbox']);
     await healthy();
     const before = await votersOf(record());

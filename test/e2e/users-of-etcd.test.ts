@@ -14,13 +14,13 @@ import { etcdProcesses, leaderId, readRecord, votersOf } from './etcd-on-mesos.t
 import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-process.ts';
 import { smallAgents } from './small-agents.ts';
 
-/** What an operator sees after enabling etcd authentication, and after disabling it again. */
+/** Tests the scheduler's behaviour when an operator enables etcd authentication and later disables it. */
 
-/** Longer than the DNS name of a member that does not serve is kept. */
+/** Must exceed the delay after which an unhealthy member's DNS name is removed. */
 const WATCHED_MS = 20_000;
 const PHASE_MS_MAX = 90_000;
 
-/** The framework starts no cluster with the other releases. */
+/** The etcd releases that the framework accepts for a new cluster. */
 const ACCEPTED = etcdBinaries().filter(({ version }) => judgeVersion(version).refusal === null);
 
 describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('etcd %s', ([, binary]) => {
@@ -58,7 +58,7 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
   }
   const record = () => readRecord(stateOf(join(directory, 'scheduler')));
   const awaitHealthyCluster = async (): Promise<PublishedView> =>
-    await until('a healthy cluster with its names', PHASE_MS_MAX, async () => {
+    await until('a healthy cluster with DNS names', PHASE_MS_MAX, async () => {
       const view = await scheduler.view();
       const hasNames = view.members.every(({ nameTask }) => nameTask?.mesosState === 'TASK_RUNNING');
       const isHealthy = view.health.state === 'healthy' && view.blocked.length === 0;
@@ -78,7 +78,7 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
   const cli = async (...args: readonly string[]) =>
     await runCli([...args, '--scheduler', scheduler.apiUrl() ?? ''], {}, null, PHASE_MS_MAX);
 
-  test('members that require authentication are reported and left running, until it is disabled', async () => {
+  test('while etcd authentication is enabled, the status reports it and the members keep running', async () => {
     const before = await awaitHealthyCluster();
     const voters = await votersOf(record());
     const [url = ''] = before.endpoints.client;
@@ -105,7 +105,7 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
       expect(view.counters.quorumLosses).toBe(0);
       expect(view.blocked.map(({ code }) => code)).not.toContain('no-quorum');
     }
-    await until('the status still reports it', 30_000, isReported);
+    await until('the status still reports that authentication is required', 30_000, isReported);
     const health = await fetch(`${scheduler.apiUrl() ?? ''}/v1/health`);
     expect([health.status, await health.text()]).toEqual([200, expect.stringContaining('auth disable')]);
     for (const words of [['pod', 'replace', 'etcd-1'], ['scale', '5'], ['defragment']]) {
@@ -113,9 +113,9 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
       expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('etcdctl auth disable')]);
     }
 
-    // A supervisor restarts its etcd without an order of the scheduler.
+    // The supervisor restarts etcd without an order from the scheduler.
     process.kill(etcdProcesses(record().cluster)[0]?.pid ?? 0, 'SIGKILL');
-    await until('an etcd that ended is started again', 30_000, async () => {
+    await until('the killed etcd to be restarted', 30_000, async () => {
       const { members, health } = await scheduler.view();
       const restarts = members.reduce((sum, member) => sum + member.restarts, 0);
       return restarts === 1 && health.healthyVoters === 3;
@@ -123,7 +123,7 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
 
     await scheduler.kill();
     start();
-    await until('the next scheduler reports the same', 30_000, async () => {
+    await until('the next scheduler reports that authentication is required', 30_000, async () => {
       const { archive, blocked, counters, endpoints, health } = await scheduler.view();
       expect(endpoints).toEqual(before.endpoints);
       expect(counters.quorumLosses).toBe(0);

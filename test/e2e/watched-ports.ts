@@ -1,35 +1,35 @@
 import type { SchedulerPorts } from '../../src/framework/scheduler.ts';
 import { callKinds, orderKinds, saveKinds } from './scheduler-actions.ts';
 
-/** Is called for every action by which a scheduler changes something, with its kinds. */
+/** Receives a callback before and after every scheduler action that has side effects. */
 export interface PortWatcher {
   before(kinds: readonly string[]): void;
   /** The action succeeded. */
   after(kinds: readonly string[]): void;
-  /** The action failed, as far as is known. */
+  /** The action returned an error, although it may still have taken effect. */
   failed(kinds: readonly string[], why: string): void;
 }
 
-/** Reports every action through these ports to the watcher. */
+/** Wraps the scheduler's ports so that every action is reported to the watcher. */
 export function watchPorts(ports: SchedulerPorts, watcher: PortWatcher): SchedulerPorts {
   const { transport, members } = ports;
   const watched = async <T>(
     kinds: readonly string[],
     work: () => Promise<T>,
-    failureIn: (answer: T) => string | null,
+    failureIn: (result: T) => string | null,
   ): Promise<T> => {
     watcher.before(kinds);
-    let answer: T;
+    let result: T;
     try {
-      answer = await work();
+      result = await work();
     } catch (error) {
       watcher.failed(kinds, String(error));
       throw error;
     }
-    const failure = failureIn(answer);
+    const failure = failureIn(result);
     if (failure === null) watcher.after(kinds);
     else watcher.failed(kinds, failure);
-    return answer;
+    return result;
   };
 
   return {
@@ -58,7 +58,7 @@ export function watchPorts(ports: SchedulerPorts, watcher: PortWatcher): Schedul
 type Watched = <T>(
   kinds: readonly string[],
   work: () => Promise<T>,
-  refusalIn: (answer: T) => string | null,
+  refusalIn: (result: T) => string | null,
 ) => Promise<T>;
 
 function watchedStore(store: SchedulerPorts['store'], watched: Watched): SchedulerPorts['store'] {

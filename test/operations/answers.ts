@@ -7,24 +7,24 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 
-/* Records the answers of a built program and its scheduler, to compare two releases. */
+/* Records the CLI output and API responses of a build, so that two releases can be compared. */
 
-const ANSWER_MS_MAX = 120_000;
+const RESPONSE_MS_MAX = 120_000;
 
 interface Answer {
   /** HTTP status or exit code. */
   readonly status: number;
-  /** The parsed answer if it is JSON, else `null`. */
+  /** The parsed response, or `null` if it is not JSON. */
   readonly json: unknown;
 }
 export interface Answers {
-  /** Answers by `GET /path` or by command. */
+  /** The responses, keyed by `GET /path` or by command line. */
   readonly answers: ReadonlyMap<string, Answer>;
   /** Names and types of the metrics. */
   readonly metrics: readonly string[];
 }
 
-/** Commands that change nothing: they only read, or request the current state. */
+/** Commands without side effects. Each command is read-only, a no-op, or rejected by the scheduler. */
 const HARMLESS_COMMANDS = [
   'status --json',
   'endpoints',
@@ -79,9 +79,7 @@ export async function exitCodes(program: string): Promise<Readonly<Record<string
   return codes;
 }
 
-/**
- * Reads every route that the scheduler at `url` lists, and runs the commands of `program` for this scheduler.
- */
+/** Fetches every GET route of the scheduler at `url`, and runs `program`'s commands against that scheduler. */
 export async function observeApi(url: string, program: string): Promise<Answers> {
   const { routes } = (await (await fetch(url)).json()) as {
     readonly routes: readonly { readonly method: string; readonly path: string }[];
@@ -89,7 +87,7 @@ export async function observeApi(url: string, program: string): Promise<Answers>
   const answers = new Map<string, Answer>();
   for (const { path } of routes.filter(({ method }) => method === 'GET')) {
     const filled = path.replace(':plan', 'deploy').replace(':slot', 'etcd-0').replace(':name', 'client');
-    const response = await fetch(`${url}${filled}`, { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
+    const response = await fetch(`${url}${filled}`, { signal: AbortSignal.timeout(RESPONSE_MS_MAX) });
     answers.set(`GET ${path}`, { status: response.status, json: jsonOf(await response.text()) });
   }
   for (const line of HARMLESS_COMMANDS) answers.set(line, await run(program, `${line} --scheduler=${url}`));
@@ -97,22 +95,22 @@ export async function observeApi(url: string, program: string): Promise<Answers>
   return { answers, metrics: metrics.split('\n').filter((line) => line.startsWith('# TYPE')) };
 }
 
-/** Checks that every answer still has its status and all its fields. Additional fields are allowed. */
+/** Checks that every response still has the same status and all its fields. Additional fields are allowed. */
 export function expectCompatible(before: Answers, now: Answers): void {
-  for (const [question, { status, json }] of before.answers) {
-    const answer = now.answers.get(question);
-    expect(answer?.status, question).toBe(status);
-    expect(missingFields(json, answer?.json), question).toEqual([]);
+  for (const [request, { status, json }] of before.answers) {
+    const answer = now.answers.get(request);
+    expect(answer?.status, request).toBe(status);
+    expect(missingFields(json, answer?.json), request).toEqual([]);
   }
   expect(now.metrics).toEqual(expect.arrayContaining([...before.metrics]));
 }
 
-/** Fields that are missing now. If a value is now empty or `null`, the fields in it cannot be compared. */
+/** Lists the fields of `before` that are missing from `now`. Empty arrays and `null` values are skipped. */
 function missingFields(before: unknown, now: unknown, path = ''): readonly string[] {
   if (Array.isArray(before) && Array.isArray(now)) {
     return before.length > 0 && now.length > 0 ? missingFields(before[0], now[0], `${path}[]`) : [];
   }
-  // The fields in `counters` depend on what has happened.
+  // The keys inside each counter depend on which events have occurred, so they are not compared.
   if (!isObject(before) || now === null || /^\.counters\./.test(path)) return [];
   if (!isObject(now)) return [path];
   return Object.entries(before).flatMap(([name, inner]) =>
@@ -126,7 +124,7 @@ const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
 async function run(program: string, line: string): Promise<Answer> {
   return await new Promise((resolve, reject) => {
     const options = {
-      timeout: ANSWER_MS_MAX,
+      timeout: RESPONSE_MS_MAX,
       killSignal: 'SIGKILL',
       env: { PATH: process.env['PATH'] ?? '' },
     } as const;

@@ -15,7 +15,7 @@ import { runCli } from '../cli/run-cli.ts';
 import { clock, until } from '../wait.ts';
 import { type OperationsTrial, PHASE_MS_MAX } from './trial.ts';
 
-/** Every full backup in the archive, with its document. */
+/** Lists the name and metadata of every full backup in the archive. */
 export async function fullsIn(archive: string) {
   const { stdout } = await runCli(['backup', 'list', '--archive', archive, '--json']);
   const { epochs } = JSON.parse(stdout) as Pick<ArchiveSurvey, 'epochs'>;
@@ -23,9 +23,9 @@ export async function fullsIn(archive: string) {
 }
 
 /**
- * Checks the archive after the last write: its log has no gap, and a restore equals the data of each member,
- * by key and by hash. This holds for the latest full backup and for `fullBefore`, from before the upgrade,
- * with the log since then.
+ * Checks that the archive's log has no gaps and that a restore matches every member's keys and hash. Also checks that
+ * replaying the log from the older full backup at revision `fullBefore` matches the proofs. Call this function after
+ * the last write.
  */
 export async function expectArchiveMatchesMembers(
   trial: OperationsTrial,

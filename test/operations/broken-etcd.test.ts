@@ -12,8 +12,8 @@ import { until } from '../wait.ts';
 import { refusedReleaseOf, releaseOf } from './releases.ts';
 
 /*
- * The members of this cluster cannot start again after promoted members have been replaced
- * (etcd-io/etcd#20340). The cluster was started before the defect was known.
+ * In some etcd releases, members cannot restart after a promoted member was replaced (etcd-io/etcd#20340). This test
+ * simulates a cluster that was deployed with such a release before the defect was known.
  */
 
 let openTrial: Trial | undefined;
@@ -29,7 +29,7 @@ afterEach(async ({ task }) => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Hides the etcd version until `unmask` is called, as if the defect of this version were unknown. */
+/** Wraps etcd so that it reports `version` until `unmask` is called, which hides the defective release. */
 function masked(binary: EtcdBinary, version: string): { readonly path: string; unmask(): void } {
   const path = join(directory, 'etcd');
   const write = (reportedVersion: string): void => {
@@ -64,7 +64,7 @@ test('a cluster whose etcd cannot start any more is updated to a fixed release w
       return code === 'etcd-defect' && message.includes('#20340') && message.includes('use 3.6.4');
     }),
   );
-  // The first successor is promoted, then replaced as well. After that, no member can start again.
+  // Replacing etcd-1 twice removes a promoted member. After that, no member can restart.
   for (const time of ['first', 'second']) {
     await command('pod', 'replace', 'etcd-1');
     await trial.settled(`etcd-1 is replaced for the ${time} time`);

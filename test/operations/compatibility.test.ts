@@ -19,13 +19,13 @@ import { exitCodes, expectCompatible, observeApi } from './answers.ts';
 import { RELEASE, releasedProgram } from './released-program.ts';
 
 /*
- * Tests the current program against that of the latest release. Schedulers of both take over from each other
- * while the members keep running, and the API and the commands still return what the release returned.
+ * Tests the current build against the latest release. Schedulers of the two versions take over from each other while
+ * the members keep running, and the API and CLI responses stay backward compatible.
  */
 
 const CURRENT = resolve(import.meta.dirname, '../../dist/etcd-mesos.js');
 
-/** The program of the latest release. */
+/** The path to the entry script of the latest release. */
 let releasedEntry = '';
 let trial: Trial | null = null;
 
@@ -34,39 +34,39 @@ beforeAll(async () => {
 });
 beforeEach((context) => {
   skipWithout(context, 'etcd', 'etcdctl', 'setpriv', 'git', 'tar');
-  const lack = `the history of these sources lacks release ${RELEASE}; git fetch --unshallow brings it`;
-  skipUnless(context, releasedEntry !== '', lack);
+  const skipReason = `release ${RELEASE} is not in the Git history; run git fetch --unshallow`;
+  skipUnless(context, releasedEntry !== '', skipReason);
 });
 afterEach(async ({ task }) => {
   await trial?.end(task.result?.state === 'fail');
   trial = null;
 });
 
-/** A cluster of three members on three agents. `environment` is that of its schedulers. */
+/** Starts a local Mesos with three agents. `environment` is passed to the schedulers. */
 async function start(environment: Readonly<Record<string, string>> = {}): Promise<Trial> {
-  // The release cannot parse the version information of newer masters: neither that of the current local
-  // Mesos nor that of Mesos 1.11.
+  // Run the release's own local Mesos, because the release cannot parse the version information reported by the current
+  // local Mesos or by Mesos 1.11.
   const program = [process.execPath, releasedEntry] as const;
   trial = await startTrial('compatibility', 3, { environment, program });
   return trial;
 }
 
 /**
- * Starts a built scheduler and waits until it leads. Before that, it packs the tarball for its members,
- * unless they run `checkout`.
+ * Starts a scheduler from a build and waits until it is active. Startup includes packing the tarball, unless the
+ * artifact is `checkout`.
  */
 async function startBuilt(trial: Pick<Trial, 'startBuilt'>, program: string): Promise<SchedulerProcess> {
   const scheduler = trial.startBuilt(program);
-  await until('the scheduler leads', PACKED_MS_MAX, async () => (await scheduler.view()).cluster);
+  await until('an active scheduler', PACKED_MS_MAX, async () => (await scheduler.view()).cluster);
   return scheduler;
 }
 const PACKED_MS_MAX = 300_000;
-/** Two tarballs are packed, and the machine may be busy. */
+/** Allows time to pack two tarballs on a busy machine. */
 const TAKE_OVERS_MS_MAX = 1_200_000;
-/** No tarball is packed: members run the program from the folder where it was built. */
+/** Makes members run directly from the build directory, so that no tarball is packed. */
 const CHECKOUT = { ETCD_MESOS_ARTIFACT: 'checkout' };
 
-/** The task and the PID of etcd of each seat. */
+/** Returns each seat's task ID and etcd PID. */
 function running({ cluster, seats }: ClusterRecord): unknown {
   const pids = new Map(etcdProcesses(cluster).map(({ seat, pid }) => [seat, pid]));
   return Object.fromEntries(seats.map(({ id, task }) => [id, { task, pid: pids.get(id) }]));
@@ -94,7 +94,7 @@ async function takeOver(
   return { scheduler, cluster };
 }
 
-/** Kills a supervisor, and checks that its member returns with its data and the others are not affected. */
+/** Kills a supervisor, and checks that its member restarts with its data and no other member is affected. */
 async function relaunch(trial: Trial, before: SettledCluster, slot: string): Promise<SettledCluster> {
   const seat = seatOf(before, slot);
   const task = trial.mesos.tasks(trial.agentOf(seat)).find(({ taskId }) => taskId === seat.task);
@@ -118,11 +118,11 @@ test('a command that fails has the same exit code as in the release', async () =
 });
 
 test(
-  'schedulers of the release and of the current version take over from each other without restarting tasks',
+  'released and current schedulers take over from each other without restarting tasks',
   async () => {
     const trial = await start();
     let scheduler = await startBuilt(trial, releasedEntry);
-    let cluster = await trial.settled('the members of the release');
+    let cluster = await trial.settled('the released scheduler to form the cluster');
     const writer = await trial.startWriter();
     const old = artifactOf(seatOf(cluster, 'etcd-0'));
     expect(await scheduler.stop()).toBe(0);
@@ -132,8 +132,8 @@ test(
     expect(artifactOf(seatOf(cluster, 'etcd-0'))).toBe(old);
     await scheduler.stop();
 
-    // Simulate a scheduler on another machine, where the tarball of the members does not exist: a member that
-    // ends is relaunched with the current one.
+    // Simulate a scheduler on another machine, which lacks the members' tarball. A terminated member must then be
+    // relaunched with the current tarball.
     const kept = join(stateOf(trial.directory), 'artifacts');
     for (const name of readdirSync(kept)) rmSync(join(kept, name), { recursive: true });
     ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
@@ -154,27 +154,27 @@ test(
   TAKE_OVERS_MS_MAX,
 );
 
-test('the release refuses to start after a cancelled uninstall, whose record schema it does not know', async () => {
+test('the release refuses to start after a cancelled uninstall has upgraded the record schema', async () => {
   const trial = await start(CHECKOUT);
   const first = await startBuilt(trial, CURRENT);
   const { record } = await trial.settled('the members');
   await first.stop();
   const scheduler = trial.start('--uninstall=true');
-  await until('the uninstall waits', PHASE_MS_MAX, async () => (await scheduler.view()).uninstall !== null);
-  const words = ['uninstall', '--cancel', '--scheduler', scheduler.apiUrl() ?? ''];
-  expect((await runCli(words, {}, null, PHASE_MS_MAX)).code).toBe(0);
+  await until('a pending uninstall', PHASE_MS_MAX, async () => (await scheduler.view()).uninstall !== null);
+  const args = ['uninstall', '--cancel', '--scheduler', scheduler.apiUrl() ?? ''];
+  expect((await runCli(args, {}, null, PHASE_MS_MAX)).code).toBe(0);
   await scheduler.stop();
   const { code, stderr } = await trial.startBuilt(releasedEntry).ended;
   expect([code, stderr]).toEqual([5, expect.stringContaining('has schema 4, this build reads up to 3')]);
   expect(running(trial.record())).toEqual(running(record));
 });
 
-test('an archive of the release is continued and can be restored to each revision; API and commands are compatible', async () => {
+test('an archive created by the release can be extended and restored, and the API and CLI stay compatible', async () => {
   const archiveDirectory = mkdtempSync(join(tmpdir(), 'etcd-mesos-compatibility-archive-'));
   const trial = await start({ ...CHECKOUT, ETCD_MESOS_ARCHIVE: archiveDirectory });
   try {
     let scheduler = await startBuilt(trial, releasedEntry);
-    let cluster = await trial.settled('the members of the release');
+    let cluster = await trial.settled('the released scheduler to form the cluster');
     const first = await awaitArchived(scheduler, await put(cluster, 'first'));
     const released = await observeApi(scheduler.apiUrl() ?? '', releasedEntry);
     await scheduler.stop();
@@ -219,20 +219,20 @@ async function awaitArchived(
 ): Promise<{ readonly id: string | null; readonly revision: bigint }> {
   return await until(`revision ${revision} is archived`, PHASE_MS_MAX, async () => {
     const { archive } = await scheduler.view();
-    const isThere = archive?.lastFull != null && BigInt(archive.archivedRevision) >= revision;
-    return isThere ? { id: archive.id, revision } : null;
+    const isArchived = archive?.lastFull != null && BigInt(archive.archivedRevision) >= revision;
+    return isArchived ? { id: archive.id, revision } : null;
   });
 }
 
-/** Restores a revision with the current program and returns the value of the key in it. */
+/** Restores a revision with the current build and returns the restored value of `KEY`. */
 async function restoreValue(trial: Trial, archive: string, revision: bigint): Promise<string | null> {
   const directory = mkdtempSync(join(trial.directory, 'restored-'));
   const file = join(directory, 'snapshot.db');
-  const words = ['restore', `--archive=${archive}`, `--to=${revision}`, `--snapshot-file=${file}`];
-  const { code, stderr } = await runCli(words, {}, null, PHASE_MS_MAX);
+  const args = ['restore', `--archive=${archive}`, `--to=${revision}`, `--snapshot-file=${file}`];
+  const { code, stderr } = await runCli(args, {}, null, PHASE_MS_MAX);
   expect(code, stderr).toBe(0);
   const binary = restorableBinaries()[0];
-  if (binary === undefined) throw new Error('no etcd with a program that restores snapshots was found');
+  if (binary === undefined) throw new Error('no etcd release with a snapshot restore tool was found');
   let value: string | null = null;
   await withRestored(binary, file, join(directory, 'data'), async ({ etcd3 }) => {
     value = await etcd3.get(KEY).string();

@@ -36,7 +36,7 @@ async function restartWith(trial: OperationsTrial, ...args: readonly string[]): 
   trial.start(...args);
 }
 
-/** The cluster version that every member reports, and the version to which it is prepared to downgrade. */
+/** Returns the cluster version and the downgrade target that each member reports. */
 async function clusterVersionsOf(trial: OperationsTrial): Promise<readonly string[]> {
   const transport = createHttpTransport();
   try {
@@ -71,10 +71,10 @@ test.for([
       schedulerArgs: ['--etcd-binary', newer.path, ...archived],
     });
     openTrial = trial;
-    await until('etcd to have the version of its members', PHASE_MS_MAX, async () =>
+    await until('the cluster version to match the member version', PHASE_MS_MAX, async () =>
       (await clusterVersionsOf(trial)).every((version) => version === `3.${from}.0, stays`),
     );
-    await until('the archive follows the cluster', PHASE_MS_MAX, async () => {
+    await until('archiving to start', PHASE_MS_MAX, async () => {
       const { archive: view } = await trial.scheduler().view();
       return view?.state === 'following' && view.lastFull !== null;
     });
@@ -111,7 +111,7 @@ test.for([
   },
 );
 
-test('a downgrade can be cancelled after its first member by starting the scheduler with the previous etcd', async (context) => {
+test('a downgrade can be cancelled midway by restarting the scheduler with the previous etcd', async (context) => {
   const [older, newer] = [releaseOf(context, 5), releaseOf(context, 6)];
   const trial = await startTrial('downgrade-left', {
     agents: 3,
@@ -120,7 +120,7 @@ test('a downgrade can be cancelled after its first member by starting the schedu
   openTrial = trial;
   await restartWith(trial, '--etcd-binary', older.path);
   await trial.observe(
-    'back to 3.5, and paused after the first member',
+    'downgrade to 3.5, paused after the first member',
     async () => {
       await until('the update to be accepted', PHASE_MS_MAX, async () =>
         (await trial.command('update', 'start')).includes('one at a time'),
@@ -133,7 +133,7 @@ test('a downgrade can be cancelled after its first member by starting the schedu
   expect((await versionsOf(trial)).filter((version) => version === older.version.text)).toHaveLength(1);
 
   await trial.observe(
-    'up to 3.6 again',
+    'upgrade back to 3.6',
     async () => {
       await restartWith(trial, '--etcd-binary', newer.path);
       await trial.command('update', 'resume');

@@ -4,11 +4,9 @@ import { skipWithout } from '../needs.ts';
 import { until } from '../wait.ts';
 import { type OperationsTrial, seatOf, startTrial } from './trial.ts';
 
-/*
- * One transaction makes the data of etcd's members differ, and etcd does not notice it (etcd-io/etcd#18667).
- */
+/* A single transaction can make the members' data diverge without etcd noticing (etcd-io/etcd#18667). */
 
-/** The time of two comparisons, each one minute after the previous event, on a busy machine. */
+/** Allows for two data comparisons on a busy machine. Each comparison starts after a one-minute delay. */
 const FOUND_MS_MAX = 300_000;
 
 let openTrial: OperationsTrial | undefined;
@@ -50,10 +48,11 @@ test('a member whose data differs from the others is reported until it is replac
   expect(warning).toMatch(/^etcd-0 differs from the others at revision \d+/);
   expect(await trial.command('status')).toContain('members-differ');
 
-  // A new member gets the leader's data, so etcd-0 must not lead. The move fails if etcd-1 already leads.
+  // A new member copies the leader's data, so etcd-0 must not be the leader. The exit code is ignored because etcd-1
+  // may already be the leader.
   await trial.cli('leader', 'move', '--to', 'etcd-1');
   await trial.command('pod', 'replace', 'etcd-0');
-  await until('the end of the warning', FOUND_MS_MAX, async () => (await warningOf()) === undefined);
+  await until('the warning to clear', FOUND_MS_MAX, async () => (await warningOf()) === undefined);
   expect((await trial.scheduler().view()).comparison?.differing).toEqual([]);
   await trial.expectNoLostWrites();
 });

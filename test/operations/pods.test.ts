@@ -4,12 +4,12 @@ import { until } from '../wait.ts';
 import { type OperationsTrial, PHASE_MS_MAX, type SettledCluster, seatOf, startTrial } from './trial.ts';
 
 /*
- * An operator's commands for one member, one after the other, while a client writes steadily. No other member
- * is affected, and no acknowledged write is lost.
+ * Tests the commands that act on a single member while a client writes continuously. No other member may be affected,
+ * and no acknowledged write may be lost.
  */
 
 const SLOTS = ['etcd-0', 'etcd-1', 'etcd-2'];
-/** The time of one election on a busy machine. */
+/** The longest allowed gap between writes, which covers one leader election on a busy machine. */
 const GAP_MS_MAX = 10_000;
 
 let trial: OperationsTrial & { readonly initial: SettledCluster };
@@ -61,7 +61,7 @@ test('members can be restarted, paused, resumed and replaced, and the leadership
   expectOnlyAffected(leader, restarted.cluster, leaderRestarted);
   expect(await trial.leader()).not.toBe(leader);
 
-  const moved = await trial.observe('move of the leader', async () => {
+  const moved = await trial.observe('leadership transfer', async () => {
     await trial.command('leader', 'move', '--to', leader);
     expect(await trial.leader()).toBe(leader);
     expect(await trial.command('leader', 'move', '--to', nextLeader)).toContain(
@@ -95,13 +95,13 @@ test('members can be restarted, paused, resumed and replaced, and the leadership
   await trial.expectNoLostWrites();
 });
 
-test('commands survive a crash of the scheduler, a failed member is replaced at once, and an unsafe restart needs --force', async () => {
+test('commands survive a scheduler crash, a failed member is replaced at once, and an unsafe restart needs --force', async () => {
   const { initial } = trial;
   const leader = await trial.leader();
   const [follower = '', other = ''] = SLOTS.filter((slot) => slot !== leader);
 
   const crashed = await trial.observe(
-    'restart of a follower during a crash of the scheduler',
+    'restart of a follower during a scheduler crash',
     async () => {
       await trial.command('pod', 'restart', follower, '--no-wait');
       await trial.crash();
@@ -111,7 +111,7 @@ test('commands survive a crash of the scheduler, a failed member is replaced at 
   expectOnlyAffected(follower, initial, crashed);
   expect(crashed.cluster.voters).toEqual(initial.voters);
 
-  const held = await trial.observe('pause of a follower during a crash of the scheduler', async () => {
+  const held = await trial.observe('pause of a follower during a scheduler crash', async () => {
     await trial.command('pod', 'pause', follower);
     await trial.crash();
     await until('the next scheduler reports the pause', PHASE_MS_MAX, async () =>
@@ -141,7 +141,7 @@ test('commands survive a crash of the scheduler, a failed member is replaced at 
   );
   expectOnlyAffected(follower, held.cluster, replaced);
 
-  const forced = await trial.observe('restart by force while another is paused', async () => {
+  const forced = await trial.observe('forced restart while another member is paused', async () => {
     await trial.command('pod', 'pause', other);
     const refused = await trial.cli('pod', 'restart', follower);
     expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('will not accept writes')]);

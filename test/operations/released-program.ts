@@ -13,13 +13,13 @@ const ROOT = resolve(import.meta.dirname, '../..');
 export const RELEASE = '8230d150861ea55675c4236ef5ea86d3b40b6e99';
 
 /**
- * Builds the program of the latest release once from the Git history and keeps it in `.cache/`. Returns
+ * Builds the latest release from the Git history, caches the build in `.cache/`, and returns its entry script. Returns
  * `null` if the history does not contain the release, for example in a shallow clone.
  */
 export async function releasedProgram(): Promise<string | null> {
   const directory = join(ROOT, `.cache/release-${RELEASE}`);
   if (!existsSync(directory) && !(await extractTo(directory))) return null;
-  // Does nothing if these sources are built already.
+  // The build script does nothing if its output is up to date.
   await run(process.execPath, [join(directory, 'scripts/build.ts')]);
   return join(directory, 'dist/etcd-mesos.js');
 }

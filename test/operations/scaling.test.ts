@@ -4,11 +4,11 @@ import { until } from '../wait.ts';
 import { type OperationsTrial, PHASE_MS_MAX, type SettledCluster, seatOf, startTrial } from './trial.ts';
 
 /*
- * The number of members changes while a client writes steadily: no acknowledged write is lost, at most one
- * voter is unavailable at a time, and remaining members are not restarted.
+ * Tests scaling while a client writes continuously. No acknowledged write may be lost, at most one voter may be
+ * unavailable at a time, and the remaining members must not be restarted.
  */
 
-/** The time of one election on a busy machine. */
+/** The longest allowed gap between writes, which covers one leader election on a busy machine. */
 const GAP_MS_MAX = 10_000;
 
 let trial: OperationsTrial & { readonly initial: SettledCluster };

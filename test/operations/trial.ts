@@ -18,16 +18,16 @@ import { clock, until } from '../wait.ts';
 export { PHASE_MS_MAX, type SettledCluster, seatOf } from '../production/trial.ts';
 
 /*
- * Runs an operator's commands on a cluster on a local Mesos, while a client writes steadily and every voter
- * is checked for answers.
+ * Runs operator commands against a cluster on a local Mesos. Meanwhile, a client writes continuously and every voter is
+ * polled for availability.
  */
 
 /** Milliseconds between two status requests to a voter. */
 const STATUS_MS = 20;
 /** Milliseconds between two reads of the member list. */
 const LIST_MS = 100;
-/** A voter that does not answer within this time counts as unavailable; the machine may be busy. */
-const ANSWER_MS_MAX = 2_000;
+/** A voter that does not respond within this time counts as unavailable. The value allows for a busy machine. */
+const RESPONSE_MS_MAX = 2_000;
 const NEVER = new AbortController().signal;
 
 /** Measurements during an operation. */
@@ -37,14 +37,14 @@ export interface OperationReport {
   readonly written: number;
   /** The longest time without an acknowledged write. */
   readonly gapMs: number;
-  /** Maximum number of voters that did not answer at the same time. */
+  /** The maximum number of voters that were unavailable at the same time. */
   readonly outMax: number;
-  /** Slots of the voters that did not answer at some time. */
+  /** The slots of the voters that were unavailable at any point. */
   readonly out: ReadonlySet<string>;
 }
 
 export interface OperationsTrial extends ProductionTrial {
-  /** Runs an `etcd-mesos` command for the trial's scheduler. */
+  /** Runs an `etcd-mesos` command against the current scheduler. */
   cli(...args: readonly string[]): Promise<CliResult>;
   /** Like `cli`, but returns stdout, and fails if the exit code is not 0. */
   command(...args: readonly string[]): Promise<string>;
@@ -52,7 +52,7 @@ export interface OperationsTrial extends ProductionTrial {
   crash(): Promise<void>;
   /** The scheduler that was started last. */
   scheduler(): SchedulerProcess;
-  /** The slot of the leader. */
+  /** Returns the leader's slot. */
   leader(): Promise<string>;
   /** Runs `operate`, waits until the cluster has no change in progress, and reports what was measured. */
   observe(
@@ -66,8 +66,8 @@ export interface OperationsTrial extends ProductionTrial {
 type Settled = Parameters<ProductionTrial['settled']>[1];
 
 /**
- * Starts a cluster, a client that writes steadily, and the checks of its voters.
- * @param options.agents one more than members, if a member is to be moved.
+ * Starts a cluster and a client that writes continuously, and starts polling the voters.
+ * @param options.agents the number of agents. Include a spare agent if the test moves a member.
  */
 export async function startTrial(
   name: string,
@@ -132,12 +132,12 @@ function operationsOf(
         const [id] = ids.filter((leader) => leader !== null);
         return seats.find((seat) => seat.data?.memberId === id)?.slot;
       }),
-    observe: async (what, operate, also) => {
+    observe: async (what, operate, extraCondition) => {
       const sinceMs = clock.monotonicMs();
       const before = writer.ledger.acknowledged();
       watch.begin();
       await operate();
-      const cluster = await trial.settled(`${what}: no change is in progress`, also);
+      const cluster = await trial.settled(`${what}: no change is in progress`, extraCondition);
       await writer.awaitWrite();
       const tookMs = clock.monotonicMs() - sinceMs;
       const written = writer.ledger.acknowledged() - before;
@@ -146,7 +146,7 @@ function operationsOf(
       const seconds = (tookMs / 1000).toFixed(1);
       const slots = [...out].sort().join(', ') || 'none';
       console.log(
-        `${what}: ${seconds} s, ${written} writes acknowledged, none for at most ${Math.round(gapMs)} ms; ` +
+        `${what}: ${seconds} s, ${written} writes acknowledged, longest gap ${Math.round(gapMs)} ms; ` +
           `unavailable: ${slots}, at most ${outMax} at a time`,
       );
       return { tookMs, written, gapMs, outMax, out, cluster };
@@ -160,15 +160,15 @@ function operationsOf(
 }
 
 interface VoterWatch {
-  /** Starts new measurements. */
+  /** Resets the measurements. */
   begin(): void;
   seen(): Pick<OperationReport, 'outMax' | 'out'>;
   stop(): Promise<void>;
 }
 
-/** Requests the status of every voter continuously and independently. */
+/** Polls the status of each voter in a separate loop. */
 function watchVoters(trial: ProductionTrial): VoterWatch {
-  /** The slot of each voter by client URL, and whether it failed to answer the last request. */
+  /** The voters, keyed by client URL. `isOut` is true if the last status request failed. */
   const voters = new Map<string, { readonly slot: string; isOut: boolean }>();
   let outMax = 0;
   let out = new Set<string>();
@@ -219,7 +219,7 @@ async function refreshVoters(
   }
 }
 
-/** Requests the status of one voter until it is removed from the voters. */
+/** Polls one voter's status until the voter is removed from `voters`. */
 async function pollVoter(
   url: string,
   options: {
@@ -232,7 +232,7 @@ async function pollVoter(
   const client = createEtcdClient({ url }, clock);
   try {
     for (;;) {
-      const isOut = !(await answers(client));
+      const isOut = !(await isResponding(client));
       const voter = voters.get(url);
       if (voter === undefined || signal.aborted) return;
       voter.isOut = isOut;
@@ -244,9 +244,9 @@ async function pollVoter(
   }
 }
 
-async function answers(client: ReturnType<typeof createEtcdClient>): Promise<boolean> {
+async function isResponding(client: ReturnType<typeof createEtcdClient>): Promise<boolean> {
   try {
-    await withDeadline(clock, ANSWER_MS_MAX, NEVER, async (signal) => await client.status(signal));
+    await withDeadline(clock, RESPONSE_MS_MAX, NEVER, async (signal) => await client.status(signal));
     return true;
   } catch {
     return false;

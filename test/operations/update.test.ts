@@ -14,14 +14,14 @@ import { releaseOf } from './releases.ts';
 import { type OperationsTrial, PHASE_MS_MAX, type SettledCluster, seatOf, startTrial } from './trial.ts';
 
 /*
- * Running members get other options, other resources and another version of etcd while a client writes
- * steadily: at most one member is unavailable at a time, and no acknowledged write is lost.
+ * Tests updates of options, resources and the etcd version while a client writes continuously. At most one member may
+ * be unavailable at a time, and no acknowledged write may be lost.
  */
 
 const SLOTS = ['etcd-0', 'etcd-1', 'etcd-2'];
-/** At most one election for every member, on a busy machine. */
+/** The longest allowed gap between writes, which covers one election per member on a busy machine. */
 const GAP_MS_MAX = 15_000;
-/** Longer than the cluster has to be healthy before the next member is updated. */
+/** Must exceed the time that a rollout waits with a healthy cluster before updating the next member. */
 const PAUSE_MS = 15_000;
 
 let openTrial: (OperationsTrial & { readonly initial: SettledCluster }) | undefined;
@@ -37,14 +37,13 @@ async function startUpdateTrial(
   name: string,
   ...schedulerArgs: readonly string[]
 ): Promise<typeof openTrial & object> {
-  // No extra agent is needed: these agents have room for a larger member.
+  // No spare agent is needed because each agent has capacity for a larger member.
   const trial = await startTrial(name, { agents: 3, schedulerArgs });
   scheduler = trial.scheduler();
   openTrial = trial;
   return trial;
 }
 
-/** Restarts the scheduler with other options. */
 async function restartWith(trial: OperationsTrial, ...args: readonly string[]): Promise<void> {
   await scheduler.stop();
   scheduler = trial.start(...args);
@@ -64,18 +63,18 @@ function lastLaunches({ record }: SettledCluster): string[] {
   return record.seats.toSorted((one, other) => one.launchedAtMs - other.launchedAtMs).map(({ slot }) => slot);
 }
 
-test('every member gets new etcd options and resources on its seat, the leader last', async () => {
+test('new etcd options and resources are applied to every member in place, ending with the leader', async () => {
   const trial = await startUpdateTrial('options');
   const leader = await trial.leader();
   const report = await trial.observe(
-    'other options and resources',
+    'new options and resources',
     async () => await restartWith(trial, '--snapshot-count', '5000', '--cpus', '0.2', '--mem', '320'),
     (record) => isRolledOut(record) && record.seats.every(({ pinned }) => pinned.etcd.snapshotCount === 5000),
   );
   expect(report.outMax).toBeLessThanOrEqual(1);
   expect(report.gapMs).toBeLessThan(GAP_MS_MAX);
   expect(report.cluster.voters).toEqual(trial.initial.voters);
-  // The master's reservations were already compared with the record when the cluster had settled.
+  // `observe` has already checked that the master's reservations match the cluster record.
   for (const slot of SLOTS) {
     const { id, launches, resources } = seatOf(report.cluster, slot);
     expect({ id, launches, resources }).toEqual({
@@ -93,7 +92,7 @@ test.for([
   [4, 5],
   [5, 6],
 ] as const)(
-  'etcd 3.%i is upgraded to 3.%i member by member after a confirmation, and a pause survives the scheduler',
+  'etcd 3.%i is upgraded to 3.%i member by member after a confirmation, and a pause survives a scheduler crash',
   async ([from, to], context) => {
     const [old, next] = [releaseOf(context, from), releaseOf(context, to)];
     const trial = await startUpdateTrial(`upgrade-${from}-${to}`, '--etcd-binary', old.path);
@@ -123,7 +122,7 @@ test.for([
       ({ rollout }) => rollout !== null && rollout.step === null,
     );
     const pausedAtMs = clock.monotonicMs();
-    await until('a pause longer than a step takes', PHASE_MS_MAX, async () => {
+    await until('the pause to outlast one update step', PHASE_MS_MAX, async () => {
       expect((await planOf('update')).status).toBe('WAITING');
       return clock.monotonicMs() - pausedAtMs > PAUSE_MS;
     });
@@ -149,13 +148,12 @@ test.for([
     expect(lastLaunches(resumed.cluster).at(-1)).toBe(leader);
 
     if (to === 5) {
-      // etcd raises its cluster version shortly after the last member is upgraded. A plain return is
-      // impossible then.
-      await until('the return to be rejected', PHASE_MS_MAX, async () => {
+      // etcd raises its cluster version shortly after the last member is upgraded, which rules out a simple rollback.
+      await until('the rollback to be rejected', PHASE_MS_MAX, async () => {
         await restartWith(trial, '--etcd-binary', old.path);
-        const refused = await until('an answer', PHASE_MS_MAX, async () => {
-          const answer = await trial.cli('update', 'start');
-          return /has not formed|not subscribed/.test(answer.stderr) ? null : answer;
+        const refused = await until('a response', PHASE_MS_MAX, async () => {
+          const result = await trial.cli('update', 'start');
+          return /has not formed|not subscribed/.test(result.stderr) ? null : result;
         });
         return refused.stderr.includes('To downgrade, restore a pre-upgrade backup') ? refused : null;
       });
@@ -181,7 +179,7 @@ test.for([
       old.path,
       ...archived,
     );
-    await until('the archive follows the cluster', PHASE_MS_MAX, async () => {
+    await until('archiving to start', PHASE_MS_MAX, async () => {
       const { archive: view } = await scheduler.view();
       return view?.state === 'following' && view.lastFull !== null;
     });
@@ -202,7 +200,8 @@ test.for([
     const taken = await fullsIn(archive);
     const before = taken.filter(({ reason }) => reason === `before the upgrade to etcd ${next.version.text}`);
     const [full, ...others] = before;
-    if (full === undefined) throw new Error(`no full backup was taken for it: ${JSON.stringify(taken)}`);
+    if (full === undefined)
+      throw new Error(`no full backup was taken for the upgrade: ${JSON.stringify(taken)}`);
     expect(others).toEqual([]);
     expect(full.etcdVersion).toBe(old.version.text);
     expect(full.finishedAtMs).toBeLessThan(
@@ -214,7 +213,7 @@ test.for([
 
     const takenAt = new Date(full.finishedAtMs).toISOString();
     if (to === 5) {
-      await until('the return to be rejected, with the name of the full backup', PHASE_MS_MAX, async () => {
+      await until('the rollback to be rejected with a restore hint', PHASE_MS_MAX, async () => {
         await restartWith(trial, '--etcd-binary', old.path, ...archived);
         const { stderr } = await trial.cli('update', 'start');
         return stderr.includes(`restore --to ${takenAt} (the full backup of etcd ${old.version.text})`);
@@ -243,7 +242,7 @@ test.for([
   },
 );
 
-test('an update stops at a member that fails, and the previous options repair it', async (context) => {
+test('an update stops at a member that fails, and reverting the options repairs the member', async (context) => {
   const binary = releaseOf(context, 4);
   const trial = await startUpdateTrial('failing', '--etcd-binary', binary.path);
   const broken = join(trial.directory, 'broken-etcd');
@@ -254,7 +253,7 @@ test('an update stops at a member that fails, and the previous options repair it
   chmodSync(broken, 0o755);
   const shortTimeout = ['--update-step-timeout', '15s'];
   const failed = await trial.observe(
-    'another etcd that does not run, and back',
+    'update to a broken etcd binary, then rollback',
     async () => {
       await restartWith(trial, '--etcd-binary', broken, ...shortTimeout);
       await until(

@@ -6,8 +6,8 @@ import { until } from '../wait.ts';
 import { expectSameMembers, PHASE_MS_MAX, startTrial, type Trial } from './trial.ts';
 
 /*
- * Only the volumes of a cluster remain: no process of it runs, no master knows the framework, and the
- * scheduler's state is lost. The labels of the reservations identify the cluster.
+ * Tests adoption when only a cluster's volumes remain. All its processes have exited, the framework is torn down, and
+ * the scheduler's state is lost. The reservation labels identify the cluster.
  */
 
 let trial: Trial;
@@ -31,11 +31,7 @@ test.for(['the same order key', 'another order key'])(
       type: 'TEARDOWN',
       teardown: { framework_id: { value: formed.record.framework.id } },
     });
-    await until(
-      'the end of every etcd',
-      PHASE_MS_MAX,
-      () => etcdProcesses(formed.record.cluster).length === 0,
-    );
+    await until('every etcd to exit', PHASE_MS_MAX, () => etcdProcesses(formed.record.cluster).length === 0);
     trial.deleteState();
 
     trial.start(...keyOf(key === 'another order key' ? 'second' : 'first'));

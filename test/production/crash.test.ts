@@ -11,9 +11,7 @@ import { lacksZooKeeper } from '../needs.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { startZooKeeper } from '../zookeeper-server.ts';
 
-/**
- * The minimum that a scheduler accepts. After each crash, the next scheduler waits this long for the lead.
- */
+/** The shortest allowed session timeout. After each crash, the next scheduler waits this long to become active. */
 const SESSION_MS = 2_000;
 
 /** The same test as `test/e2e/crash.test.ts`, with the state in ZooKeeper instead of a file. */

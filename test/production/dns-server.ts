@@ -4,11 +4,11 @@ import type { Answer, DecodedPacket } from 'dns-packet';
 import { AUTHORITATIVE_ANSWER, decode, encode, streamEncode } from 'dns-packet';
 import type { DnsRecords } from './mesos-dns.ts';
 
-/** A name server for the given records, over UDP and TCP at one address. */
+/** A DNS server that serves the given records over both UDP and TCP. */
 export interface DnsServer {
   readonly address: string;
   readonly port: number;
-  /** Every question so far, as `TYPE name`. */
+  /** The queries received so far, formatted as `TYPE name`. */
   readonly questions: readonly string[];
   close(): Promise<void>;
 }
@@ -18,8 +18,8 @@ const TTL_S = 60;
 const NXDOMAIN = 3;
 
 /**
- * @param port 0 selects any free port.
- * @param records returns the current records; called for every question.
+ * @param port the port to listen on, or 0 for any free port.
+ * @param records a function that returns the current records. It is called for every query.
  */
 export async function startDnsServer(options: {
   readonly address: string;

@@ -18,7 +18,7 @@ import {
  */
 
 /** How long the test checks that no member is removed. */
-const CALM_MS = 3_000;
+const OBSERVE_MS = 3_000;
 
 let trial: Trial;
 
@@ -28,7 +28,7 @@ const startMesosWith = async (agents: number): Promise<void> => {
 beforeEach((context) => skipWithout(context, 'etcd', 'setpriv'));
 afterEach(async ({ task }) => await trial?.end(task.result?.state === 'fail'));
 
-/** Retries, as Mesos rejects the request until the agent is drained. */
+/** Reactivates an agent. Retries because Mesos rejects the request until the drain has finished. */
 const reactivate = async (agent: number): Promise<boolean> =>
   await until('the agent is reactivated', PHASE_MS_MAX, async () => {
     await trial.mesos.reactivateAgent(agent);
@@ -38,14 +38,14 @@ const reactivate = async (agent: number): Promise<boolean> =>
 const blocksOf = async (scheduler: { view(): Promise<{ blocked: readonly { code: string }[] }> }) =>
   (await scheduler.view()).blocked.map(({ code }) => code);
 
-test('a drained agent gets its member back, unless it is marked gone or reactivated too late', async () => {
+test('a member is relaunched on its drained agent, unless the agent is marked gone or reactivated too late', async () => {
   await startMesosWith(5);
   const { agentOf, mesos } = trial;
   const first = trial.start();
   const formed = await trial.settled('three members');
   const writer = await trial.startWriter();
 
-  // Reactivated in time: the member returns on its volume (L1).
+  // If the agent is reactivated in time, the member restarts on its volume.
   const drained = seatOf(formed, 'etcd-0');
   await mesos.drainAgent(agentOf(drained));
   await until('the status reports that the agent is being drained', PHASE_MS_MAX, async () =>
@@ -53,29 +53,29 @@ test('a drained agent gets its member back, unless it is marked gone or reactiva
   );
   await writer.awaitWrite();
   await reactivate(agentOf(drained));
-  const back = await trial.settled('the member of the drained agent', ({ seats }) =>
+  const back = await trial.settled('the drained member to be relaunched', ({ seats }) =>
     seats.some(({ slot, task }) => slot === 'etcd-0' && task !== drained.task),
   );
   expectSameMembers(formed, back);
   expectOthersUnchanged(formed, back, 'etcd-0');
 
-  // Drained and marked gone: the member is replaced before any timeout.
+  // If the agent is drained and marked gone, the member is replaced without waiting for a timeout.
   const gone = seatOf(back, 'etcd-1');
   await mesos.drainAgent(agentOf(gone), { markGone: true });
-  const replaced = await trial.settled('the successor of the member that is gone', ({ seats }) =>
+  const replaced = await trial.settled('the lost member to be replaced', ({ seats }) =>
     seats.some(({ slot, id }) => slot === 'etcd-1' && id !== gone.id),
   );
   expect(replaced.voters.get('etcd-1')).not.toBe(back.voters.get('etcd-1'));
   expectOthersUnchanged(back, replaced, 'etcd-1');
   await writer.awaitWrite();
 
-  // Not reactivated in time: the member is replaced, and its seat is released once it is offered again.
+  // If the agent is reactivated too late, the member is replaced. The old seat is released when Mesos offers it.
   expect(await first.stop()).toBe(0);
   const second = trial.start('--volume-timeout', '5s');
   const overdue = seatOf(replaced, 'etcd-2');
-  await trial.settled('three members, by another scheduler');
+  await trial.settled('three members under the second scheduler');
   await mesos.drainAgent(agentOf(overdue));
-  await until('a successor serves', PHASE_MS_MAX, async () => {
+  await until('a healthy replacement', PHASE_MS_MAX, async () => {
     const { health, members } = await second.view();
     const successor = members.find(({ slot, seat }) => slot === 'etcd-2' && seat !== overdue.id);
     return successor?.role === 'voter' && health.state === 'healthy' && health.voters === 3;
@@ -118,29 +118,29 @@ test('the quorum is lost when two agents are drained at once, and restored when 
   await trial.expectAllWrites(after, writer.ledger);
 });
 
-test('without a quorum, no member is removed when its timeout ends', async () => {
+test('without a quorum, no member is removed when its timeout expires', async () => {
   await startMesosWith(4);
   const timeoutMs = 10_000;
   const scheduler = trial.start('--volume-timeout', `${timeoutMs / 1000}s`);
   const formed = await trial.settled('three members');
   const writer = await trial.startWriter();
   const agents = await drainTwo(formed);
-  await until('both are away for too long', PHASE_MS_MAX, async () => {
+  await until('both members to exceed the volume timeout', PHASE_MS_MAX, async () => {
     const { health } = await scheduler.view();
     const { seats } = trial.record();
     return (
       health.state === 'quorum-lost' && seats.filter(({ absentMs }) => absentMs >= timeoutMs).length === 2
     );
   });
-  await clock.sleep(CALM_MS);
+  await clock.sleep(OBSERVE_MS);
   expect((await scheduler.view()).intent).toBeNull();
   expect(trial.record().seats.map(({ lost }) => lost)).toEqual([null, null, null]);
   expect(trial.story().filter((text) => text.startsWith('remove member'))).toEqual([]);
   const { number, attempt, clusterId } = formed.record.epoch;
   expect(trial.record().epoch).toMatchObject({ number, attempt, clusterId });
   await Promise.all(agents.map(reactivate));
-  // The volumes restored the quorum. The timeout then starts again, and on a busy machine one member may
-  // exceed it and be replaced.
+  // The members restore the quorum from their volumes. The volume timeout then restarts, so on a busy machine one
+  // member may still time out and be replaced.
   const after = await trial.settled('three members again');
   expectOthersUnchanged(formed, after, 'etcd-0', 'etcd-1');
   expect(after.record.epoch).toMatchObject({ number, attempt, clusterId });

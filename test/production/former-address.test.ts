@@ -16,7 +16,7 @@ import { skipWithout } from '../needs.ts';
 import { until } from '../wait.ts';
 import { PHASE_MS_MAX } from './trial.ts';
 
-/** So few ports that the next cluster on an agent would soon reuse those of a former member. */
+/** The port range is small so that a second cluster on the agent is likely to hit a former member's ports. */
 const PORTS = 9;
 
 let directory = '';
@@ -60,7 +60,7 @@ function start(name: string, ...options: readonly string[]): SchedulerProcess {
   return scheduler;
 }
 
-/** Waits until the only member of a cluster is healthy and the previous one is removed. */
+/** Waits until the cluster's only member is healthy and the `previous` seat has been released. */
 async function memberOf(name: string, scheduler: SchedulerProcess, previous?: Seat): Promise<Seat> {
   return await until(`the member of ${name}`, PHASE_MS_MAX, async () => {
     const { health } = await scheduler.view();

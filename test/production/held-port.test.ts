@@ -16,13 +16,13 @@ afterEach(async ({ task }) => {
   await trial?.end(task.result?.state === 'fail');
 });
 
-/** Kills the member's task, and listens on one of its ports as soon as it is free. */
+/** Kills the member's task and binds one of its ports as soon as the port is free. */
 async function takePort(seat: Seat, name: keyof Seat['ports']): Promise<Server> {
   const tasks = trial.mesos.tasks(trial.agentOf(seat));
   const pid = tasks.find(({ taskId }) => taskId === seat.task)?.taskPid;
   if (pid == null) throw new Error(`${seat.slot} has no process`);
   process.kill(pid, 'SIGKILL');
-  return await until(`port ${seat.ports[name]} is free to be taken`, PHASE_MS_MAX, async () => {
+  return await until(`port ${seat.ports[name]} to become free`, PHASE_MS_MAX, async () => {
     const server = createServer();
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
@@ -47,8 +47,7 @@ test('a member whose port is in use by another process moves to a free agent aft
   trial.start();
   let before = await trial.settled('three members');
   const writer = await trial.startWriter();
-  // With its own port in use, the supervisor ends. With a port of etcd in use, the supervisor runs but etcd
-  // does not.
+  // If the supervisor port is in use, the supervisor exits. If an etcd port is in use, only etcd fails.
   for (const [slot, port] of [
     ['etcd-0', 'supervisor'],
     ['etcd-1', 'client'],
@@ -74,16 +73,16 @@ test('a member whose port is in use by another process moves to a free agent aft
   await trial.expectAllWrites(before, writer.ledger);
 });
 
-test('without a free agent, a member is relaunched at growing intervals, the status says why, and it returns', {
+test('without a free agent, a member is relaunched with backoff until its port is free, and the status shows why', {
   timeout: 600_000,
 }, async () => {
-  // Each agent has room for one member, so there is none for a successor.
+  // Each agent has capacity for only one member, so a replacement cannot be placed.
   trial = await startTrial('held-port', 3);
   const scheduler = trial.start('--cpus', '0.6');
   const formed = await trial.settled('three members');
   const old = seatOf(formed, 'etcd-0');
   const holder = await takePort(old, 'supervisor');
-  const reported = await until('the status reports the growing intervals', 300_000, async () => {
+  const reported = await until('the status reports the backoff', 300_000, async () => {
     const { blocked } = await scheduler.view();
     return blocked.find(
       ({ code, message }) => code === 'launch-backs-off' && /retrying in [3-9]\d s/.test(message),
@@ -94,7 +93,7 @@ test('without a free agent, a member is relaunched at growing intervals, the sta
   );
   expect(launchesOn(old)).toBeLessThanOrEqual(10);
   holder.close();
-  const back = await trial.settled('the member on its seat');
+  const back = await trial.settled('the member to restart on the same seat');
   expect(seatOf(back, 'etcd-0').id).toBe(old.id);
   expect(back.voters).toEqual(formed.voters);
 });

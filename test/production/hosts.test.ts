@@ -22,11 +22,11 @@ test('a cluster keeps serving while hosts reboot or are rebuilt, and agents are 
   const formed = await settled('three members');
   const { ledger, awaitWrite } = await trial.startWriter();
 
-  // Rebooted with its disks: the same member returns on the same volume (L1).
+  // After a reboot with intact disks, the same member restarts on the same volume.
   const rebooted = seatOf(formed, 'etcd-0');
   await cluster.killHost(agentOf(rebooted));
   await cluster.restartAgent(agentOf(rebooted));
-  const afterReboot = await settled('the member of the rebooted host', ({ seats }) =>
+  const afterReboot = await settled('the relaunch after the reboot', ({ seats }) =>
     seats.some(({ slot, task }) => slot === 'etcd-0' && task !== rebooted.task),
   );
   expect(fixedPartsOf(seatOf(afterReboot, 'etcd-0'))).toEqual(fixedPartsOf(rebooted));
@@ -34,25 +34,25 @@ test('a cluster keeps serving while hosts reboot or are rebuilt, and agents are 
   expectOthersUnchanged(formed, afterReboot, 'etcd-0');
   await awaitWrite();
 
-  // Rebuilt at the same address: the disk is lost, so the member is replaced (L2).
+  // Rebuilding a host at the same address wipes its disk, so the member is replaced.
   const rebuilt = seatOf(afterReboot, 'etcd-1');
   await cluster.rebuildAgent(agentOf(rebuilt));
-  const replaced = await settled('the member of the rebuilt host', ({ seats }) =>
+  const replaced = await settled('the replacement after the rebuild', ({ seats }) =>
     seats.some(({ slot, id }) => slot === 'etcd-1' && id !== rebuilt.id),
   );
   expect(replaced.voters.get('etcd-1')).not.toBe(afterReboot.voters.get('etcd-1'));
   expectOthersUnchanged(afterReboot, replaced, 'etcd-1');
   await awaitWrite();
 
-  // Unregistered by SIGUSR1 and restarted: the agent is the same, and its task was killed.
+  // SIGUSR1 makes the agent kill its task and unregister. The agent keeps its ID when it restarts.
   const shutDown = seatOf(replaced, 'etcd-2');
   const agent = agentOf(shutDown);
   await cluster.shutDownAgent(agent);
   await cluster.restartAgent(agent);
-  const afterShutdown = await settled('the member of the agent that was shut down', ({ seats }) =>
+  const afterShutdown = await settled('the relaunch after the agent shutdown', ({ seats }) =>
     seats.some(({ slot, task }) => slot === 'etcd-2' && task !== shutDown.task),
   );
-  // Its disk is still there: the same member returns on the same volume (L1).
+  // The disk is intact, so the same member restarts on the same volume.
   expect(fixedPartsOf(seatOf(afterShutdown, 'etcd-2'))).toEqual(fixedPartsOf(shutDown));
   expect(afterShutdown.voters).toEqual(replaced.voters);
   expectOthersUnchanged(replaced, afterShutdown, 'etcd-2');

@@ -16,16 +16,13 @@ import {
   type Trial,
 } from './trial.ts';
 
-/*
- * When an operator schedules maintenance, members move off the machines before it begins, while a client
- * writes steadily.
- */
+/* Tests that members move off a machine before its scheduled maintenance starts, under continuous writes. */
 
 /** Time between scheduling the maintenance and its start. */
 const NOTICE_MS = 60_000;
 const DURATION_MS = 3_600_000;
 /** How long the test checks that nothing else changes. */
-const CALM_MS = 3_000;
+const OBSERVE_MS = 3_000;
 
 let trial: Trial;
 
@@ -41,10 +38,10 @@ const scheduleMaintenance = async (...seats: readonly Seat[]): Promise<void> =>
     durationMs: DURATION_MS,
   });
 
-/** The maintenance status of a machine in Mesos, with the framework's answers to the inverse offers. */
+/** Fetches a machine's maintenance status, including the framework's responses to inverse offers. */
 async function drainingMachine(hostname: string): Promise<DrainingMachine | undefined> {
-  const answer = (await trial.callMaster({ type: 'GET_MAINTENANCE_STATUS' })) as MaintenanceStatus;
-  const machines = answer.get_maintenance_status.status.draining_machines ?? [];
+  const response = (await trial.callMaster({ type: 'GET_MAINTENANCE_STATUS' })) as MaintenanceStatus;
+  const machines = response.get_maintenance_status.status.draining_machines ?? [];
   return machines.find(({ id }) => id.hostname === hostname);
 }
 interface DrainingMachine {
@@ -57,7 +54,7 @@ interface MaintenanceStatus {
   };
 }
 
-/** The local Mesos has no START_MAINTENANCE: the agent is shut down for good instead. */
+/** Starts the maintenance. The local Mesos lacks START_MAINTENANCE, so its agent is shut down instead. */
 async function takeDown(seat: Seat): Promise<void> {
   if (!isRealMesos) return await trial.mesos.shutDownAgent(trial.agentOf(seat));
   const machine = await drainingMachine(seat.hostname);
@@ -75,16 +72,16 @@ const awaitMove = async (...before: readonly Seat[]): Promise<SettledCluster> =>
  */
 async function expectMoves(count: number): Promise<void> {
   const orders = await until('the membership changes of the moves', PHASE_MS_MAX, () => {
-    // An order that was sent twice names the same member.
+    // A retried order is logged with the same text, so the set removes the duplicate.
     const changes = new Set(trial.story().flatMap((text) => CHANGE.exec(text)?.[0] ?? []));
     return changes.size >= 3 * count && [...changes].map((text) => text.split(' ')[0]);
   });
   expect(orders).toEqual(Array.from({ length: count }, () => ['add', 'remove', 'promote']).flat());
 }
-/** A failed order, for which etcd was not ready, has more text. */
+/** Matches successful orders only. If etcd rejected an order, the log line has additional text. */
 const CHANGE = /^(add a learner at|remove member|promote member) \S+$/;
 
-/** Some states may have been missed between two samples, so these are bounds. */
+/** Checks bounds instead of exact values, because polling may miss short-lived states. */
 function expectOneAtATime(bounds: MembershipBounds): void {
   expect(bounds.votersMin).toBeGreaterThanOrEqual(SLOTS.length - 1);
   expect(bounds.votersMax).toBe(SLOTS.length);
@@ -92,7 +89,7 @@ function expectOneAtATime(bounds: MembershipBounds): void {
   expect(bounds.lostMax).toBeLessThanOrEqual(1);
 }
 
-test('a member moves before the maintenance of its agent, which the framework then accepts', async () => {
+test('a member moves off an agent scheduled for maintenance, then the inverse offer is accepted', async () => {
   trial.start();
   const formed = await trial.settled('three members');
   const writer = await trial.startWriter();
@@ -113,7 +110,7 @@ test('a member moves before the maintenance of its agent, which the framework th
   expectOneAtATime(await watch.stop());
 
   await takeDown(old);
-  await clock.sleep(CALM_MS);
+  await clock.sleep(OBSERVE_MS);
   const later = await trial.settled('three members as before');
   expectSameMembers(after, later);
   expectOthersUnchanged(after, later);
@@ -136,7 +133,7 @@ test('members move one after the other if the maintenance of two agents is sched
   await trial.expectAllWrites(after, writer.ledger);
 });
 
-test('the cluster stays complete if maintenance is cancelled at once', async () => {
+test('the cluster keeps three members if maintenance is cancelled immediately', async () => {
   trial.start();
   const formed = await trial.settled('three members');
   const writer = await trial.startWriter();
@@ -147,7 +144,7 @@ test('the cluster stays complete if maintenance is cancelled at once', async () 
   );
   await trial.mesos.scheduleMaintenance([], { startInMs: 0, durationMs: 0 });
   const after = await trial.settled('three members again');
-  // The member is back on its seat, or its move had gone too far to be cancelled.
+  // Either the member kept its seat, or the move had progressed too far to be cancelled.
   expectOthersUnchanged(formed, after, 'etcd-1');
   if (after.voters.get('etcd-1') === formed.voters.get('etcd-1')) expectSameMembers(formed, after);
   else expect(fixedPartsOf(seatOf(after, 'etcd-1'))).not.toEqual(fixedPartsOf(seatOf(formed, 'etcd-1')));

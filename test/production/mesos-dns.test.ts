@@ -7,10 +7,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type DnsServer, startDnsServer } from './dns-server.ts';
 import { mesosDnsRecords } from './mesos-dns.ts';
 
-/**
- * Applies the rules to the recorded state of a real master with two tasks: one of a member and one for its
- * DNS name.
- */
+/** Applies the Mesos-DNS rules to the state recorded from a real master with one member task and its name task. */
 
 const TRACE = join(import.meta.dirname, '../data/mesos-traces/21-member-and-client-name-tasks.jsonl');
 const lines = readFileSync(TRACE, 'utf8').trim().split('\n');
@@ -42,7 +39,7 @@ describe('the DNS records of a recorded state', () => {
     expect(srv.has('_etcd-server._udp.etcd.mesos')).toBe(false);
   });
 
-  it('list reserved ports only below `slave.mesos`, and the framework by its host', () => {
+  it('list reserved ports only under `slave.mesos`, and resolve the framework name to its host', () => {
     const ports = srv.get('_etcd-server._tcp.etcd.slave.mesos')?.map(({ port }) => port);
     expect(ports).toEqual([31_000, 31_001]);
     expect(srv.has('_etcd-client._tcp.etcd.slave.mesos')).toBe(false);

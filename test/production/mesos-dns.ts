@@ -3,8 +3,8 @@ import { isIPv4 } from 'node:net';
 import * as z from 'zod';
 
 /*
- * Computes the DNS records that Mesos-DNS creates from a master's `/state`, by its rules for frameworks and
- * tasks and with its default settings: domain `mesos`, address sources `netinfo`, `mesos`, `host`.
+ * Computes the framework and task records that Mesos-DNS would generate from a master's `/state`. Assumes the default
+ * Mesos-DNS settings: the domain `mesos` and the IP sources `netinfo`, `mesos` and `host`.
  */
 
 /** Addresses (A) and services (SRV) by name, without a trailing dot. */
@@ -88,7 +88,7 @@ export function mesosDnsRecords(state: unknown): DnsRecords {
 
 function addTask(records: Records, task: StateTask, domain: string, agentIp: string): void {
   const discovered = task.discovery?.name ?? '';
-  // A discovery name is published as given and as a label, a task name only as a label.
+  // A discovery name is published both verbatim and sanitized. A task name is published only in sanitized form.
   const names = discovered === '' ? [labelOf(task.name)] : [discovered, labelOf(discovered)];
   const suffix = `${hashOf(task.id)}-${tailOf(task.slave_id)}`;
   const taskIps = ownIpsOf(task).length > 0 ? ownIpsOf(task) : [agentIp];
@@ -138,7 +138,7 @@ function labelOf(text: string): string {
   label = label.replace(/^-+/, '');
   const head = label.slice(0, LABEL_LENGTH_MAX).replace(/-+$/, '');
   const size = Math.min(label.length, LABEL_LENGTH_MAX);
-  // The characters trimmed from the end of a truncated label are replaced by those that follow.
+  // If trailing hyphens were trimmed from a truncated label, refill it with the characters after the cut.
   const rest = label.slice(size).replace(/^-+/, '');
   return head + rest.slice(0, size - head.length);
 }
@@ -147,7 +147,7 @@ const ZBASE32 = 'ybndrfg8ejkmcpqxot1uwisza345h769';
 
 function hashOf(taskId: string): string {
   const bytes = createHash('sha1').update(taskId).digest();
-  // Five characters are 25 bits: the first four bytes hold them.
+  // Five base32 characters encode 25 bits, so the first four bytes are enough.
   const bits = bytes.readUInt32BE(0);
   return Array.from({ length: HASH_LENGTH }, (_, at) => ZBASE32[(bits >>> (27 - 5 * at)) & 31]).join('');
 }
@@ -165,14 +165,14 @@ function ownIpsOf(task: StateTask): readonly string[] {
   return addresses.flatMap(({ ip_address: ip }) => (ip === undefined ? [] : [ip]));
 }
 
-/** `[31000-31001, 31005-31005]` */
+/** Expands port ranges such as `[31000-31001, 31005-31005]`. */
 function portsIn(text: string): readonly number[] {
   return [...text.matchAll(/(\d+)-(\d+)/g)].flatMap(([, first, last]) =>
     Array.from({ length: Number(last) - Number(first) + 1 }, (_, at) => Number(first) + at),
   );
 }
 
-/** `slave(1)@10.0.0.1:5051` */
+/** Extracts the host from a libprocess PID such as `slave(1)@10.0.0.1:5051`. */
 function hostOfPid(pid: string): string {
   const address = pid.split('@').at(-1) ?? '';
   return address.slice(0, address.lastIndexOf(':'));

@@ -14,10 +14,7 @@ import { freePorts, until } from '../wait.ts';
 import { type DnsRecords, mesosDnsRecords } from './mesos-dns.ts';
 import { canUseNameServer, runWithNameServer, spawnWithNameServer, startNameServer } from './resolver.ts';
 
-/**
- * The DNS names that Mesos-DNS would publish for a cluster, and whether etcd's own programs find the cluster
- * by them.
- */
+/** Tests the DNS names that Mesos-DNS would publish, and that etcd's own tools can use them to discover the cluster. */
 
 const SIZE = 3;
 const HEALTHY_MS_MAX = 120_000;
@@ -39,7 +36,7 @@ beforeEach(async (context) => {
   cleanups = [() => cluster.close()];
 });
 afterEach(async ({ task }) => {
-  for (const end of cleanups.toReversed()) await end();
+  for (const cleanup of cleanups.toReversed()) await cleanup();
   if (task.result?.state === 'fail') console.log(`the files of the failed test are in ${directory}`);
   else rmSync(directory, { recursive: true, force: true });
 });
@@ -66,7 +63,7 @@ function startFramework(name: string): SchedulerProcess {
 }
 
 async function awaitHealthyCluster(scheduler: SchedulerProcess) {
-  return await until('every member with its name', HEALTHY_MS_MAX, async () => {
+  return await until('every member to have a DNS name', HEALTHY_MS_MAX, async () => {
     const view = await scheduler.view();
     const membersWithName = view.members.filter(({ nameTask }) => nameTask?.mesosState === 'TASK_RUNNING');
     return view.health.state === 'healthy' && membersWithName.length === SIZE && view;
@@ -76,7 +73,7 @@ async function awaitHealthyCluster(scheduler: SchedulerProcess) {
 it.for([
   ['etcd', 'etcd.mesos'],
   ['/prod/k8s-a/etcd', 'prodk8s-aetcd.mesos'],
-] as const)('%s is found by its DNS names, also by etcd’s gateway', async ([name, domain], context) => {
+] as const)('%s is discovered via DNS by etcdctl and the gateway', async ([name, domain], context) => {
   skipWithout(context, 'etcdctl');
   const { members } = await awaitHealthyCluster(startFramework(name));
   expect(await portsOf(`_etcd-server._tcp.${domain}`)).toEqual(
@@ -99,11 +96,11 @@ it.for([
     'etcd',
     ...['gateway', 'start', `--discovery-srv=${domain}`, '--insecure-discovery', `--listen-addr=${listen}`],
   ]);
-  cleanups.push(() => endOf(gateway));
+  cleanups.push(() => stopProcess(gateway));
   const etcdctl = (...args: readonly string[]) =>
     runWithNameServer(server, directory, ['etcdctl', '--dial-timeout=2s', '--command-timeout=5s', ...args]);
   await until('a write through the gateway', DNS_MS_MAX, () => {
-    if (gateway.exitCode !== null) throw new Error(`the gateway ended with ${gateway.exitCode}`);
+    if (gateway.exitCode !== null) throw new Error(`the gateway exited with ${gateway.exitCode}`);
     return etcdctl(`--endpoints=${listen}`, 'put', 'name', name);
   });
   expect(await etcdctl(`--endpoints=${listen}`, 'get', 'name', '--print-value-only')).toBe(`${name}\n`);
@@ -118,7 +115,7 @@ it.for([
   expect(found).toBe(`${name}\n`);
 });
 
-/** Only the proxy of etcd before 3.6 looks up servers without being a member. */
+/** The etcd proxy, which was removed in 3.6, is the only non-member that looks up the server SRV records. */
 const ETCD_HAS_PROXY = lacks('etcd')
   ? false
   : execFileSync('etcd', ['--help'], { encoding: 'utf8', stdio: 'pipe' }).includes('--proxy ');
@@ -139,8 +136,8 @@ async function expectPeerLookups(context: TestContext): Promise<void> {
     ...['--proxy', 'on', '--discovery-srv=etcd.mesos', '--data-dir', join(directory, 'proxy')],
     ...['--listen-client-urls', `http://127.0.0.1:${port}`],
   ]);
-  cleanups.push(() => endOf(proxy));
-  // Only the lookups matter: some releases also require names of servers with TLS.
+  cleanups.push(() => stopProcess(proxy));
+  // Check only the DNS queries, because some etcd releases also require TLS server records for the proxy to work.
   await until('every peer is looked up', DNS_MS_MAX, () =>
     ['SRV _etcd-server._tcp.etcd.mesos', ...targets.map((target) => `A ${target}`)].every((question) =>
       server.questions.includes(question),
@@ -148,7 +145,7 @@ async function expectPeerLookups(context: TestContext): Promise<void> {
   );
 }
 
-it('the client DNS name of a member that does not serve is removed until it serves again', async () => {
+it('the client DNS name of an unresponsive member is removed until the member recovers', async () => {
   const scheduler = startFramework('etcd');
   const before = await awaitHealthyCluster(scheduler);
   const clients = await portsOf('_etcd-client._tcp.etcd.mesos');
@@ -156,7 +153,7 @@ it('the client DNS name of a member that does not serve is removed until it serv
   const victim = before.members.find(({ leader }) => !leader);
   const { cluster: id } = readRecord(stateOf(join(directory, 'scheduler')));
   const pid = etcdProcesses(id).find(({ seat }) => seat === victim?.seat)?.pid ?? 0;
-  // Its port still accepts connections: only its supervisor notices.
+  // A paused etcd still accepts TCP connections, so only its supervisor detects the failure.
   process.kill(pid, 'SIGSTOP');
   try {
     await until('the name is removed', DNS_MS_MAX, async () => {
@@ -174,7 +171,7 @@ it('the client DNS name of a member that does not serve is removed until it serv
   expect(identities(after)).toEqual(identities(before));
 });
 
-it('without a scheduler, a client DNS name exists as long as its member', async () => {
+it('a client DNS name is removed when its member dies, even if no scheduler is running', async () => {
   const scheduler = startFramework('etcd');
   await awaitHealthyCluster(scheduler);
   await scheduler.stop();
@@ -185,7 +182,7 @@ it('without a scheduler, a client DNS name exists as long as its member', async 
     .find(({ taskId }) => taskId === killed?.task);
   process.kill(supervisor?.taskPid ?? 0, 'SIGKILL');
   const left = sorted(others.map(({ ports }) => ports.client));
-  // The name task ends after several failed health checks, which take most of a minute on a busy machine.
+  // The name task is killed after several failed health checks, which take almost a minute on a busy machine.
   await until('the name is removed without a scheduler', 2 * DNS_MS_MAX, async () => {
     return JSON.stringify(await portsOf('_etcd-client._tcp.etcd.mesos')) === JSON.stringify(left);
   });
@@ -194,7 +191,7 @@ it('without a scheduler, a client DNS name exists as long as its member', async 
   );
 });
 
-async function endOf(child: ChildProcess): Promise<void> {
+async function stopProcess(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   child.kill('SIGTERM');
   await once(child, 'close');

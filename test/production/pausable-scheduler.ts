@@ -9,9 +9,9 @@ import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.t
 import type { JournalEntry } from './pausing-scheduler.ts';
 
 const ENTRY = join(import.meta.dirname, 'pausing-scheduler.ts');
-/** Milliseconds for a scheduler to end after SIGTERM. */
+/** How long a scheduler may take to exit after SIGTERM. */
 const STOP_MS_MAX = 10_000;
-const ANSWER_MS_MAX = 5_000;
+const RESPONSE_MS_MAX = 5_000;
 /** Number of characters of stderr that are kept. */
 const STDERR_MAX = 4_000;
 
@@ -21,33 +21,33 @@ const livenessSchema = z.object({
   terms: z.number(),
 });
 
-/** One of several schedulers, as a child process of the test. It can pause itself before chosen actions. */
+/** A scheduler child process that can pause itself before selected actions. */
 export interface PausableScheduler {
   readonly name: string;
-  /** URL of its API. Throws while it does not listen. */
+  /** Returns the API URL. Throws if the scheduler is not listening. */
   url(): string;
-  /** Its copy of the key that signs orders. */
+  /** The path to this scheduler's copy of the order signing key. */
   readonly orderKeyFile: string;
-  /** Its own liveness: its role, the leader and the number of terms. */
+  /** Fetches this scheduler's role, the active scheduler's URL and the term count. */
   liveness(): Promise<z.infer<typeof livenessSchema>>;
-  /** Its published view; a standby forwards the request to the leader. */
+  /** Fetches the published view. A standby forwards the request to the active scheduler. */
   view(): Promise<PublishedView>;
-  /** Its actions, oldest first. */
+  /** Returns the scheduler's actions, oldest first. */
   journal(): readonly JournalEntry[];
   kill(signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): void;
   readonly isRunning: boolean;
-  /** Resolves with its stderr and exit code; `null` if it was ended by a signal. */
+  /** Resolves when the process has exited. `code` is `null` if a signal killed the process. */
   readonly ended: Promise<{ readonly code: number | null; readonly stderr: string }>;
-  /** Stops it with SIGTERM, even if it is paused. */
+  /** Stops the scheduler with SIGTERM, even if it is paused. */
   stop(): Promise<number | null>;
 }
 
 export function startPausableScheduler(options: {
   readonly name: string;
-  /** For its state and its log. */
+  /** The parent directory for the scheduler's state and log. */
   readonly directory: string;
   readonly args: readonly string[];
-  /** Actions before which it pauses itself, once each. */
+  /** The scheduler pauses itself before the first occurrence of each of these actions. */
   readonly pausesBefore: readonly string[];
 }): PausableScheduler {
   const { name } = options;
@@ -76,8 +76,8 @@ export function startPausableScheduler(options: {
   });
   const ended = once(child, 'close').then(() => ({ code: child.exitCode, stderr }));
   const url = (): string => {
-    if (!isRunning()) throw new Error(`${name} has ended with ${child.exitCode ?? child.signalCode}`);
-    if (port === null) throw new Error(`${name} does not listen yet`);
+    if (!isRunning()) throw new Error(`${name} has exited with ${child.exitCode ?? child.signalCode}`);
+    if (port === null) throw new Error(`${name} is not listening yet`);
     return `http://127.0.0.1:${port}`;
   };
   return {
@@ -89,7 +89,7 @@ export function startPausableScheduler(options: {
       return isRunning();
     },
     liveness: async () => {
-      const response = await fetch(`${url()}/v1/liveness`, { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
+      const response = await fetch(`${url()}/v1/liveness`, { signal: AbortSignal.timeout(RESPONSE_MS_MAX) });
       return livenessSchema.parse(await response.json());
     },
     view: async () => await createSchedulerClient(url()).view(),

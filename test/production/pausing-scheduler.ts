@@ -6,16 +6,16 @@ import { runScheduler } from '../../src/runtime/scheduler/scheduler-role.ts';
 import { watchPorts } from '../e2e/watched-ports.ts';
 
 /*
- * The real scheduler, which pauses itself (SIGSTOP) just before certain actions, after it has decided on them and
- * stored everything that precedes them. It continues with the action when it is resumed (SIGCONT):
+ * Runs the real scheduler and makes it pause itself (SIGSTOP) just before selected actions. At that point the scheduler
+ * has already stored its decision, and it performs the action when it receives SIGCONT:
  *
- *     node pausing-scheduler.ts <journal> <points> [OPTIONS OF THE SCHEDULER]
+ *     node pausing-scheduler.ts <journal> <points> [SCHEDULER OPTIONS]
  *
- * <points> is a JSON array of kinds of action, such as "order member-remove" or "archive append 100" (the hundredth
- * append to the log of a directory archive). <journal> gets a `JournalEntry` per line.
+ * <points> is a JSON array of action kinds, such as "order member-remove" or "archive append 100" (the hundredth append
+ * to the log of a directory archive). One `JournalEntry` per line is written to <journal>.
  */
 
-/** `paused`: the scheduler has stopped itself. All later entries are actions after it was resumed. */
+/** A `paused` entry marks where the scheduler stopped itself. Later entries were written after it resumed. */
 export interface JournalEntry {
   readonly moment: 'before' | 'after' | 'failed' | 'paused';
   readonly kinds: readonly string[];
@@ -27,7 +27,7 @@ const [journalPath = '', pointsText = '[]', ...argv] = process.argv.slice(2);
 const points = new Set(JSON.parse(pointsText) as readonly string[]);
 const journal = openSync(journalPath, 'a');
 
-// The test holds the other end of stdin: the scheduler exits when the test does.
+// The test holds the other end of stdin, so the scheduler exits when the test does.
 process.stdin.on('end', () => process.exit(1)).resume();
 
 const note = (entry: JournalEntry): void => {
@@ -58,15 +58,15 @@ try {
   process.stdin.destroy();
 }
 
-/** An order reaches its supervisor even if it was sent just before the pause: the worst case. */
+/** Simulates the worst case, in which an order issued just before the pause still reaches its supervisor. */
 function withUninterruptedOrders(ports: SchedulerPorts): SchedulerPorts {
   const { members } = ports;
   const order: typeof members.order = async (url, signed) =>
     await members.order(url, signed, AbortSignal.timeout(ORDER_MS_MAX));
-  return { ...ports, members: { status: (...asked) => members.status(...asked), order } };
+  return { ...ports, members: { status: (...args) => members.status(...args), order } };
 }
 
-/** An append to the archive is written to the journal only if the scheduler is to be paused before it. */
+/** Counts archive appends. Only the appends that are selected as pause points are written to the journal. */
 function withCountedAppends(ports: SchedulerPorts): SchedulerPorts {
   const { archive } = ports;
   if (archive === null) return ports;

@@ -8,8 +8,8 @@ import { until } from '../wait.ts';
 import { expectSameMembers, PHASE_MS_MAX, seatOf, startTrial, type Trial } from './trial.ts';
 
 /*
- * All hosts lose power at once while etcd starts. This leaves files in its data directory that etcd would
- * have removed a moment later.
+ * All hosts lose power at once while etcd is starting. This leaves temporary files in the data directory that etcd
+ * would have removed a moment later.
  */
 
 let trial: Trial;
@@ -20,7 +20,7 @@ beforeEach(async (context) => {
 });
 afterEach(async ({ task }) => await trial?.end(task.result?.state === 'fail'));
 
-/** Files that etcd, file systems and people may leave in a data directory, and that etcd ignores. */
+/** Stray files that etcd ignores in its data directory. They may come from etcd, the file system or an operator. */
 const IGNORED_FILES = [
   '.touch',
   'member/snap/.touch',
@@ -59,10 +59,10 @@ test('the cluster recovers with all its data when three hosts lose power while e
   const writer = await trial.startWriter();
   const { cluster } = formed.record;
   await cutPower();
-  // First with the files that remain by chance, twice; then with every file that may remain.
+  // First cut the power twice during startup, which leaves random stray files. Then create every known stray file.
   for (const starting of [1, 2]) {
     await restorePower();
-    await until(`${starting} etcds start`, PHASE_MS_MAX, () => etcdProcesses(cluster).length >= starting);
+    await until(`${starting} running etcds`, PHASE_MS_MAX, () => etcdProcesses(cluster).length >= starting);
     await cutPower();
   }
   for (const seat of formed.record.seats) {
@@ -73,7 +73,7 @@ test('the cluster recovers with all its data when three hosts lose power while e
     }
   }
   await restorePower();
-  const restored = await trial.settled('the members after the power failures');
+  const restored = await trial.settled('the members to recover from the power failures');
   expectSameMembers(formed, restored);
   await writer.awaitWrite();
   await writer.stop();
@@ -91,7 +91,7 @@ test('the cluster still forms when three hosts lose power while etcd starts for 
   expect(formed.voters.size).toBe(3);
 });
 
-test('a member whose WAL was damaged by the power failure is replaced once the others serve', {
+test('a member whose WAL was damaged by the power failure is replaced once the others are healthy', {
   timeout: 480_000,
 }, async () => {
   trial.start('--volume-timeout', '20s');

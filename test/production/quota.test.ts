@@ -11,12 +11,12 @@ beforeEach(async (context) => {
 });
 afterEach(async ({ task }) => await trial?.end(task.result?.state === 'fail'));
 
-test('the status names the quota that prevents a launch, and the member is launched once it is raised', async () => {
+test('the status reports a quota that blocks a launch, and raising the quota unblocks the launch', async () => {
   const limit = async (cpus: number): Promise<void> => {
     const quota_configs = [{ role: 'etcd-role', limits: { cpus: { value: cpus } } }];
     await trial.callMaster({ type: 'UPDATE_QUOTA', update_quota: { quota_configs } });
   };
-  // Enough for two of three members: each needs slightly more than the 0.1 CPUs in its options.
+  // This quota fits two of the three members, because each needs slightly more than the configured 0.1 CPUs.
   await limit(0.25);
   const scheduler = trial.start();
   const blocked = await until('the quota in the status', PHASE_MS_MAX, async () => {

@@ -6,8 +6,8 @@ import { type DnsServer, startDnsServer } from './dns-server.ts';
 import type { DnsRecords } from './mesos-dns.ts';
 
 /*
- * Runs programs with a name server of the test. Programs read its address from `/etc/resolv.conf`, always
- * with port 53, so each program gets its own mount namespace with another such file.
+ * Runs programs against a test DNS server. Programs read the server address from `/etc/resolv.conf` and always use port
+ * 53, so each program runs in its own mount namespace with a replacement `resolv.conf`.
  */
 
 /** Whether this process may create a mount namespace and listen on port 53. */
@@ -28,7 +28,7 @@ export async function startNameServer(records: () => DnsRecords): Promise<DnsSer
   return await startDnsServer({ address, port: 53, records });
 }
 
-/** Starts a program that uses this name server. The PID of the child process is that of the program. */
+/** Starts a program that uses the given DNS server. The wrapper calls `exec`, so signals reach the program. */
 export function spawnWithNameServer(
   server: DnsServer,
   directory: string,
@@ -39,12 +39,12 @@ export function spawnWithNameServer(
   const script = 'mount --bind "$1" /etc/resolv.conf && shift && exec "$@"';
   return spawn('unshare', ['-m', 'sh', '-c', script, 'sh', file, ...command], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    // Use Go's own resolver, however the program was built.
+    // Force the pure Go resolver, regardless of how the program was built.
     env: { ...process.env, ETCDCTL_API: '3', GODEBUG: 'netdns=go' },
   });
 }
 
-/** Runs a program until it ends, and returns its stdout. Throws its stderr if it fails. */
+/** Runs a program to completion and returns its stdout. Throws an error containing stderr if it fails. */
 export async function runWithNameServer(
   server: DnsServer,
   directory: string,
@@ -60,6 +60,6 @@ export async function runWithNameServer(
     errorOutput += chunk.toString();
   });
   const code = await new Promise<number | null>((resolve) => child.once('close', resolve));
-  if (code !== 0) throw new Error(`${command.join(' ')} ended with ${code}: ${errorOutput}`);
+  if (code !== 0) throw new Error(`${command.join(' ')} exited with ${code}: ${errorOutput}`);
   return out;
 }

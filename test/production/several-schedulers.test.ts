@@ -19,7 +19,7 @@ import {
   startSeveral,
 } from './several-schedulers.ts';
 
-/** The longest that a write may wait while every member runs. A change of schedulers must not delay etcd. */
+/** The longest allowed gap between writes while all members run. A scheduler failover must not delay etcd. */
 const GAP_MS_MAX = 5_000;
 const OUTAGE_MS = 60_000;
 const OUTSIDER_FRAMEWORK = {
@@ -39,7 +39,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
   });
   afterEach(async ({ task }) => await world.close(task.result?.state === 'fail'));
 
-  /** Starts one scheduler, and the other two when it leads. */
+  /** Starts one scheduler, waits until it is active, and then starts two standbys. */
   async function startThreeSchedulers(pausesBefore: readonly string[] = []): Promise<SettledCluster> {
     const first = world.start('a', { pausesBefore });
     await world.awaitLeader([first]);
@@ -47,24 +47,21 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     const formed = await world.settled('three members');
     world.startWriting();
     await world.awaitWrite();
-    for (const one of schedulers) {
-      await until(`${one.name} knows the leader`, SETTLE_MS, async () => {
-        return (await one.liveness()).leader === first.url();
+    for (const instance of schedulers) {
+      await until(`${instance.name} knows the leader`, SETTLE_MS, async () => {
+        return (await instance.liveness()).leader === first.url();
       });
     }
     return formed;
   }
 
-  /**
-   * Checks that the members and seats are the same, in etcd and in the record, and that no acknowledged write
-   * is missing.
-   */
+  /** Checks that the etcd members and the recorded seats are unchanged and that no acknowledged write is missing. */
   async function expectUnchanged(before: SettledCluster, sinceMs: number): Promise<SettledCluster> {
     await world.awaitWrite();
     const after = await world.settled('three healthy members');
     expect(after.voters).toEqual(before.voters);
     expect(identitiesOf(after.record)).toEqual(identitiesOf(before.record));
-    expect(world.ledger.longestGapMs(sinceMs), 'the longest wait for a write').toBeLessThan(GAP_MS_MAX);
+    expect(world.ledger.longestGapMs(sinceMs), 'longest gap between writes').toBeLessThan(GAP_MS_MAX);
     expect(await world.missingWrites(after.record)).toEqual({});
     return after;
   }
@@ -78,26 +75,24 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     expect(next).not.toBe(leading);
     const master = world.cluster.masterUrls[next];
     const [first] = schedulers as [PausableScheduler];
-    await until('the scheduler is subscribed at the next master', SETTLE_MS, async () => {
+    await until('the scheduler is subscribed to the new master', SETTLE_MS, async () => {
       const { mesos } = await first.view();
       return mesos.subscribed && mesos.master === master;
     });
     const { record } = await expectUnchanged(before, sinceMs);
-    expect(record.generation, 'the same scheduler leads').toBe(before.record.generation);
+    expect(record.generation, 'the same scheduler is active').toBe(before.record.generation);
   });
 
-  test('a standby takes over without changing the cluster when the leading scheduler is killed', async () => {
+  test('a standby takes over without changing the cluster when the active scheduler is killed', async () => {
     const before = await startThreeSchedulers();
     const sinceMs = clock.monotonicMs();
     const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
     first.kill('SIGKILL');
     await first.ended;
     const next = await world.awaitLeader(others);
-    expect(clock.monotonicMs() - sinceMs, 'from the kill to the next subscription').toBeLessThan(
-      5 * SESSION_MS,
-    );
-    await until('the others forward requests to it', SETTLE_MS, async () => {
-      const views = await Promise.all(others.map(async (one) => await one.view()));
+    expect(clock.monotonicMs() - sinceMs, 'scheduler failover time').toBeLessThan(5 * SESSION_MS);
+    await until('requests to be forwarded to the new active scheduler', SETTLE_MS, async () => {
+      const views = await Promise.all(others.map(async (instance) => await instance.view()));
       return views.every(({ scheduler }) => scheduler.url === next.url());
     });
     const { record } = await expectUnchanged(before, sinceMs);
@@ -108,21 +103,21 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     );
   });
 
-  test('a standby takes over at once when the leading scheduler is stopped', async () => {
+  test('a standby takes over at once when the active scheduler is stopped', async () => {
     const before = await startThreeSchedulers();
     const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
     expect(await first.stop()).toBe(0);
     const sinceMs = clock.monotonicMs();
     await world.awaitLeader(others);
-    expect(clock.monotonicMs() - sinceMs, 'without waiting for the session').toBeLessThan(SESSION_MS);
+    expect(clock.monotonicMs() - sinceMs, 'scheduler handover time').toBeLessThan(SESSION_MS);
     await expectUnchanged(before, sinceMs);
   });
 
-  test('a scheduler that was paused before it removes a member changes nothing when it is resumed', async () => {
+  test('a scheduler that was paused just before removing a member changes nothing when it is resumed', async () => {
     const before = await startThreeSchedulers(['order member-remove']);
     const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
     await loseHost(before.record, 'etcd-2');
-    await until('it is paused just before it sends the order', SETTLE_MS, () =>
+    await until('the scheduler to pause before sending the order', SETTLE_MS, () =>
       first.journal().some(({ moment }) => moment === 'paused'),
     );
     const { intent } = await world.record();
@@ -138,24 +133,24 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
 
     const sinceMs = clock.monotonicMs();
     first.kill('SIGCONT');
-    await until('it is a standby', SETTLE_MS, async () => {
+    await until('the resumed scheduler to become a standby', SETTLE_MS, async () => {
       const { role, leader } = await first.liveness();
       return role === 'standby' && leader === next.url();
     });
-    const laterEntries = await until('the outcome of its order', SETTLE_MS, () => {
+    const laterEntries = await until('the outcome of the stale order', SETTLE_MS, () => {
       const entries = first.journal().slice(seen);
       const isOrder = ({ kinds }: JournalEntry): boolean => kinds.includes('order member-remove');
       return entries.some((entry) => entry.moment !== 'before' && isOrder(entry)) ? entries : null;
     });
-    const begun = laterEntries.flatMap(({ moment, kinds }) => (moment === 'before' ? kinds : []));
+    const attempted = laterEntries.flatMap(({ moment, kinds }) => (moment === 'before' ? kinds : []));
     const accepted = laterEntries.flatMap(({ moment, kinds }) => (moment === 'after' ? kinds : []));
-    expect(begun, 'it sent the order').toContain('order member-remove');
+    expect(attempted, 'the resumed scheduler sent the order').toContain('order member-remove');
     expect(laterEntries).toContainEqual({
       moment: 'failed',
       kinds: ['order member-remove'],
       why: 'refused: stale-generation',
     });
-    expect(accepted.filter((kind) => begun.includes(kind))).toEqual([]);
+    expect(accepted.filter((kind) => attempted.includes(kind))).toEqual([]);
     await expectUnchanged(repaired, sinceMs);
     expect(await memberTasks(repaired.record)).toEqual(tasks);
     const after = await next.view();
@@ -165,7 +160,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     expect(after.framework.generation).toBe(viewBefore.framework.generation);
   });
 
-  test('when an outsider takes over the framework, the leader exits with the reason and a standby takes it back', async () => {
+  test('when another client takes over the framework, the active scheduler exits and a standby reclaims it', async () => {
     const before = await startThreeSchedulers();
     const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
     const sinceMs = clock.monotonicMs();
@@ -178,19 +173,19 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     await expectUnchanged(before, sinceMs);
   });
 
-  test('while ZooKeeper is down for a minute, members serve and no scheduler leads; afterwards one leads again', async () => {
+  test('members keep serving during a one-minute ZooKeeper outage, and no scheduler is active until it ends', async () => {
     const before = await startThreeSchedulers();
     const sinceMs = clock.monotonicMs();
     await world.zooKeeper.stop();
-    for (const one of schedulers) {
-      await until(`${one.name} is a standby`, SETTLE_MS, async () => {
-        return (await one.liveness()).role === 'standby';
+    for (const instance of schedulers) {
+      await until(`${instance.name} is a standby`, SETTLE_MS, async () => {
+        return (await instance.liveness()).role === 'standby';
       });
-      const response = await fetch(`${one.url()}/v1/view`);
+      const response = await fetch(`${instance.url()}/v1/view`);
       expect([response.status, response.headers.get('retry-after')]).toEqual([503, '2']);
     }
     const [first, second, third] = schedulers as [PausableScheduler, PausableScheduler, PausableScheduler];
-    expect(await third.stop(), 'exit code of a scheduler stopped in the meantime').toBe(0);
+    expect(await third.stop(), 'exit code of a scheduler stopped during the outage').toBe(0);
     await clock.sleep(Math.max(0, sinceMs + OUTAGE_MS - clock.monotonicMs()));
     await world.awaitWrite();
     await world.zooKeeper.start();
@@ -222,7 +217,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     expect(await world.missingWrites(repaired.record)).toEqual({});
   });
 
-  test('a standby has the order key when ZooKeeper has lost all data and the leader is killed', async () => {
+  test('a standby has the order key when ZooKeeper has lost all data and the active scheduler is killed', async () => {
     const before = await startThreeSchedulers();
     const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
     await world.zooKeeper.stop();
@@ -236,7 +231,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
 
   test('a new scheduler requests the order key when ZooKeeper and all schedulers have lost it', async () => {
     const before = await startThreeSchedulers();
-    for (const one of schedulers) await one.stop();
+    for (const instance of schedulers) await instance.stop();
     await world.zooKeeper.stop();
     await world.zooKeeper.wipe();
     const sinceMs = clock.monotonicMs();
@@ -247,19 +242,19 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     expect(stderr).toContain('members that were launched with a different order key');
     const session = await world.client.session();
     expect(await session.stat(world.nodes.record)).toBeNull();
-    expect(await session.stat(world.nodes.orderKey), 'it does not store its own key').toBeNull();
+    expect(await session.stat(world.nodes.orderKey), 'no new order key is stored').toBeNull();
     const [first] = schedulers as [PausableScheduler];
     const args = ['--order-key-file', first.orderKeyFile];
     await world.awaitLeader([world.start('with-key', { args })]);
     await expectUnchanged(before, sinceMs);
   });
 
-  test('the endpoints in ZooKeeper are those of the API', async () => {
+  test('the endpoints in ZooKeeper match the endpoints returned by the API', async () => {
     const before = await startThreeSchedulers();
     const [first] = schedulers as [PausableScheduler];
     const { endpoints } = await first.view();
     expect(endpoints.client).toHaveLength(before.record.size);
-    await until('the node has the endpoints of the API', SETTLE_MS, async () => {
+    await until('the endpoints in ZooKeeper to match the API', SETTLE_MS, async () => {
       const { data } = await (await world.client.session()).get(world.nodes.endpoints);
       const stored = JSON.parse(Buffer.from(data).toString('utf8')) as unknown;
       return JSON.stringify(stored) === JSON.stringify(endpoints);
@@ -275,24 +270,24 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
       body: JSON.stringify({ destroyData: true }),
     });
     expect(response.status).toBe(200);
-    for (const one of schedulers) {
-      await until(`${one.name} reports the end of the uninstall`, SETTLE_MS, async () => {
-        const plan = await fetch(`${one.url()}/v1/plans/deploy`);
-        return plan.status === 200 && (await one.view()).uninstall?.done === true;
+    for (const instance of schedulers) {
+      await until(`${instance.name} reports that the uninstall is complete`, SETTLE_MS, async () => {
+        const plan = await fetch(`${instance.url()}/v1/plans/deploy`);
+        return plan.status === 200 && (await instance.view()).uninstall?.done === true;
       });
     }
     const session = await world.client.session();
     expect(await session.stat(world.nodes.base)).toBeNull();
     expect(await tasksOfMaster(world.cluster, world.transport)).toEqual(new Map());
-    // An executor ends shortly after its task.
+    // An executor exits shortly after its task.
     await until('no process is left', 10_000, () => taskProcesses(record.cluster).size === 0);
     expect(await reservationsOfMaster(world.cluster, world.transport)).toEqual(new Map());
-    for (const one of schedulers) expect(await one.stop()).toBe(0);
+    for (const instance of schedulers) expect(await instance.stop()).toBe(0);
     expect(await session.stat(world.nodes.base)).toBeNull();
   });
 
   /**
-   * Subscribes with the framework's ID outside of the election. Resolves with the error that ends the
+   * Subscribes with the framework's ID, bypassing the scheduler election. Resolves with the error that closes the
    * subscription.
    */
   async function subscribeOutside({ framework }: ClusterRecord): Promise<unknown> {
@@ -310,8 +305,8 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
   }
 
   /**
-   * The members' tasks as the master reports them. Name tasks are omitted, as they start and end with the
-   * health of their members.
+   * Fetches the members' tasks from the master. Name tasks are omitted because they are started and killed as member
+   * health changes.
    */
   async function memberTasks({ seats }: ClusterRecord) {
     const tasks = await tasksOfMaster(world.cluster, world.transport);

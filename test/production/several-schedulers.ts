@@ -23,9 +23,9 @@ import { startZooKeeper, type ZooKeeperServer } from '../zookeeper-server.ts';
 import { type PausableScheduler, startPausableScheduler } from './pausable-scheduler.ts';
 
 /*
- * A ZooKeeper, two masters that it elects, agents, and any number of schedulers that share their state in
- * ZooKeeper, while a client writes steadily. The tests read the cluster's state from the record, etcd's
- * members and the masters, not from the schedulers.
+ * A test environment with ZooKeeper, two Mesos masters, agents, a client that writes continuously, and any number of
+ * schedulers that share their state in ZooKeeper. The tests read the cluster's state from the cluster record, etcd and
+ * the masters instead of trusting the schedulers.
  */
 
 /** The token that the schedulers require for requests, including those forwarded by a standby. */
@@ -33,9 +33,9 @@ export const API_TOKEN = 'a-token';
 
 const SIZE = 3;
 const AGENTS = 4;
-/** ZooKeeper ends the session of a silent scheduler or master after this time. */
+/** The ZooKeeper session timeout for schedulers and masters. */
 export const SESSION_MS = 6_000;
-/** Limit for an election followed by a repair, on a busy machine. */
+/** The timeout for an election followed by a repair on a busy machine. */
 export const SETTLE_MS = 120_000;
 
 /** A cluster without a change in progress. */
@@ -51,27 +51,27 @@ export interface SeveralSchedulers {
   readonly transport: ClosableHttpTransport;
   readonly nodes: FrameworkNodes;
   readonly ledger: Ledger;
-  /** A ZooKeeper client of the test. */
+  /** The test's own ZooKeeper client. */
   readonly client: ZooKeeper;
   /** A file with {@link API_TOKEN}. */
   readonly tokenFile: string;
-  /** @param options.args additional options of this scheduler. */
+  /** @param options.args additional command-line options for this scheduler. */
   start(
     name: string,
     options?: { readonly pausesBefore?: readonly string[]; readonly args?: readonly string[] },
   ): PausableScheduler;
   record(): Promise<ClusterRecord>;
-  /** Resolves when one of these schedulers reports that it leads and is subscribed. */
+  /** Resolves when one of the given schedulers reports that it is active and subscribed. */
   awaitLeader(among: readonly PausableScheduler[]): Promise<PausableScheduler>;
-  /** Resolves when every slot has a healthy voter, and no change or release is in progress. */
+  /** Resolves when every slot has a healthy voter and no membership change or seat release is in progress. */
   settled(what: string, condition?: (record: ClusterRecord) => boolean): Promise<SettledCluster>;
-  /** Starts the client, which writes to every seat in the record as last read. */
+  /** Starts the client, which writes to the members in the most recently read cluster record. */
   startWriting(): void;
   /** Stops the client. Resolves when its last write has finished. */
   stopWriting(): Promise<void>;
-  /** Resolves when another write was acknowledged. */
+  /** Resolves when the next write is acknowledged. */
   awaitWrite(): Promise<void>;
-  /** Acknowledged writes that a member does not have, by slot; empty if none is missing. */
+  /** Returns the acknowledged writes missing from each member, keyed by slot. Complete members are omitted. */
   missingWrites(record: ClusterRecord): Promise<Readonly<Record<string, readonly string[]>>>;
   /** Stops everything. Keeps the files if the test failed. */
   close(failed: boolean): Promise<void>;
@@ -139,23 +139,24 @@ export async function startSeveral(): Promise<SeveralSchedulers> {
       return started;
     },
     awaitLeader: async (among) =>
-      await until('one of the schedulers leads', SETTLE_MS, async () => {
-        for (const one of among) {
-          if (!one.isRunning) throw new GiveUp(`${one.name} has ended: ${JSON.stringify(await one.ended)}`);
-          const role = await one.liveness().then(
+      await until('an active scheduler', SETTLE_MS, async () => {
+        for (const scheduler of among) {
+          if (!scheduler.isRunning)
+            throw new GiveUp(`${scheduler.name} has exited: ${JSON.stringify(await scheduler.ended)}`);
+          const role = await scheduler.liveness().then(
             (liveness) => liveness.role,
             () => null,
           );
-          if (role === 'leader' && (await one.view()).mesos.subscribed) return one;
+          if (role === 'leader' && (await scheduler.view()).mesos.subscribed) return scheduler;
         }
         return null;
       }),
-    settled: async (what, also = () => true) =>
+    settled: async (what, extraCondition = () => true) =>
       await until(what, SETTLE_MS, async () => {
         const now = await record();
         const isAtRest = now.epoch.phase === 'formed' && now.intent === null && now.leaving.length === 0;
         if (!isAtRest || now.seats.filter(isUsable).length !== SIZE || now.seats.length !== SIZE) return null;
-        return also(now) ? { record: now, voters: await votersOf(now) } : null;
+        return extraCondition(now) ? { record: now, voters: await votersOf(now) } : null;
       }),
     startWriting: () => {
       const ended = new AbortController();
@@ -184,7 +185,7 @@ export async function startSeveral(): Promise<SeveralSchedulers> {
       return missing;
     },
     close: async (failed) => {
-      for (const end of cleanups.toReversed()) await end();
+      for (const cleanup of cleanups.toReversed()) await cleanup();
       if (failed) console.log(`the files of the failed test are in ${directory}`);
       else rmSync(directory, { recursive: true, force: true });
     },

@@ -32,7 +32,7 @@ beforeEach(async () => {
   cleanups.unshift(scheduler.close);
 });
 afterEach(async () => {
-  for (const end of cleanups) await end();
+  for (const cleanup of cleanups) await cleanup();
   rmSync(directory, { recursive: true, force: true });
 });
 
@@ -51,7 +51,7 @@ const volume: Resource = {
 };
 
 async function takeOffer(hostname: string): Promise<Offer> {
-  const offer = await until(`an offer of ${hostname}`, () =>
+  const offer = await until(`an offer from ${hostname}`, () =>
     [...scheduler.offers.values()].find((candidate) => candidate.hostname === hostname),
   );
   scheduler.offers.delete(offer.id.value);
@@ -95,7 +95,7 @@ const create: readonly Operation[] = [
   { type: 'CREATE', create: { volumes: [volume] } },
 ];
 
-test('task groups share an executor that keeps running while its agent restarts, and end one by one', async () => {
+test('task groups share an executor that survives an agent restart, and can be killed independently', async () => {
   const offer = await takeOffer('with.example');
   await accept(offer, ...create, launchGroup(offer, { main: 'touch data/x && exec sleep 600' }, [volume]));
   await scheduler.awaitUpdate('main', { state: 'TASK_RUNNING' });
@@ -114,7 +114,7 @@ test('task groups share an executor that keeps running while its agent restarts,
   expect(scheduler.executorsEnded).toEqual([]);
   await scheduler.call({ type: 'KILL', kill: { task_id: { value: 'main' } } });
   await scheduler.awaitUpdate('main', { state: 'TASK_KILLED' });
-  await until('the end of the executor', () => scheduler.executorsEnded.length > 0);
+  await until('the executor to exit', () => scheduler.executorsEnded.length > 0);
   expect(scheduler.executorsEnded).toEqual([{ executorId: 'pod', status: 0 }]);
   expect(scheduler.failures).toEqual([]);
 });

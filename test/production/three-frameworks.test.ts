@@ -30,7 +30,7 @@ const FRAMEWORKS = ['etcd', 'events', '/prod/k8s-a/etcd'] as const;
 const DOMAINS = ['etcd.mesos', 'events.mesos', 'prodk8s-aetcd.mesos'] as const;
 const SIZE = 3;
 const HEALTHY_MS_MAX = 300_000;
-const ANSWER_MS_MAX = 5_000;
+const RESPONSE_MS_MAX = 5_000;
 
 let directory = '';
 let cluster: LocalCluster;
@@ -47,7 +47,7 @@ beforeEach(async (context) => {
   cleanups = [() => transport.close(), () => cluster.close()];
 });
 afterEach(async ({ task }) => {
-  for (const end of cleanups.toReversed()) await end();
+  for (const cleanup of cleanups.toReversed()) await cleanup();
   if (task.result?.state === 'fail') console.log(`the files of the failed test are in ${directory}`);
   else rmSync(directory, { recursive: true, force: true });
 });
@@ -69,17 +69,13 @@ function start(name: string, at: number): SchedulerProcess {
 }
 
 async function awaitHealthyCluster(scheduler: SchedulerProcess): Promise<PublishedView> {
-  return await until(
-    'every member with its DNS name, and offers are suppressed',
-    HEALTHY_MS_MAX,
-    async () => {
-      const view = await scheduler.view();
-      const membersWithName = view.members.filter(({ nameTask }) => nameTask?.mesosState === 'TASK_RUNNING');
-      return (
-        view.health.state === 'healthy' && membersWithName.length === SIZE && view.mesos.suppressed && view
-      );
-    },
-  );
+  return await until('every member has a DNS name and offers are suppressed', HEALTHY_MS_MAX, async () => {
+    const view = await scheduler.view();
+    const membersWithName = view.members.filter(({ nameTask }) => nameTask?.mesosState === 'TASK_RUNNING');
+    return (
+      view.health.state === 'healthy' && membersWithName.length === SIZE && view.mesos.suppressed && view
+    );
+  });
 }
 
 /** The parts of a cluster's record that must not change while other frameworks are removed or added. */
@@ -95,7 +91,7 @@ const unchangedParts = (record: ClusterRecord): unknown => ({
   })),
 });
 
-it('three frameworks share three agents; one is torn down and returns without affecting the others', {
+it('three frameworks share three agents, and one is torn down and restored without affecting the others', {
   timeout: 900_000,
 }, async () => {
   const schedulers = FRAMEWORKS.map(start);
@@ -117,14 +113,14 @@ it('three frameworks share three agents; one is torn down and returns without af
 
   const [removed, ...others] = records as [ClusterRecord, ...ClusterRecord[]];
   await schedulers[0]?.stop();
-  const answer = await fetch(`${cluster.masterUrl}/api/v1`, {
+  const response = await fetch(`${cluster.masterUrl}/api/v1`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ type: 'TEARDOWN', teardown: { framework_id: { value: removed.framework.id } } }),
   });
-  expect(answer.ok).toBe(true);
+  expect(response.ok).toBe(true);
   await until(
-    'the processes of the removed framework have ended',
+    'the processes of the removed framework have exited',
     HEALTHY_MS_MAX,
     () => etcdProcesses(removed.cluster).length === 0,
   );
@@ -157,8 +153,8 @@ async function expectReservations(records: readonly ClusterRecord[]): Promise<vo
 }
 
 async function rolesOfReservations(): Promise<readonly string[]> {
-  const answer = await fetch(`${cluster.masterUrl}/slaves`);
-  const { slaves } = (await answer.json()) as { slaves: { reserved_resources: Record<string, unknown> }[] };
+  const response = await fetch(`${cluster.masterUrl}/slaves`);
+  const { slaves } = (await response.json()) as { slaves: { reserved_resources: Record<string, unknown> }[] };
   return [...new Set(slaves.flatMap((slave) => Object.keys(slave.reserved_resources)))].toSorted();
 }
 
@@ -172,13 +168,13 @@ const clientPortsOf = (record: ClusterRecord): readonly number[] =>
   record.seats.map(({ ports }) => ports.client).toSorted((a, b) => a - b);
 
 async function put(record: ClusterRecord, key: string): Promise<void> {
-  await withClient(record, 0, (client) => client.put(key, 'here', AbortSignal.timeout(ANSWER_MS_MAX)));
+  await withClient(record, 0, (client) => client.put(key, 'here', AbortSignal.timeout(RESPONSE_MS_MAX)));
 }
 
-/** Reads from another member than {@link put} writes to. */
+/** Lists the keys through a different member from the one that {@link put} writes to. */
 async function keysOf(record: ClusterRecord): Promise<readonly string[]> {
   const found = await withClient(record, 1, (client) =>
-    client.range('!', '~', 10, AbortSignal.timeout(ANSWER_MS_MAX)),
+    client.range('!', '~', 10, AbortSignal.timeout(RESPONSE_MS_MAX)),
   );
   return found.map(({ key }) => key);
 }

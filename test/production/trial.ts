@@ -22,13 +22,13 @@ import { type MesosOptions, startMesos } from '../mesos-under-test.ts';
 import { clock, until } from '../wait.ts';
 
 /*
- * A cluster on a local Mesos, with three members by default. The tests examine it from the outside: the
- * record on disk, etcd's members and the master.
+ * Runs a cluster on a local Mesos, with three members by default. The tests inspect the cluster from the outside,
+ * through the cluster record on disk, etcd's member list and the master's API.
  */
 
-/** Limit in milliseconds for every step; the machine may be busy. */
+/** The timeout for each test step. The value allows for a busy machine. */
 export const PHASE_MS_MAX = 120_000;
-const ANSWER_MS_MAX = 30_000;
+const RESPONSE_MS_MAX = 30_000;
 /** Interval between two reads of the member list. */
 const WATCH_MS = 100;
 
@@ -44,37 +44,36 @@ const DEFAULTS = [
 /** A cluster without a change in progress. */
 export interface SettledCluster {
   readonly record: ClusterRecord;
-  /** The member ID of the voter of each slot. */
+  /** The member ID of each slot's voter. */
   readonly voters: ReadonlyMap<string, string>;
 }
 
 export interface Writer {
   readonly ledger: Ledger;
-  /** Resolves when another write was acknowledged. */
+  /** Resolves when the next write is acknowledged. */
   awaitWrite(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** Bounds of the cluster's membership while it was watched. */
+/** The minimum and maximum member counts observed by `watchMembership`. */
 export interface MembershipBounds {
   votersMin: number;
   votersMax: number;
   membersMax: number;
-  /** Seats that were marked as lost at the same time. */
+  /** The maximum number of seats that were marked as lost at the same time. */
   lostMax: number;
 }
 
 export interface Trial {
   readonly directory: string;
   readonly mesos: LocalCluster;
-  /** Starts a scheduler with the state in the trial's directory. The previous one must have ended. */
+  /** Starts a scheduler that stores its state in `directory`. The previous scheduler must have exited. */
   start(...args: readonly string[]): SchedulerProcess;
-  /** Like `start`, with a built program, whose members run from the tarball that it packs. */
+  /** Like `start`, but runs the build at `entry`, which packs a tarball for the members. */
   startBuilt(entry: string): SchedulerProcess;
   record(): ClusterRecord;
   /** The events that the schedulers logged, in order. */
   story(): readonly string[];
-  /** Deletes the state directory of the scheduler. */
   deleteState(): void;
   /**
    * Resolves when the cluster has its configured number of healthy voters, no change is in progress, and the
@@ -86,7 +85,7 @@ export interface Trial {
   startWriter(): Promise<Writer>;
   /** Sends an operator call to the master. */
   callMaster(call: { readonly type: string; readonly [field: string]: unknown }): Promise<unknown>;
-  /** Reads the member list repeatedly until it is stopped. */
+  /** Polls the member list until `stop` is called. */
   watchMembership(): { stop(): Promise<MembershipBounds> };
   /** Checks that every member has all acknowledged writes. */
   expectAllWrites(cluster: SettledCluster, ledger: Ledger): Promise<void>;
@@ -98,7 +97,7 @@ export async function startTrial(
   name: string,
   agents: number,
   options: Pick<MesosOptions, 'access' | 'program'> & {
-    /** Environment variables of the schedulers, in addition to those of the test. */
+    /** Variables to add to the environment that the schedulers inherit from the test. */
     readonly environment?: Readonly<Record<string, string>>;
   } = {},
 ): Promise<Trial> {
@@ -110,18 +109,21 @@ export async function startTrial(
     ...local,
   });
   const transport = createHttpTransport();
-  /** Most recent first. */
+  /** Cleanup functions, most recently added first. */
   const cleanups: (() => Promise<unknown>)[] = [mesos.close, () => transport.close()];
   let scheduler: SchedulerProcess | null = null;
   const record = (): ClusterRecord => readRecord(stateOf(directory));
 
-  const launch = (of: { readonly args: readonly string[]; readonly entry?: string }): SchedulerProcess => {
+  const launch = (command: {
+    readonly args: readonly string[];
+    readonly entry?: string;
+  }): SchedulerProcess => {
     scheduler = startScheduler({
-      ...of,
+      ...command,
       masterUrl: mesos.masterUrl,
       directory,
       environment,
-      args: [...DEFAULTS.filter(([name]) => !of.args.includes(name)).flat(), ...of.args],
+      args: [...DEFAULTS.filter(([name]) => !command.args.includes(name)).flat(), ...command.args],
     });
     cleanups.unshift(scheduler.stop);
     return scheduler;
@@ -139,7 +141,7 @@ export async function startTrial(
       return entries.flatMap(({ event, text = '' }) => (event === 'story' ? [text] : []));
     },
     deleteState: () => rmSync(stateOf(directory), { recursive: true }),
-    settled: async (what, also = () => true) =>
+    settled: async (what, extraCondition = () => true) =>
       await until(what, PHASE_MS_MAX, async () => {
         await scheduler?.view();
         const current = record();
@@ -147,10 +149,10 @@ export async function startTrial(
         const isAtRest = epoch.phase === 'formed' && intent === null && disruption === null;
         const areAllUsable = current.seats.every(({ taskEnd, lost }) => taskEnd === null && lost === null);
         const isComplete = leaving.length === 0 && current.seats.length === current.size;
-        if (!isAtRest || !areAllUsable || !isComplete || !also(current)) return null;
+        if (!isAtRest || !areAllUsable || !isComplete || !extraCondition(current)) return null;
         const voters = await votersOf(current);
-        const holdings = await reservationsOfMaster(mesos, transport);
-        expect(Object.fromEntries(holdings)).toEqual(
+        const reservations = await reservationsOfMaster(mesos, transport);
+        expect(Object.fromEntries(reservations)).toEqual(
           Object.fromEntries(current.seats.map((seat) => [seat.id, reservedResourcesOf(seat)])),
         );
         return { record: current, voters };
@@ -167,7 +169,7 @@ export async function startTrial(
       cleanups.unshift(stop);
       const written = async (): Promise<void> => {
         const before = ledger.acknowledged();
-        await until('another acknowledged write', ANSWER_MS_MAX, () => ledger.acknowledged() > before);
+        await until('another acknowledged write', RESPONSE_MS_MAX, () => ledger.acknowledged() > before);
       };
       await written();
       return { ledger, awaitWrite: written, stop };
@@ -177,7 +179,7 @@ export async function startTrial(
         method: 'POST',
         headers: { 'content-type': 'application/json', accept: 'application/json' },
         body: JSON.stringify(call),
-        signal: AbortSignal.timeout(ANSWER_MS_MAX),
+        signal: AbortSignal.timeout(RESPONSE_MS_MAX),
       });
       const text = await response.text();
       expect(response.status, text).toBe(200);
@@ -203,14 +205,14 @@ export async function startTrial(
       for (const seat of cluster.record.seats) {
         const client = createKvClient({ url: clientUrlOf(seat) }, clock);
         try {
-          expect(await ledger.missingFrom(client, AbortSignal.timeout(ANSWER_MS_MAX))).toEqual([]);
+          expect(await ledger.missingFrom(client, AbortSignal.timeout(RESPONSE_MS_MAX))).toEqual([]);
         } finally {
           client.close();
         }
       }
     },
     end: async (hasFailed) => {
-      for (const end of cleanups) await end();
+      for (const cleanup of cleanups) await cleanup();
       if (hasFailed) console.log(`the files of the failed test are in ${directory}`);
       else rmSync(directory, { recursive: true, force: true });
     },
@@ -218,7 +220,7 @@ export async function startTrial(
   return trial;
 }
 
-/** Updates the bounds with the member list of the first member that answers. */
+/** Updates the bounds with the member list from the first member that responds. */
 async function updateBounds(bounds: MembershipBounds, { seats }: ClusterRecord): Promise<void> {
   bounds.lostMax = Math.max(bounds.lostMax, seats.filter(({ lost }) => lost !== null).length);
   for (const seat of seats) {
@@ -232,14 +234,11 @@ async function updateBounds(bounds: MembershipBounds, { seats }: ClusterRecord):
   }
 }
 
-/**
- * Starts `run` and returns a function that stops it. This function resolves when `run` has ended, and rejects
- * if `run` failed.
- */
+/** Starts `run` and returns a stop function, which aborts `run`, waits for it, and rethrows any error. */
 export function runUntilStopped(run: (signal: AbortSignal) => Promise<void>): () => Promise<void> {
   const ended = new AbortController();
   const running = run(ended.signal);
-  // The function that stops it reports the error.
+  // Avoid an unhandled rejection. The stop function rethrows the error.
   running.catch(() => undefined);
   return async () => {
     ended.abort();
@@ -261,7 +260,7 @@ export const fixedPartsOf = ({ id, volumeId, agentId, hostname }: Seat) => ({
   hostname,
 });
 
-/** Checks that the members of the other slots are the same and still run in the same task. */
+/** Checks that all slots except `slots` still have the same member and the same task. */
 export function expectOthersUnchanged(
   before: SettledCluster,
   after: SettledCluster,
@@ -273,7 +272,7 @@ export function expectOthersUnchanged(
   }
 }
 
-/** Checks that it is the same cluster: the same members on the same volumes, in the same epoch. */
+/** Checks that the cluster still has the same members, volumes and epoch. */
 export function expectSameMembers(before: SettledCluster, after: SettledCluster): void {
   expect(after.voters).toEqual(before.voters);
   const bySlot = (cluster: SettledCluster) => SLOTS.map((slot) => fixedPartsOf(seatOf(cluster, slot)));

@@ -19,8 +19,8 @@ import { clock, until } from '../wait.ts';
 import { startZooKeeper, type ZooKeeperServer } from '../zookeeper-server.ts';
 
 /*
- * Uninstalling leaves nothing behind: no task, process, reservation, volume, framework or state. This holds
- * for every way to start it, and with a lost agent.
+ * Uninstalling must leave no task, process, reservation, volume, framework or state behind, regardless of how the
+ * uninstall is triggered and even if an agent is lost.
  */
 
 const HEALTHY_MS_MAX = 60_000;
@@ -96,7 +96,7 @@ const awaitUninstalled = async (scheduler: SchedulerProcess): Promise<PublishedV
     return view.uninstall?.done === true ? view : null;
   });
 
-/** An executor ends shortly after its task. */
+/** An executor exits shortly after its task. */
 const EXECUTOR_END_MS_MAX = 10_000;
 
 async function expectNoLeftovers(...args: Parameters<typeof leftovers>): Promise<void> {
@@ -119,21 +119,20 @@ async function leftovers(
   const tasks = [...(await tasksOfMaster(mesos, transport))].filter(
     ([, { agentId }]) => !lostIds.has(agentId),
   );
-  const holdings = [...(await reservationsOfMaster(mesos, transport))].filter(
+  const reservations = [...(await reservationsOfMaster(mesos, transport))].filter(
     ([, { agentId }]) => !lostIds.has(agentId),
   );
   const volumes = mesos.agents.flatMap(({ directory: work }, index) =>
     lost.includes(index) ? [] : volumesIn(work),
   );
   const clusterId = view.cluster ?? '';
-  return [...tasks, ...holdings, ...volumes, ...taskProcesses(clusterId), ...etcdProcesses(clusterId)];
+  return [...tasks, ...reservations, ...volumes, ...taskProcesses(clusterId), ...etcdProcesses(clusterId)];
 }
 
 function volumesIn(workDirectory: string): readonly string[] {
   const roles = join(workDirectory, 'volumes', 'roles');
   try {
-    // The folder of a role with slashes is either one with an escaped name or a path of several: search at
-    // any depth.
+    // Search recursively, because a role with slashes may map to one escaped directory or to nested directories.
     return readdirSync(roles, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name));
@@ -188,7 +187,7 @@ test('SDK_UNINSTALL, which DC/OS sets, uninstalls the service, even if an agent 
     readdirSync(join(directory, 'files', 'state')).filter((name) => /^(record|.*\.jsonl)$/.test(name)),
   ).toEqual([]);
 
-  // DC/OS may start the scheduler again before it removes it. It must not register again.
+  // DC/OS may restart the scheduler before removing the app. The restarted scheduler must not register with Mesos.
   expect(await second.stop()).toBe(0);
   const third = start(mesos, 'files', [], SDK_UNINSTALL);
   await awaitUninstalled(third);
@@ -240,9 +239,9 @@ test('the command uninstalls the service through a standby, even if an agent nev
   expect(end.uninstall?.skipped.join()).toContain('was unreachable for');
   await expectNoLeftovers(mesos, view, [lost]);
   expect(await isRegistered(mesos)).toBe(false);
-  // The standby now leads, finds the service uninstalled, and starts nothing.
+  // The standby becomes active, detects that the service is uninstalled, and launches nothing.
   await until(
-    'the standby reports the same',
+    'the standby reports that the uninstall is complete',
     UNINSTALLED_MS_MAX,
     async () => (await deployPlanStatus(standby)) === 200,
   );
@@ -251,7 +250,7 @@ test('the command uninstalls the service through a standby, even if an agent nev
   expect(await nodesIn(zk)).toEqual(['/services', '/zookeeper']);
 });
 
-/** The paths of all nodes except those of ZooKeeper itself. */
+/** Lists the paths of all nodes except ZooKeeper's internal nodes. */
 async function nodesIn(server: ZooKeeperServer): Promise<readonly string[]> {
   const client = createZooKeeper({
     sockets: createSockets(),

@@ -3,22 +3,16 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/*
- * Removes what agents with linux isolation leave on the machine when they are killed: control groups, and
- * mounts in their work directory.
- */
+/* Removes the cgroups and work directory mounts that a killed agent with linux isolation leaves behind. */
 
 const HIERARCHIES = '/sys/fs/cgroup';
 
-/**
- * Whether this machine has control groups as Mesos needs them: version 1, with a hierarchy for each
- * controller.
- */
+/** Whether this machine has cgroups v1 with one hierarchy per controller, as Mesos requires. */
 export function hasControlGroups(): boolean {
   return existsSync(join(HIERARCHIES, 'freezer'));
 }
 
-/** The control group of an agent. Agents with the same group would kill each other's tasks. */
+/** Returns a unique cgroup name for an agent. Agents that share a cgroup would kill each other's tasks. */
 export function controlGroupOf(workDirectory: string): string {
   return `etcd-mesos-${createHash('sha256').update(workDirectory).digest('hex').slice(0, 12)}`;
 }
@@ -37,10 +31,7 @@ function mountsIn(directory: string): readonly string[] {
   return points.filter((point) => point === directory || point.startsWith(`${directory}/`));
 }
 
-/**
- * The files in a control group cannot be removed: the kernel removes them with the group, which must have no
- * groups below it.
- */
+/** Removes a cgroup, children first. The files in a cgroup cannot be deleted, but `rmdir` removes them. */
 function removeControlGroup(path: string): void {
   if (!existsSync(path)) return;
   for (const entry of readdirSync(path, { withFileTypes: true })) {

@@ -12,18 +12,18 @@ import { type ProcessTable, readProcessTable } from '../../src/local/containers/
 import type { Realm } from '../../src/local/master/access/authentication.ts';
 import { controlGroupOf, removeAgentLeftovers } from './agent-leftovers.ts';
 
-/** How agents isolate tasks: `linux` needs root and control groups. */
+/** How agents isolate tasks. `linux` requires root and cgroups. */
 export type Isolation = 'posix' | 'linux';
 
 export interface ApacheMesosOptions {
   /** The folder that contains `sbin/`, `libexec/mesos` and `lib/`. */
   readonly home: string;
   readonly isolation: Isolation;
-  /** The PATH variable of tasks. */
+  /** The PATH to set for tasks. */
   readonly path: string;
 }
 
-/** The programs of an Apache Mesos, for a local cluster. */
+/** Returns the commands that run a local cluster on real Apache Mesos binaries. */
 export function createApacheMesos(options: ApacheMesosOptions): MesosPrograms {
   return {
     master: (master) => ({ words: [join(options.home, 'sbin/mesos-master'), ...masterFlags(master)] }),
@@ -60,8 +60,8 @@ function masterFlags(master: MasterSettings): string[] {
       ? {}
       : {
           zk: zookeeper,
-          // As with the local Mesos, either of two masters may lead alone. The replicated log of the other
-          // one has almost all entries.
+          // With two masters the quorum is 1, so either master can lead alone, as in the local Mesos. The standby's
+          // replicated log may then lack a few entries.
           quorum: Math.ceil(master.count / 2),
           zk_session_timeout: milliseconds(master.zookeeperSessionMs ?? 10_000),
         }),
@@ -148,8 +148,8 @@ function agentId(workDirectory: string): string | null {
 }
 
 /**
- * Reads the tasks from the agent's work directory: the folder of the latest agent ID contains frameworks,
- * their executors, the runs of these, and their tasks.
+ * Reads the tasks from the agent's work directory. The layout under the latest agent ID is
+ * `frameworks/<id>/executors/<id>/runs/<id>/tasks/<id>`.
  */
 function tasksOnDisk(workDirectory: string): readonly LocalTask[] {
   const id = agentId(workDirectory);
@@ -174,7 +174,7 @@ function tasksOnDisk(workDirectory: string): readonly LocalTask[] {
 
 function foldersIn(path: string): string[] {
   try {
-    // Excludes the link `latest`.
+    // Filtering for directories excludes the `latest` symlink.
     return readdirSync(path, { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => name);
@@ -191,7 +191,7 @@ function readPid(path: string): number | null {
   }
 }
 
-/** The first wanted process among `root` and its descendants, the oldest first. */
+/** Searches `root` and its descendants depth-first, and returns the first PID that matches `isWanted`. */
 function findBelow(table: ProcessTable, root: number, isWanted: (pid: number) => boolean): number | null {
   if (!table.has(root)) return null;
   if (isWanted(root)) return root;

@@ -14,8 +14,8 @@ async function startTrial(home: string, signal: AbortSignal): Promise<LocalTrial
   return await startLocalTrial({ ...options, schedulerArgs: ['--unreachable-timeout', '5s'] }, signal, start);
 }
 
-describe.skipIf(lacks('etcd', 'setpriv'))('on an Apache Mesos', () => {
-  // The same as `./scripts/up --check` on the local Mesos.
+describe.skipIf(lacks('etcd', 'setpriv'))('on Apache Mesos', () => {
+  // Runs the same check that `./scripts/up --check` runs on the local Mesos.
   test('a cluster recovers from four failures without losing an acknowledged write', async ({ signal }) => {
     const trial = await startTrial(newest, signal);
     try {
