@@ -15,7 +15,9 @@ const RELEASED = linesOf(readFileSync(join(import.meta.dirname, 'released-surfac
 const READ_MS_MAX = 120_000;
 
 /** Promises of the release that are not kept, each with the reason: they were wrong, or could do harm. */
-const CORRECTED: Readonly<Record<string, string>> = {};
+const CORRECTED: Readonly<Record<string, string>> = {
+  'scheduler flag etcdctl-bin: is accepted': 'wrongly listed as retired; it is an alias of --etcdctl-binary',
+};
 
 let present: ReadonlySet<string> = new Set();
 beforeAll(async () => {

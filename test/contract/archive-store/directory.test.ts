@@ -93,8 +93,8 @@ test.for(['removed', 'moved', 'replaced'] as const)(
       const other = await openDirectoryArchiveStore(root);
       await other.put('log/1', object, { ifAbsent: true, signal: never });
     }
-    await expect(grown?.append(Buffer.from('two '))).rejects.toThrow('log/1 was not appended to');
-    await expect(grown?.append(Buffer.from('three '))).rejects.toThrow('it is broken');
+    await expect(grown?.append(Buffer.from('two '))).rejects.toThrow('failed to append to log/1');
+    await expect(grown?.append(Buffer.from('three '))).rejects.toThrow('the file is broken');
     await grown?.close();
   },
 );

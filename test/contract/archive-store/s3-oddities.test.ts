@@ -44,7 +44,7 @@ const xml = (answer: Answer, status: number, body: string): true => {
   return true;
 };
 const reject = (answer: Answer, status: number, code: string): true =>
-  xml(answer, status, `<Error><Code>${code}</Code><Message>as the test wants it</Message></Error>`);
+  xml(answer, status, `<Error><Code>${code}</Code><Message>injected error</Message></Error>`);
 
 function plain({ method, key, query, headers, body }: Request, answer: Answer): true {
   const part = query.get('partNumber');
@@ -350,7 +350,7 @@ test('a final rejection is reported at once, with the message of the server', as
   oddity = (_, answer) => reject(answer, 400, 'KeyTooWeird');
   await expect(opened.put('a', Buffer.from('x'), put)).rejects.toMatchObject({
     code: 'unsuitable',
-    message: 'a was not stored in s3://bucket/: the server answered 400 KeyTooWeird: as the test wants it',
+    message: 'a could not be stored in s3://bucket/: the server returned 400 KeyTooWeird: injected error',
   });
   expect(requests).toHaveLength(1);
 });
@@ -367,7 +367,7 @@ test.for([
   };
   await expect(opened.put('a', Buffer.from('x'), put)).rejects.toMatchObject({
     code: 'unsuitable',
-    message: 'a was not stored in s3://bucket/: the server answered 400 Blocked Ask the network team',
+    message: 'a could not be stored in s3://bucket/: the server returned 400 Blocked Ask the network team',
   });
 });
 
