@@ -5,14 +5,14 @@ import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
 import { PROGRAM } from './built-program.ts';
 import { createApacheMesos, type Isolation } from './real-mesos/apache-mesos.ts';
 
-/** The folder of each Apache Mesos, which contains `sbin/`, `libexec/mesos` and `lib/`. */
+/** The Apache Mesos installation directories. Each contains `sbin/`, `libexec/mesos` and `lib/`. */
 export const MESOS_HOMES = (process.env['MESOS_DIR'] ?? '').split(':');
-/** Set by the vitest projects that run tests on an Apache Mesos; `posix` or `linux`. */
+/** The vitest projects that run against Apache Mesos set this to `posix` or `linux`. */
 const ISOLATION = (process.env['ETCD_MESOS_TEST_ON'] ?? '') as Isolation | '';
 
-/** Whether these tests run on an Apache Mesos instead of the local one. */
+/** Whether the tests run against Apache Mesos instead of the built-in local Mesos. */
 export const isRealMesos = ISOLATION !== '';
-/** Whether each container has its own mounts, so that volumes appear in it wherever they are. */
+/** Whether each container has its own mount namespace, into which Mesos mounts the container's volumes. */
 export const hasOwnMounts = ISOLATION === 'linux';
 
 export interface MesosOptions extends LocalClusterOptions {
@@ -21,10 +21,9 @@ export interface MesosOptions extends LocalClusterOptions {
 }
 
 /**
- * Starts masters and agents on this machine: those of the local Mesos, or of an Apache Mesos if the tests run
- * on one.
- * @param environment of agents and their tasks; default: that of the tests.
- * @param home folder of the Apache Mesos; default: the first one in MESOS_DIR.
+ * Starts masters and agents on this machine, using Apache Mesos if configured and the local Mesos otherwise.
+ * @param environment the environment for agents and their tasks. Defaults to the test process's environment.
+ * @param home the Apache Mesos installation directory. Defaults to the first entry in MESOS_DIR.
  */
 export async function startMesos(
   options: MesosOptions,
@@ -34,7 +33,7 @@ export async function startMesos(
   const cluster = { program: [process.execPath, PROGRAM] as const, ...options, environment };
   if (ISOLATION === '') return await startLocalCluster(cluster);
   if (!existsSync(join(home, 'sbin/mesos-master'))) {
-    throw new Error(`MESOS_DIR names no Apache Mesos: '${home}' has no sbin/mesos-master`);
+    throw new Error(`MESOS_DIR is not an Apache Mesos installation: '${home}' has no sbin/mesos-master`);
   }
   const programs = createApacheMesos({ home, isolation: ISOLATION, path: environment['PATH'] ?? '' });
   return await startLocalCluster({ ...cluster, programs });

@@ -6,19 +6,17 @@ import { ZOOKEEPER_JAR } from './zookeeper-server.ts';
 /** Skips the test with a reason if one of these programs is not in PATH. */
 export function skipWithout(context: TestContext, ...programs: readonly string[]): void {
   if (!lacks(...programs)) return;
-  context.skip('a program that it needs is missing');
+  context.skip('a required program is missing');
 }
 
-/** Whether one of these programs is not in PATH. Logs the missing ones. */
+/** Returns true if any of these programs is missing from PATH. Logs the missing programs. */
 export function lacks(...programs: readonly string[]): boolean {
   const missing = programs.filter((program) => findProgram(program) === null);
   if (missing.length > 0) console.log(`tests are skipped: not in PATH: ${missing.join(', ')}`);
   return missing.length > 0;
 }
 
-/**
- * Whether ZooKeeper cannot be started here: it needs Debian's package zookeeper and Java. Logs the reason.
- */
+/** Returns true, and logs the reason, if Java or Debian's ZooKeeper package is not installed. */
 export function lacksZooKeeper(): boolean {
   if (lacks('java')) return true;
   if (existsSync(ZOOKEEPER_JAR)) return false;
@@ -26,7 +24,7 @@ export function lacksZooKeeper(): boolean {
   return true;
 }
 
-/** The path of the program found in PATH; `null` if there is none. */
+/** Searches PATH for the program. Returns its path, or `null` if it is not found. */
 export function findProgram(program: string): string | null {
   const folders = (process.env['PATH'] ?? '').split(':');
   return folders.map((folder) => join(folder, program)).find(isExecutable) ?? null;
@@ -41,9 +39,9 @@ function isExecutable(path: string): boolean {
   }
 }
 
-/** Skips the test with a reason if this process lacks a permission. */
+/** Skips the test and logs the unmet requirement if `isPossible` is false. */
 export function skipUnless(context: TestContext, isPossible: boolean, requirement: string): void {
   if (isPossible) return;
-  console.log(`tests are skipped: not possible here: ${requirement}`);
-  context.skip(`not possible here: ${requirement}`);
+  console.log(`tests are skipped: unmet requirement: ${requirement}`);
+  context.skip(`unmet requirement: ${requirement}`);
 }

@@ -1,4 +1,4 @@
-/** A text as saved by different editors, Windows and shells. All forms must be read as the same text. */
+/** Encodes a text the way various editors, shells and Windows tools save it. All forms must parse identically. */
 export function savedForms(text: string): readonly { readonly form: string; readonly bytes: Buffer }[] {
   const onWindows = text.replaceAll('\n', '\r\n');
   const bigEndian = (characters: string): Buffer => Buffer.from(characters, 'utf16le').swap16();

@@ -3,10 +3,10 @@ import { mkdtemp } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 
-/** A file system of a given size, to test a full disk, one without inodes, or a read-only one. */
+/** A small file system for testing a disk that is full, out of inodes or read-only. */
 export interface SmallDisk {
   readonly path: string;
-  /** Files that are opened after this are on a read-only file system. */
+  /** Makes the file system read-only. Files that are already open remain writable. */
   makeReadOnly(): Promise<void>;
   makeWritable(): Promise<void>;
   close(): Promise<void>;
@@ -29,8 +29,7 @@ export async function openSmallDisk(
   }
   return {
     path: directory,
-    // Mount it read-only a second time over the first mount, which cannot be changed while files are open for
-    // writing.
+    // Use a read-only bind mount, because the original cannot be remounted while files are open for writing.
     makeReadOnly: async () => {
       await run('mount', ['--bind', directory, directory]);
       await run('mount', ['-o', 'remount,bind,ro', directory]);

@@ -1,16 +1,16 @@
 import type { AddressInfo } from 'node:net';
 import { createConnection, createServer, type Socket } from 'node:net';
 
-/** A proxy on loopback for another port, which simulates network failures between the two. */
+/** A loopback TCP proxy that simulates network failures between a client and a server. */
 export interface TcpProxy {
   readonly port: number;
-  /** Connections stay open and new ones are accepted, but no data passes. */
+  /** Stops forwarding data, but keeps connections open and accepts new connections. */
   freeze(): void;
   /** Closes all connections, and closes new ones immediately. */
   cut(): void;
-  /** New connections pass. Frozen connections are closed, as after a long partition. */
+  /** Resumes forwarding for new connections. Frozen connections are closed, as they would be after a long partition. */
   heal(): void;
-  /** Forwards only the first `bytes` of the next longer response, then closes the connection. */
+  /** Truncates the next response chunk that is longer than `bytes` to that length, then closes the connection. */
   breakNextAnswerAfter(bytes: number): void;
   close(): Promise<void>;
 }
@@ -22,32 +22,32 @@ export async function startTcpProxy(targetPort: number): Promise<TcpProxy> {
   const closeAll = (): void => {
     for (const socket of open) socket.destroy();
   };
-  const server = createServer((near) => {
-    open.add(near);
-    near.on('error', () => undefined);
-    near.on('close', () => open.delete(near));
-    if (mode === 'cut') near.destroy();
+  const server = createServer((client) => {
+    open.add(client);
+    client.on('error', () => undefined);
+    client.on('close', () => open.delete(client));
+    if (mode === 'cut') client.destroy();
     if (mode !== 'open') return;
-    const far = createConnection({ host: '127.0.0.1', port: targetPort });
-    open.add(far);
-    far.on('error', () => undefined);
-    far.on('close', () => {
-      open.delete(far);
-      near.destroy();
+    const upstream = createConnection({ host: '127.0.0.1', port: targetPort });
+    open.add(upstream);
+    upstream.on('error', () => undefined);
+    upstream.on('close', () => {
+      open.delete(upstream);
+      client.destroy();
     });
-    near.on('close', () => far.destroy());
-    near.on('data', (chunk) => {
-      if (mode === 'open') far.write(chunk);
+    client.on('close', () => upstream.destroy());
+    client.on('data', (chunk) => {
+      if (mode === 'open') upstream.write(chunk);
     });
-    far.on('data', (chunk: Buffer) => {
+    upstream.on('data', (chunk: Buffer) => {
       if (mode !== 'open') return;
       if (breakAfter !== null && chunk.length > breakAfter) {
-        near.end(chunk.subarray(0, breakAfter));
+        client.end(chunk.subarray(0, breakAfter));
         breakAfter = null;
-        far.destroy();
+        upstream.destroy();
         return;
       }
-      near.write(chunk);
+      client.write(chunk);
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -5,13 +5,13 @@ import { createSystemRandom } from '../src/runtime/machine/random.ts';
 
 export const clock = createSystemClock();
 
-/** Milliseconds between two calls of `check`. */
+/** The polling interval of {@link until}. */
 const INTERVAL_MS = 20;
 
 /**
- * Calls `check` until it returns a value other than `null`, `undefined` or `false`, and returns that value.
- * If `check` throws, it is called again; after the time limit, the last error is part of the message.
- * @param what appears in the message if the time limit is exceeded.
+ * Polls `check` until it returns a value other than `null`, `undefined` or `false`, and returns that value. If `check`
+ * throws, polling continues, and the timeout message includes the last error.
+ * @param what a description of the condition, for the timeout message.
  */
 export async function until<T>(
   what: string,
@@ -31,28 +31,27 @@ export async function until<T>(
     }
     await clock.sleep(INTERVAL_MS);
   }
-  throw new Error(`not within ${limitMs / 1000} s: ${what}${reason}`);
+  throw new Error(`timed out after ${limitMs / 1000} s waiting for "${what}"${reason}`);
 }
 
-/** Thrown by a `check` that can no longer succeed, to stop waiting. */
+/** A `check` throws this error to stop the polling when its condition can no longer be met. */
 export class GiveUp extends Error {}
 
-/** Number of ports that a test file reserves and reuses in turn. */
+/** The number of ports that each test file reserves and cycles through. */
 const RESERVED_PORTS = 100;
 let reserved: PortRange | null = null;
 let usedCount = 0;
 
 /**
- * Returns free loopback ports, which are not returned again soon. A port must stay free until it is used, so
- * the ports come from a range that no other process reserves and that the kernel does not assign to
- * connections or to port 0.
+ * Returns free loopback ports, cycling through a reserved range so that a port is not reused soon. The ports stay free
+ * until they are used, because no other process reserves this range and it is outside the kernel's ephemeral range.
  */
 export async function freePorts(count: number): Promise<number[]> {
   reserved ??= await claimPortRange(RESERVED_PORTS, createSystemRandom());
   const ports: number[] = [];
   for (let tries = 0; ports.length < count; tries += 1) {
     if (tries === RESERVED_PORTS)
-      throw new Error(`fewer than ${count} of the reserved ports from ${reserved.begin} on are free`);
+      throw new Error(`fewer than ${count} of the reserved ports starting at ${reserved.begin} are free`);
     const port = reserved.begin + (usedCount % RESERVED_PORTS);
     usedCount += 1;
     if (await isPortFree(port)) ports.push(port);

@@ -5,9 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts, GiveUp, until } from './wait.ts';
 
-/**
- * The server as installed by Debian's package libzookeeper-java; its manifest lists the jars that it needs.
- */
+/** The server jar from Debian's libzookeeper-java package. The jar's manifest lists its dependencies. */
 export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
 
 /** A ZooKeeper on a loopback port, with its own data directory. */
@@ -15,32 +13,32 @@ export interface ZooKeeperServer {
   /** `127.0.0.1:<port>`, the part between `zk://` and the path. */
   readonly address: string;
   readonly port: number;
-  /** Starts it with the same port and data. Resolves when it is ready. */
+  /** Starts the server with the same port and data. Resolves when the server is ready. */
   start(): Promise<void>;
-  /** Sends SIGKILL: the connections of clients are closed. */
+  /** Kills the server with SIGKILL, which closes all client connections. */
   stop(): Promise<void>;
-  /** Sends SIGSTOP: connections stay open and new ones are accepted, but requests are not answered. */
+  /** Sends SIGSTOP. Connections stay open and new connections are accepted, but requests get no response. */
   pause(): void;
   /** Sends SIGCONT. */
   resume(): void;
-  /** Deletes its data. Only while it is stopped. */
+  /** Deletes the server's data. The server must be stopped first. */
   wipe(): Promise<void>;
-  /** Stops it and deletes its directory. */
+  /** Stops the server and deletes its directory. */
   dispose(): Promise<void>;
 }
 
 export interface ZooKeeperServerOptions {
-  /** The tick in milliseconds: an expired session ends at most one tick late. Default 200. */
+  /** ZooKeeper's `tickTime` in milliseconds. A session expires at most one tick late. Defaults to 200. */
   readonly tickMs?: number;
   /** The minimum session timeout in milliseconds. Default: two ticks. */
   readonly sessionTimeoutMsMin?: number;
 }
 
 const START_MS = 30_000;
-/** Number of characters of its output that are reported if it does not start. */
+/** The maximum number of output characters to report if the server fails to start. */
 const OUTPUT_MAX = 4_000;
 
-/** Starts a ZooKeeper. `lacksZooKeeper` in needs.ts checks whether this is possible. */
+/** Starts a ZooKeeper server. Use `lacksZooKeeper` in needs.ts to check that ZooKeeper is installed. */
 export async function startZooKeeper(options: ZooKeeperServerOptions = {}): Promise<ZooKeeperServer> {
   const [port = 0] = await freePorts(1);
   const lines = settings(options.tickMs ?? TICK_MS, options.sessionTimeoutMsMin);
@@ -52,7 +50,6 @@ export async function startZooKeeper(options: ZooKeeperServerOptions = {}): Prom
 /** Several servers that elect a leader among themselves. */
 export interface ZooKeeperEnsemble {
   readonly servers: readonly ZooKeeperServer[];
-  /** The current leader. */
   leader(): Promise<ZooKeeperServer>;
   dispose(): Promise<void>;
 }
@@ -65,7 +62,7 @@ export async function startZooKeeperEnsemble(): Promise<ZooKeeperEnsemble> {
     { length: count },
     (_, at) => `server.${at + 1}=127.0.0.1:${ports[count + at]}:${ports[2 * count + at]}`,
   );
-  // Limits in ticks for the election and for followers that lag behind; long enough for a busy machine.
+  // initLimit and syncLimit are measured in ticks, and are set high enough for a busy machine.
   const lines = [...settings(TICK_MS), 'initLimit=50', 'syncLimit=25', ...members];
   const servers = await Promise.all(
     ports
@@ -76,11 +73,11 @@ export async function startZooKeeperEnsemble(): Promise<ZooKeeperEnsemble> {
   return {
     servers,
     leader: async () => {
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         servers.map(async ({ port }) => await sendCommand(port, 'srvr').catch(() => '')),
       );
-      const leader = servers[answers.findIndex((command) => command.includes('Mode: leader'))];
-      if (leader === undefined) throw new Error('no server leads');
+      const leader = servers[responses.findIndex((command) => command.includes('Mode: leader'))];
+      if (leader === undefined) throw new Error('the ensemble has no leader');
       return leader;
     },
     dispose: async () => {
@@ -128,7 +125,7 @@ async function createServer(
 
   const start = async (): Promise<void> => {
     let output = '';
-    // A small heap and the fast compiler: it starts in a second and has only a few nodes.
+    // The server holds only a few nodes, so use a small heap and the quick JIT compiler to start in about a second.
     const flags = ['-Xmx96m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'];
     const program = `org.apache.zookeeper.server.${main}`;
     const started = spawn('java', [...flags, '-cp', ZOOKEEPER_JAR, program, config], {
@@ -142,7 +139,7 @@ async function createServer(
       });
     }
     await until('ZooKeeper is ready', START_MS, async () => {
-      if (started.exitCode !== null) throw new GiveUp(`ZooKeeper ended: ${output}`);
+      if (started.exitCode !== null) throw new GiveUp(`ZooKeeper exited: ${output}`);
       return (await sendCommand(port, 'srvr')).includes('Mode: ');
     });
   };
@@ -170,16 +167,16 @@ async function createServer(
   };
 }
 
-/** Sends a four-letter command and returns the answer. */
+/** Sends a four-letter command and returns the response. */
 async function sendCommand(port: number, word: string): Promise<string> {
   return await new Promise((resolve, reject) => {
-    let answer = '';
+    let response = '';
     const socket = createConnection({ host: '127.0.0.1', port }, () => socket.write(word));
-    socket.setTimeout(2_000, () => socket.destroy(new Error('it does not answer')));
+    socket.setTimeout(2_000, () => socket.destroy(new Error('ZooKeeper did not respond')));
     socket.on('data', (chunk) => {
-      answer += chunk.toString('latin1');
+      response += chunk.toString('latin1');
     });
     socket.on('error', reject);
-    socket.on('close', () => resolve(answer));
+    socket.on('close', () => resolve(response));
   });
 }

@@ -5,16 +5,16 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
 
 /*
- * What was written against the newest release works on. When a release is made:
+ * Scripts and clients written for the latest release must keep working. Regenerate this file for each release:
  *
  *     node test/compatibility/surface.ts > test/compatibility/released-surface.txt
  */
 
 const RELEASED = linesOf(readFileSync(join(import.meta.dirname, 'released-surface.txt'), 'utf8'));
-/** It loads every module: a busy machine takes its time. */
+/** surface.ts loads every module, which is slow on a busy machine. */
 const READ_MS_MAX = 120_000;
 
-/** Promises of the release that are not kept, each with the reason: they were wrong, or could do harm. */
+/** Released guarantees that were dropped because they were wrong or harmful, each mapped to the reason. */
 const CORRECTED: Readonly<Record<string, string>> = {
   'scheduler flag etcdctl-bin: is accepted': 'wrongly listed as retired; it is an alias of --etcdctl-binary',
 };
@@ -30,13 +30,13 @@ function linesOf(text: string): readonly string[] {
   return text.trim().split('\n');
 }
 
-describe('what the newest release has is still there:', () => {
+describe('the public interface of the latest release is preserved:', () => {
   test.each([
     ['commands and their options', 'command '],
-    ['options of the scheduler by flag, variable and key', 'scheduler '],
+    ['scheduler flags, environment variables and file keys', 'scheduler '],
     ['exit codes', 'exit code '],
-    ['routes that read, and the fields of their answers', 'GET '],
-    ['routes that change something, and the fields of their answers', 'POST '],
+    ['GET routes and their response fields', 'GET '],
+    ['POST routes and their response fields', 'POST '],
     ['fields of status --json', 'status --json'],
     ['fields of debug offers --json', 'debug offers --json'],
     ['metrics and their labels', 'metric '],
@@ -46,7 +46,7 @@ describe('what the newest release has is still there:', () => {
     expect(promised.filter((line) => !present.has(line) && CORRECTED[line] === undefined)).toEqual([]);
   });
 
-  test('and what is listed as corrected is neither unknown nor kept', () => {
+  test('CORRECTED lists only entries that were released and have since been dropped', () => {
     const wrong = Object.keys(CORRECTED).filter((line) => !RELEASED.includes(line) || present.has(line));
     expect(wrong).toEqual([]);
   });

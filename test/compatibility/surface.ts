@@ -18,8 +18,8 @@ import { silentLogger } from '../silent-logger.ts';
 const ROOT = join(import.meta.dirname, '../..');
 
 /*
- * Prints what scripts, packages, API clients and dashboards can rely on, one promise a line: commands and their
- * options, the names of the scheduler's options, exit codes, routes, fields of JSON answers, metrics.
+ * Prints the interface that scripts, packages, API clients and dashboards can rely on, one guarantee per line: commands
+ * and their options, scheduler option names, exit codes, routes, JSON response fields and metrics.
  */
 
 async function commands(): Promise<string[]> {
@@ -55,7 +55,7 @@ function optionLines(path: string, option: Option): string[] {
   ]);
 }
 
-/** Every name under which the scheduler reads an option, and the values that it can choose from. */
+/** Lists every name and alias of the scheduler options, and the allowed values of enum options. */
 function schedulerOptions(): string[] {
   const kinds = { flag: 'flag', environment: 'variable', file: 'key' } as const;
   const known = OPTION_KEYS.flatMap((key) => {
@@ -72,12 +72,12 @@ function schedulerOptions(): string[] {
   return [...known, ...RETIRED.map(({ in: kind, name }) => `scheduler ${kinds[kind]} ${name}: is accepted`)];
 }
 
-/** Of a switch, whose flag may stand alone. */
+/** Returns `true` and `false` for a boolean option, and no values for any other kind of option. */
 function valuesOf(kind: OptionKind<unknown>): readonly string[] {
   return kind.whenAlone === undefined ? [] : ['true', 'false'];
 }
 
-/** With which code the program ends after each error that docs/reference/errors.md lists. */
+/** Lists the exit code for each error in docs/reference/errors.md. */
 async function exitCodes(): Promise<string[]> {
   const sections = readFileSync(join(ROOT, 'docs/reference/errors.md'), 'utf8').split('\n## ').slice(1);
   const all = sections.map(async (section) => {
@@ -85,7 +85,7 @@ async function exitCodes(): Promise<string[]> {
     const path = /\(`(src\/[^`]+)`\)/.exec(section)?.[1] ?? '';
     const classes = (await import(join(ROOT, path))) as Record<string, { readonly prototype: object }>;
     return [...section.matchAll(/^\| `([^`]+)` \|/gm)].map(([, code = '']) => {
-      // Its constructor may want more than is known here; the exit code follows from the class and the code.
+      // Skip the constructor, whose arguments vary. The exit code depends only on the class and the error code.
       const error: unknown = Object.assign(Object.create(classes[name]?.prototype ?? {}), { code });
       return `exit code after ${name} ${code}: ${exitCodeOf(error)}`;
     });
@@ -93,17 +93,17 @@ async function exitCodes(): Promise<string[]> {
   return (await Promise.all(all)).flat();
 }
 
-/** What every route answers about a cluster that is well: its status, and the fields of its JSON. */
+/** Lists the status code and JSON fields that each route returns for a healthy cluster. */
 async function routes(): Promise<string[]> {
   const api = sampleApi();
-  const near = { remoteAddress: '127.0.0.1' };
-  const list = (await (await api.request('/', {}, near)).json()) as {
+  const loopback = { remoteAddress: '127.0.0.1' };
+  const list = (await (await api.request('/', {}, loopback)).json()) as {
     readonly routes: readonly { readonly method: string; readonly path: string }[];
   };
   const all = list.routes.map(async ({ method, path }) => {
     const filled = path.replace(/:\w+/g, (parameter) => PARAMETERS[parameter] ?? 'unknown');
     const body = method === 'GET' ? {} : { body: BODIES[path] ?? '' };
-    const response = await api.request(filled, { method, ...body }, near);
+    const response = await api.request(filled, { method, ...body }, loopback);
     const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
     const found = isJson ? fieldsOf(await response.json()) : [];
     return [
@@ -165,7 +165,7 @@ const BODIES: Readonly<Record<string, string>> = {
   '/v1/backup': '{"reason": "before the upgrade"}',
 };
 
-/** The path of each field that a JSON value has, as `members[].slot`. */
+/** Returns the path of every field in a JSON value, such as `members[].slot`. */
 function fieldsOf(value: unknown, path = ''): string[] {
   if (Array.isArray(value)) return [...new Set(value.flatMap((item) => fieldsOf(item, `${path}[]`)))];
   if (typeof value !== 'object' || value === null) return [];
@@ -175,7 +175,7 @@ function fieldsOf(value: unknown, path = ''): string[] {
   });
 }
 
-/** The fields that `--json` prints, those too that a healthy cluster leaves null. */
+/** Lists the fields that `--json` prints, including fields that are null in a healthy cluster. */
 function fields(): string[] {
   const view = z.toJSONSchema(publishedViewSchema, { unrepresentable: 'any' });
   const offers = z.toJSONSchema(debugOffersSchema, { io: 'input', unrepresentable: 'any' });

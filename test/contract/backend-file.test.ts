@@ -14,7 +14,7 @@ describe('on the file system', () => {
     directories.push(directory);
     return join(directory, 'db');
   };
-  const kept = (file: LocalFile): LocalFile => {
+  const closeLater = (file: LocalFile): LocalFile => {
     files.push(file);
     return file;
   };
@@ -26,15 +26,15 @@ describe('on the file system', () => {
   backendFileContract(async () => {
     const path = await freshPath();
     return {
-      file: kept(await createLocalFile(path)),
-      reopen: async () => kept(await openLocalFile(path)),
+      file: closeLater(await createLocalFile(path)),
+      reopen: async () => closeLater(await openLocalFile(path)),
     };
   });
 
-  test('does not create a file that exists, or open one that does not', async () => {
+  test('fails to create an existing file or to open a missing file', async () => {
     const path = await freshPath();
     await expect(openLocalFile(path)).rejects.toMatchObject({ code: 'ENOENT' });
-    await kept(await createLocalFile(path)).sync();
+    await closeLater(await createLocalFile(path)).sync();
     await expect(createLocalFile(path)).rejects.toMatchObject({ code: 'EEXIST' });
   });
 });

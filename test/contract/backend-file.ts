@@ -1,10 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ReadableFile, WritableFile } from '../../src/backup/bolt/file-port.ts';
 
-/**
- * The contract of every file for a backend. `create` returns an empty file; `reopen` opens it again to read its
- * content.
- */
+/** Contract tests for backend files. `create` returns an empty file, and `reopen` opens that file for reading. */
 export function backendFileContract(
   create: () => Promise<{
     readonly file: ReadableFile & WritableFile;
@@ -23,7 +20,7 @@ export function backendFileContract(
     expect(await read(file, 0, 3)).toBe('0 ...');
   });
 
-  test('returns what was written in any order, with zeros in the gaps', async () => {
+  test('supports writes in any order and fills gaps with zeros', async () => {
     const { file, reopen } = await create();
     await file.writeAt(Buffer.from('behind'), 6);
     await file.writeAt(Buffer.from('ab'), 0);
@@ -35,7 +32,7 @@ export function backendFileContract(
     }
   });
 
-  test('only returns fewer bytes at the end of the file', async () => {
+  test('returns a short read only at the end of the file', async () => {
     const { file, reopen } = await create();
     await file.writeAt(Buffer.alloc(3_000_000, 'x'), 0);
     for (const seen of [file, await reopen()]) {

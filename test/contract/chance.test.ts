@@ -6,7 +6,7 @@ import { createChance } from '../sim/prng.ts';
 
 const DRAWS = 10_000;
 
-/** Each call returns a new instance, as another process or another consumer gets it. */
+/** Each factory call returns a new instance, which represents a separate process or consumer. */
 const RANDOMS: Readonly<Record<string, (consumer: string) => Random>> = {
   system: createSystemRandom,
   seeded: (consumer) => createChance(1).stream(consumer),
@@ -26,11 +26,11 @@ describe.each(Object.entries(RANDOMS))('%s randomness', (_name, create) => {
       expect(value).toBeLessThan(1);
       tenths[Math.floor(value * 10)] = (tenths[Math.floor(value * 10)] ?? 0) + 1;
     }
-    // A thousand each, with a tolerance of ten standard deviations of thirty.
+    // Expect 1,000 draws per bucket. The tolerance of 300 is ten standard deviations.
     for (const count of tenths) expect(Math.abs(count - DRAWS / 10)).toBeLessThan(300);
   });
 
-  test('gives no hint about the next value', () => {
+  test('rises and falls equally often', () => {
     const random = create('one');
     let rises = 0;
     let before = random.next();
@@ -42,7 +42,7 @@ describe.each(Object.entries(RANDOMS))('%s randomness', (_name, create) => {
     expect(Math.abs(rises - DRAWS / 2)).toBeLessThan(300);
   });
 
-  test('differs for another consumer', () => {
+  test('differs between consumers', () => {
     const draw = (consumer: string): number[] => {
       const random = create(consumer);
       return Array.from({ length: 5 }, () => random.next());
@@ -52,14 +52,14 @@ describe.each(Object.entries(RANDOMS))('%s randomness', (_name, create) => {
 });
 
 describe.each(Object.entries(IDS))('%s ids', (_name, create) => {
-  test('are lower-case UUIDs of version 4', () => {
+  test('are lower-case version 4 UUIDs', () => {
     const ids = create('one');
     for (let count = 0; count < 100; count += 1) {
       expect(ids.uuid()).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
     }
   });
 
-  test('are unique, also among several consumers', () => {
+  test('are unique across consumers', () => {
     const sources = [create('one'), create('other')];
     const made = sources.flatMap((ids) => Array.from({ length: DRAWS }, () => ids.uuid()));
     expect(new Set(made).size).toBe(made.length);

@@ -21,7 +21,7 @@ const SUBJECTS: Readonly<Record<string, () => Subject>> = {
 };
 
 describe.each(Object.entries(SUBJECTS))('a %s clock', (_name, create) => {
-  it('wakes a sleeper after its time and not before', async () => {
+  it('resolves a sleep only after its duration has elapsed', async () => {
     const { clock, pass } = create();
     const startMs = clock.monotonicMs();
     let wokeMs: number | null = null;
@@ -31,11 +31,11 @@ describe.each(Object.entries(SUBJECTS))('a %s clock', (_name, create) => {
     await pass(0);
     expect(wokeMs).toBeNull();
     await pass(60);
-    // Timers of Node.js count whole milliseconds and may fire up to one millisecond early.
+    // Node.js timers have millisecond resolution and may fire up to one millisecond early.
     expect(Number(wokeMs) - startMs).toBeGreaterThanOrEqual(39);
   });
 
-  it('wakes sleepers in the order of their times, and those with the same time in the order in which they started', async () => {
+  it('resolves sleeps in deadline order, breaking ties by start order', async () => {
     const { clock, pass } = create();
     const woken: string[] = [];
     const sleep = (name: string, durationMs: number): void => {
@@ -69,7 +69,7 @@ describe.each(Object.entries(SUBJECTS))('a %s clock', (_name, create) => {
     }
   });
 
-  it('returns wall time in milliseconds since 1970, which passes as fast as monotonic time', async () => {
+  it('returns wall time in milliseconds since 1970, advancing at the same rate as monotonic time', async () => {
     const { clock, pass } = create();
     const before = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     expect(before.wallMs).toBeGreaterThan(Date.UTC(2020, 0, 1));
@@ -87,7 +87,7 @@ describe.each(Object.entries(SUBJECTS))('a %s clock', (_name, create) => {
 });
 
 describe('a virtual clock', () => {
-  it('runs everything that a timer causes before the next timer fires', async () => {
+  it('runs all microtasks queued by a timer before the next timer fires', async () => {
     const clock = createVirtualClock();
     const seen: string[] = [];
     void clock.sleep(10).then(async () => {
@@ -100,7 +100,7 @@ describe('a virtual clock', () => {
     expect(seen).toEqual(['first', 'everything that it causes', 'second']);
   });
 
-  it('forgets a sleeper that was woken by its signal', async () => {
+  it('removes the timer of an aborted sleep', async () => {
     const clock = createVirtualClock();
     const controller = new AbortController();
     void clock.sleep(10, controller.signal);
@@ -125,7 +125,7 @@ describe('a virtual clock', () => {
     expect(woken).toBe(true);
   });
 
-  it('reports which condition was not fulfilled', async () => {
+  it('reports which condition was not met', async () => {
     const clock = createVirtualClock();
     void clock.sleep(10);
     await expect(clock.runUntil(() => clock.pending === 7, 100)).rejects.toThrow('clock.pending === 7');

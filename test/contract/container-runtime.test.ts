@@ -10,7 +10,7 @@ import { createSimContainers, type TaskProcess } from '../sim/sim-containers.ts'
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { containerRuntimeContract } from './container-runtime.ts';
 
-describe('containers as processes of this machine', () => {
+describe('containers as local processes', () => {
   containerRuntimeContract(async () => {
     const world = createContainerWorld();
     const { runtime, events } = world.start();
@@ -52,14 +52,14 @@ describe('containers in memory', () => {
       listens: (port) => listening.has(port),
       onEvent: (containerId, event) => events.push({ containerId, event, atMs: clock.monotonicMs() }),
     });
-    const of = (containerId: string) => events.filter((entry) => entry.containerId === containerId);
+    const eventsOf = (containerId: string) => events.filter((entry) => entry.containerId === containerId);
     const spec = (containerId: string, value: string): ContainerSpec => shell(containerId, value);
     return {
       runtime,
-      events: of,
+      events: eventsOf,
       nowMs: clock.monotonicMs,
       until: async (_what, condition) => {
-        // Let time pass even if no timer waits.
+        // Advance the clock even if no timer is pending.
         for (let passedMs = 0; passedMs < 60_000 && !condition(); passedMs += 1) await clock.advance(1);
         await clock.runUntil(condition, 0);
       },
@@ -67,7 +67,10 @@ describe('containers in memory', () => {
       waits: (containerId) => spec(containerId, 'wait'),
       launchStubborn: async (containerId) => {
         runtime.launch(spec(containerId, 'ignore SIGTERM'));
-        await clock.runUntil(() => of(containerId).some(({ event }) => event.kind === 'running'), 1_000);
+        await clock.runUntil(
+          () => eventsOf(containerId).some(({ event }) => event.kind === 'running'),
+          1_000,
+        );
       },
       listen: async () => {
         listening.add(2379);
@@ -78,7 +81,7 @@ describe('containers in memory', () => {
   });
 });
 
-/** A task whose command is one of a few that this file defines. */
+/** Simulates a task that runs the command `exit <code>`, `wait` or `ignore SIGTERM`. */
 function modelTask(command: string): TaskProcess {
   const { promise: exit, resolve } = Promise.withResolvers<ProcessExit>();
   const code = /^exit (\d+)$/.exec(command)?.[1];

@@ -11,20 +11,20 @@ export interface ContainersFixture {
   /** The events of one container in order, each with its monotonic time. */
   events(containerId: string): readonly { readonly event: ContainerEvent; readonly atMs: number }[];
   nowMs(): number;
-  /** Lets time pass until the condition holds. Fails after a while. */
+  /** Waits until the condition is true. Rejects on timeout. */
   until(what: string, condition: () => boolean): Promise<void>;
   /** A task that exits with this code. */
   endsWith(containerId: string, code: number): ContainerSpec;
-  /** A task that runs until a signal ends it. */
+  /** A task that runs until it is terminated by a signal. */
   waits(containerId: string): ContainerSpec;
-  /** Starts a task that ignores SIGTERM. Resolves when it does. */
+  /** Starts a task that ignores SIGTERM. Resolves once its signal handler is installed. */
   launchStubborn(containerId: string): Promise<void>;
   /** Listens on a port of the host until `stop` is called. */
   listen(): Promise<{ readonly port: number; stop(): Promise<void> }>;
   close(): Promise<void>;
 }
 
-/** The contract of every {@link ContainerRuntime}. */
+/** Contract tests for {@link ContainerRuntime} implementations. */
 export function containerRuntimeContract(create: () => Promise<ContainersFixture>): void {
   let fixture: ContainersFixture;
   beforeEach(async () => {
@@ -67,7 +67,7 @@ export function containerRuntimeContract(create: () => Promise<ContainersFixture
     expect(kinds('c2')).toEqual(['starting', 'running']);
   });
 
-  test('reports no event during a call', async () => {
+  test('never reports an event synchronously', async () => {
     const { runtime } = fixture;
     const duringCall = (call: () => void): number => {
       const before = fixture.events('c1').length;
@@ -80,7 +80,7 @@ export function containerRuntimeContract(create: () => Promise<ContainersFixture
     expect(duringCall(() => runtime.destroy('c1'))).toBe(0);
   });
 
-  test('reports a kill once, and then the exit by its signal', async () => {
+  test('reports a kill once, followed by an exit event with the signal', async () => {
     fixture.runtime.launch(fixture.waits('c1'));
     await awaitEvent('c1', 'running');
     fixture.runtime.kill('c1', 5_000);
@@ -98,11 +98,11 @@ export function containerRuntimeContract(create: () => Promise<ContainersFixture
     fixture.runtime.kill('c1', 300);
     await awaitEvent('c1', 'exited');
     expect(reported('c1').at(-1)).toEqual({ kind: 'exited', code: null, signal: 'SIGKILL', killed: true });
-    // Timers of Node.js may fire up to one millisecond early.
+    // Node.js timers may fire up to one millisecond early.
     expect((fixture.events('c1').at(-1)?.atMs ?? 0) - killedAtMs).toBeGreaterThanOrEqual(299);
   });
 
-  test('can shorten the grace period by a second kill, but never extend it', async () => {
+  test('lets a second kill shorten the grace period but never extend it', async () => {
     await fixture.launchStubborn('c1');
     const killedAtMs = fixture.nowMs();
     fixture.runtime.kill('c1', 600_000);
@@ -121,7 +121,7 @@ export function containerRuntimeContract(create: () => Promise<ContainersFixture
     expect(reported('c1')).toEqual([{ kind: 'exited', code: null, signal: 'SIGTERM', killed: true }]);
   });
 
-  test('reports for a destroyed container that its executor has terminated, and no exit', async () => {
+  test('reports executor-terminated instead of exited for a destroyed container', async () => {
     await fixture.launchStubborn('c1');
     await awaitEvent('c1', 'running');
     fixture.runtime.destroy('c1');

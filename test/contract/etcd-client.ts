@@ -5,11 +5,11 @@ import { awaitLeader, type PlainCluster, type PlainEtcd } from '../real-etcd/pla
 import { freePorts, until } from '../wait.ts';
 
 const clock = createSystemClock();
-/** The smallest quota that these tests use: twenty large values. */
+/** A small database quota, equal to twenty of the 1 MiB test values. */
 const QUOTA_BYTES = 20 * 1024 * 1024;
 const VALUE = 'x'.repeat(1024 * 1024);
 const within = (ms: number) => AbortSignal.timeout(ms);
-/** Returns `done`, or the code of the error. */
+/** Returns `done` if the promise resolves, or the error code if it rejects. */
 export const codeOf = async (promise: Promise<unknown>): Promise<string> =>
   await promise.then(
     () => 'done',
@@ -18,9 +18,9 @@ export const codeOf = async (promise: Promise<unknown>): Promise<string> =>
 const unusedPeerUrl = async (): Promise<string> => `http://127.0.0.1:${(await freePorts(1))[0]}`;
 
 /**
- * The contract of every `EtcdClient`, including the conditions under which etcd rejects changes. It runs with etcd and
- * with its model, which must behave the same.
- * @param start starts a cluster of this size, in real time.
+ * Contract tests for `EtcdClient`, including the conditions under which etcd rejects changes. The tests run against
+ * both real etcd and the etcd model, which must behave identically.
+ * @param start starts a cluster of the given size that runs in real time.
  */
 export function etcdClientContract(
   start: (size: number, quotaBytes?: number) => Promise<PlainCluster>,
@@ -32,10 +32,10 @@ export function etcdClientContract(
     return member;
   };
 
-  /** Retries until etcd accepts new members, which depends on the age of the cluster. Fails on every other error. */
-  const addedLearner = async (peerUrl: string): Promise<string> => {
+  /** Adds a learner, retrying while etcd considers the new cluster unhealthy. Any other error fails the test. */
+  const addLearner = async (peerUrl: string): Promise<string> => {
     const rejections = new Set<string>();
-    const { memberId } = await until('the add is accepted', 20_000, async () => {
+    const { memberId } = await until('the learner is added', 20_000, async () => {
       try {
         return await at(0).client.memberAddLearner(peerUrl, within(3000));
       } catch (error) {
@@ -63,7 +63,7 @@ export function etcdClientContract(
         expect(isLearner).toBe(false);
         expect(errors).toEqual([]);
       }
-      const members = await until('all members have published themselves', 10_000, async () => {
+      const members = await until('all members have published their names', 10_000, async () => {
         const listed = await at(1).client.members(within(1000));
         return listed.every(({ name }) => name !== '') ? listed : null;
       });
@@ -78,7 +78,7 @@ export function etcdClientContract(
     test('a learner is added after five seconds, promoted when it has caught up, and exits with code 0 when it is removed', async () => {
       const [peer = 0, client = 0] = await freePorts(2);
       const peerUrl = `http://127.0.0.1:${peer}`;
-      const memberId = await addedLearner(peerUrl);
+      const memberId = await addLearner(peerUrl);
       expect(await codeOf(at(1).client.memberAddLearner(peerUrl, within(3000)))).toMatch(
         /peer-url-exists|member-exists/,
       );
@@ -89,7 +89,7 @@ export function etcdClientContract(
 
       const joined = await cluster.join('m3', { peer, client });
       const status = await until(
-        'the learner serves',
+        'the learner responds',
         20_000,
         async () => await joined.client.status(within(500)),
       );
@@ -98,13 +98,13 @@ export function etcdClientContract(
       const calls = [confirmQuorum, members, alarms, (signal: AbortSignal) => memberRemove(memberId, signal)];
       for (const call of calls) expect(await codeOf(call(within(2000)))).toBe('refused-on-learner');
 
-      await until('a follower accepts the request to promote it', 20_000, async () => {
+      await until('a follower accepts the promotion request', 20_000, async () => {
         const { leaderId, memberId: own } = await at(0).client.status(within(1000));
         const follower = leaderId === own ? at(1) : at(0);
         await follower.client.memberPromote(memberId, within(3000));
         return true;
       });
-      // After a quorum has confirmed, the member knows every change that was committed before.
+      // After a quorum read, the member has applied all previously committed changes.
       await at(2).client.confirmQuorum(within(2000));
       expect(await at(2).client.members(within(1000))).toContainEqual(
         expect.objectContaining({ id: memberId, isLearner: false }),
@@ -120,20 +120,20 @@ export function etcdClientContract(
         await at(0).client.memberRemove(memberId, within(9000));
         return true;
       });
-      // etcd exits with 0, or with 2 if it fails while it stops.
+      // etcd exits with code 0, or with code 2 if it fails during shutdown.
       expect((await joined.process.exit).code).toBeOneOf([0, 2]);
       expect(joined.lines.join('\n')).toContain('the member has been permanently removed from the cluster');
       const again = await cluster.restart(joined);
       expect((await again.process.exit).code).toBeOneOf([0, 2]);
       expect(again.lines.join('\n')).toContain('the member has been permanently removed from the cluster');
       expect(await codeOf(at(0).client.memberRemove(memberId, within(3000)))).toBe('member-not-found');
-      // A follower of an old etcd waits for its leader until the deadline.
+      // In older etcd versions, a follower waits for the leader's response until the call times out.
       expect(await codeOf(at(0).client.memberPromote(memberId, within(1000)))).toMatch(
         /member-not-found|aborted/,
       );
     });
 
-    test('only the leader can move the leadership', async () => {
+    test('only the leader can transfer leadership', async () => {
       const { leaderId } = await at(0).client.status(within(1000));
       const statuses = await Promise.all(
         [0, 1, 2].map(async (index) => await at(index).client.status(within(1000))),
@@ -151,11 +151,11 @@ export function etcdClientContract(
       });
     });
 
-    test('without a quorum, local requests are answered at once, and all others end at their deadline', async () => {
+    test('without a quorum, local requests succeed immediately and all other requests time out', async () => {
       at(1).process.signal('SIGKILL');
       at(2).process.signal('SIGKILL');
       await Promise.all([at(1).process.exit, at(2).process.exit]);
-      const status = await until('the remaining member knows no leader', 10_000, async () => {
+      const status = await until('the remaining member reports no leader', 10_000, async () => {
         const now = await at(0).client.status(within(1000));
         return now.leaderId === null ? now : null;
       });
@@ -168,7 +168,7 @@ export function etcdClientContract(
     });
   });
 
-  describe('when a cluster of three accepts changes', () => {
+  describe('membership changes in a cluster of three', () => {
     beforeAll(async () => {
       cluster = await start(3);
     });
@@ -176,14 +176,14 @@ export function etcdClientContract(
 
     test('no member is added until every voter has been connected for five seconds', async () => {
       await awaitLeader(cluster);
-      const memberId = await addedLearner(await unusedPeerUrl());
+      const memberId = await addLearner(await unusedPeerUrl());
       const youngestMs = Math.max(...cluster.members.map(({ startedAtMs }) => startedAtMs));
       expect(clock.monotonicMs() - youngestMs).toBeGreaterThanOrEqual(4_500);
       expect(await codeOf(at(1).client.moveLeader(memberId, within(2000)))).not.toBe('done');
       expect(await codeOf(at(2).client.memberRemove(memberId, within(5000)))).toBe('done');
     });
 
-    test('while a voter is dead, it can be removed at once, but no other one can, and none can be added', async () => {
+    test('while a voter is down, the only membership change allowed is removing that voter', async () => {
       const statuses = await awaitLeader(cluster);
       const [leader = 0, dead = 0, rest = 0] = [0, 1, 2].toSorted(
         (left, right) => Number(isLeader(statuses[right])) - Number(isLeader(statuses[left])),
@@ -192,7 +192,7 @@ export function etcdClientContract(
       at(dead).process.signal('SIGKILL');
       await at(dead).process.exit;
       const peerUrl = await unusedPeerUrl();
-      // The other voters have been connected for more than five seconds then.
+      // Wait until the other voters have been connected for more than five seconds.
       await clock.sleep(6_000);
       const { client } = at(leader);
       expect(await codeOf(client.memberAddLearner(peerUrl, within(3000)))).toBe('unhealthy-cluster');
@@ -228,22 +228,22 @@ export function etcdClientContract(
         outcomes.push(await fill(`key-${count % 2}`));
       }
       expect(outcomes.at(-1)).toBe('no-space');
-      // 20 MiB of values with 1 MiB each, of which only two are current.
+      // The 20 MiB quota fills up with 1 MiB values, although only two of the values are live.
       expect(outcomes.length).toBeGreaterThan(10);
-      await until('all members know of the alarm', 5000, async () => {
+      await until('all members report the alarm', 5000, async () => {
         const all = await Promise.all([0, 1, 2].map(statusOf));
         return all.every(({ errors }) => errors.some((error) => /memberID:\d+ alarm:NOSPACE/.test(error)));
       });
       expect(await codeOf(at(1).keys.put('other', 'small', within(5000)))).toBe('no-space');
       const alarms = await at(2).client.alarms(within(2000));
       expect(alarms.map(({ alarm }) => alarm)).toEqual(alarms.map(() => 'NOSPACE'));
-      // Any of them may reach its quota first, depending on the pages of its file.
+      // Any member may reach its quota first, depending on the page layout of its database file.
       const members = await Promise.all([0, 1, 2].map(async (index) => (await statusOf(index)).memberId));
       expect(alarms).not.toHaveLength(0);
       expect(members).toEqual(expect.arrayContaining(alarms.map(({ memberId }) => memberId)));
     });
 
-    test('the sizes of keys are returned in pages, even with an alarm', async () => {
+    test('key sizes are returned in pages, even while an alarm is active', async () => {
       const first = await at(1).client.keySizes(new Uint8Array([0]), 1, within(5000));
       expect(first).toEqual({
         keys: [{ key: Uint8Array.from(Buffer.from('key-0')), bytes: 5 + VALUE.length }],
@@ -265,17 +265,17 @@ export function etcdClientContract(
       await until('the pages are free', 10_000, async () => {
         const now = await statusOf(1);
         expect(now.dbSizeBytes).toBeGreaterThanOrEqual(before.dbSizeInUseBytes);
-        // etcd 3.4 only updates the number of free pages with the next write, and accepts none now.
+        // etcd 3.4 updates its free page count only on the next write, and the alarm blocks all writes.
         return now.dbSizeInUseBytes < QUOTA_BYTES / 2 || now.version.startsWith('3.4.');
       });
       expect(await fill('key-0')).toBe('no-space');
     });
 
-    test('defragmentation reduces the file of one member to what is in use', async () => {
+    test('defragmentation shrinks a member’s database file to the size in use', async () => {
       for (const index of [0, 1, 2]) {
         const before = await statusOf(index);
         await at(index).client.defragment(within(20_000));
-        const after = await until('the member answers again', 10_000, async () => await statusOf(index));
+        const after = await until('the member responds again', 10_000, async () => await statusOf(index));
         expect(after.dbSizeBytes).toBeLessThan(before.dbSizeBytes / 2);
         expect(after.dbSizeBytes - after.dbSizeInUseBytes).toBeLessThan(after.dbSizeBytes / 4);
       }
@@ -321,7 +321,7 @@ export function etcdClientContract(
       });
     });
 
-    test('a CORRUPT alarm stops reads and writes, but the quorum and the hashes can still be read', async () => {
+    test('a CORRUPT alarm blocks reads and writes, but quorum checks and HashKV still work', async () => {
       const { memberId } = await statusOf(1);
       const revision = await revisionOf();
       await at(0).keys.raiseAlarm(memberId, 'CORRUPT', within(5000));
@@ -335,15 +335,15 @@ export function etcdClientContract(
     });
   });
 
-  test('calls end with aborted if their signal aborts or the client is closed', async () => {
+  test('calls fail with "aborted" if their signal aborts or the client is closed', async () => {
     cluster = await start(1);
     try {
       await awaitLeader(cluster);
       const { client } = at(0);
       expect(await codeOf(client.status(AbortSignal.abort()))).toBe('aborted');
-      const giveUp = new AbortController();
-      const aborted = client.confirmQuorum(giveUp.signal);
-      giveUp.abort();
+      const controller = new AbortController();
+      const aborted = client.confirmQuorum(controller.signal);
+      controller.abort();
       expect(await codeOf(aborted)).toBe('aborted');
       const open = client.confirmQuorum(within(5000));
       client.close();
@@ -354,7 +354,7 @@ export function etcdClientContract(
     }
   });
 
-  test('a member that has ended is soon reported as unavailable', async () => {
+  test('a member that has exited is quickly reported as unavailable', async () => {
     cluster = await start(1);
     try {
       await awaitLeader(cluster);

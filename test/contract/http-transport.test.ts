@@ -57,7 +57,7 @@ describe.each(Object.entries(SUBJECTS))('the %s transport', (_name, serve) => {
     expect(await textOf(response.body)).toBe('');
   });
 
-  it('returns the head of an endless answer at once, and then its chunks as they arrive', async () => {
+  it('returns the headers of a streaming response immediately, and its chunks as they arrive', async () => {
     const stream = createByteStream();
     const { transport, base } = await serve(() => ({ status: 200, body: stream }));
     stream.push('first ');
@@ -70,7 +70,7 @@ describe.each(Object.entries(SUBJECTS))('the %s transport', (_name, serve) => {
     expect((await chunks.next()).done).toBe(true);
   });
 
-  it('throws connection-lost when the connection breaks inside the body', async () => {
+  it('throws connection-lost when the connection breaks mid-body', async () => {
     const stream = createByteStream();
     const { transport, base } = await serve(() => ({ status: 200, body: stream }));
     stream.push('half');
@@ -81,14 +81,14 @@ describe.each(Object.entries(SUBJECTS))('the %s transport', (_name, serve) => {
     await expect(chunks.next()).rejects.toMatchObject({ code: 'connection-lost' });
   });
 
-  it('throws connection-lost when the connection breaks before the head', async () => {
+  it('throws connection-lost when the connection breaks before the headers arrive', async () => {
     const { transport, base } = await serve(() => {
       throw new HttpTransportError('connection-lost', 'reset');
     });
     await expect(transport.request(post(base))).rejects.toMatchObject({ code: 'connection-lost' });
   });
 
-  it('rejects with aborted if the signal aborts before the head, and closes the connection', async () => {
+  it('rejects with aborted if the signal aborts before the headers arrive, and closes the connection', async () => {
     let gone: AbortSignal | null = null;
     const { transport, base } = await serve((request) => {
       gone = request.gone;
@@ -106,7 +106,7 @@ describe.each(Object.entries(SUBJECTS))('the %s transport', (_name, serve) => {
     );
   });
 
-  it('throws aborted if the signal aborts inside the body, and closes the connection', async () => {
+  it('throws aborted if the signal aborts mid-body, and closes the connection', async () => {
     const stream = createByteStream();
     let gone: AbortSignal | null = null;
     const { transport, base } = await serve((request) => {
@@ -170,10 +170,10 @@ describe.each(Object.entries(SUBJECTS))('the %s transport', (_name, serve) => {
       request.url.endsWith('/stream') ? { status: 200, body: stream } : { status: 202, body: 'ok' },
     );
     const open = await transport.request(post(`${base}/stream`));
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 20 }, async () => await textOf((await transport.request(post(base))).body)),
     );
-    expect(answers).toEqual(Array.from({ length: 20 }, () => 'ok'));
+    expect(responses).toEqual(Array.from({ length: 20 }, () => 'ok'));
     stream.end();
     expect(await textOf(open.body)).toBe('');
   });

@@ -33,7 +33,7 @@ describe('on the file system', () => {
     };
   });
 
-  describe('with the log on a separate volume', () => {
+  describe('with the WAL on a separate volume', () => {
     const withLog = { ...owner, walVolumeId: 'volume-1-wal' };
 
     memberVolumeContract(async () => {
@@ -50,7 +50,7 @@ describe('on the file system', () => {
       };
     });
 
-    test('both volumes are rejected in combination with another one', async () => {
+    test('rejects a data volume and a WAL volume that do not belong together', async () => {
       const [data, log, other] = [await freshDirectory(), await freshDirectory(), await freshDirectory()];
       await createFileVolume(data, { walPath: log }).open(withLog);
       for (const [path, walPath, volumeOwner] of [
@@ -121,7 +121,7 @@ describe('on the file system', () => {
     },
   );
 
-  test('reports a file of a later release as newer, not as damaged', async () => {
+  test('reports a file written by a later release as newer, not as damaged', async () => {
     const directory = await freshDirectory();
     const volume = createFileVolume(directory);
     await volume.open(owner);
@@ -129,7 +129,7 @@ describe('on the file system', () => {
     await expect(volume.readFence()).rejects.toMatchObject({ code: 'newer' });
   });
 
-  test('ignores the directory of an epoch without an identity', async () => {
+  test('ignores an epoch directory that has no identity file', async () => {
     const directory = await freshDirectory();
     const volume = createFileVolume(directory);
     await volume.open(owner);
@@ -147,8 +147,7 @@ describe('on the file system', () => {
     };
 
     test.for([
-      // At each start, etcd creates this file to test whether it may write: in the data directory, in `snap` and in
-      // `wal.tmp`.
+      // On startup, etcd creates this file in the data directory, `snap` and `wal.tmp` to check for write access.
       '.touch',
       'member/snap/.touch',
       'member/snap/db.tmp.1234',
@@ -170,14 +169,14 @@ describe('on the file system', () => {
       expect(await volume.dataState(1)).toBe('present');
     });
 
-    test('an empty directory for the log counts as missing, as in etcd', async () => {
+    test('an empty WAL directory counts as missing, as in etcd', async () => {
       const { volume, data } = await prepared();
       await mkdir(join(data, 'member', 'wal'), { recursive: true });
       expect(await volume.dataState(1)).toBe('empty');
     });
   });
 
-  test('reports data that cannot be read now as a temporary error, not as missing or damaged', async () => {
+  test('reports a read failure as an I/O error, not as missing or damaged data', async () => {
     const directory = await freshDirectory();
     const volume = createFileVolume(directory);
     await volume.open(owner);
@@ -189,7 +188,7 @@ describe('on the file system', () => {
     await expect(createFileVolume(join(directory, 'loop')).open(owner)).rejects.toMatchObject({ code: 'io' });
   });
 
-  test('accepts a new volume with files of the file system itself', async () => {
+  test('accepts a new volume that contains only system files such as lost+found', async () => {
     const directory = await freshDirectory();
     for (const name of ['lost+found', '.snapshots']) await mkdir(join(directory, name));
     for (const name of ['aquota.user', '.nfs00000001']) await writeFile(join(directory, name), '');
@@ -202,7 +201,7 @@ test('a full file system is reported, and the old content remains', async () => 
   const volume = createFileVolume(directory);
   await volume.open(owner);
   await volume.writeFence({ epoch: 1, generation: 1 });
-  // The draft of the new file is written to a device that is always full.
+  // Redirect the temporary file to /dev/full, so that writing it fails with ENOSPC.
   const draft = join(directory, `fence.json${DRAFT_SUFFIX}`);
   await symlink('/dev/full', draft);
   await expect(volume.writeFence({ epoch: 1, generation: 2 })).rejects.toMatchObject({ code: 'full' });

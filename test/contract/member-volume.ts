@@ -1,17 +1,15 @@
 import { expect, test } from 'vitest';
 import type { MemberVolume, StoredIdentity, VolumeOwner } from '../../src/member/volume.ts';
 
-/** A volume of the tested implementation. */
 export interface VolumeFixture {
-  /** The owner that opens it. Default: {@link owner}. */
+  /** The owner to open the volume with. Defaults to {@link owner}. */
   readonly owner?: VolumeOwner;
   /** Opens the same disk for a new supervisor. */
   connect(): MemberVolume;
-  /** Writes the log of an etcd member into a data directory. */
+  /** Writes an etcd WAL for the given epoch. */
   fillData(volume: MemberVolume, epoch: number): Promise<void>;
   /** Removes the volume. */
   lose(): Promise<void>;
-  /** Damages the fence file. */
   damageFence(): Promise<void>;
 }
 
@@ -33,7 +31,7 @@ export const identity: StoredIdentity = {
   memberId: null,
 };
 
-/** The contract of every {@link MemberVolume}. */
+/** Contract tests for {@link MemberVolume} implementations. */
 export function memberVolumeContract(create: () => Promise<VolumeFixture>): void {
   test('is empty at first, and accepts any owner', async () => {
     const fixture = await create();
@@ -45,7 +43,7 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(await volume.dataState(1)).toBe('absent');
   });
 
-  test('rejects every other owner after the first one', async () => {
+  test('rejects any owner other than the first', async () => {
     const fixture = await create();
     await fixture.connect().open(fixture.owner ?? owner);
     await fixture.connect().open(fixture.owner ?? owner);
@@ -56,7 +54,7 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     }
   });
 
-  test('returns to the next supervisor what was written', async () => {
+  test('preserves its contents for the next supervisor', async () => {
     const fixture = await create();
     const first = fixture.connect();
     await first.open(fixture.owner ?? owner);
@@ -77,7 +75,7 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(await next.dataState(1)).toBe('empty');
   });
 
-  test('keeps the data of all epochs, and returns the identity of the newest', async () => {
+  test('keeps the data of all epochs, and returns the identity of the newest epoch', async () => {
     const fixture = await create();
     const volume = fixture.connect();
     await volume.open(fixture.owner ?? owner);
@@ -91,7 +89,7 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(volume.dataDirectory(1)).not.toBe(volume.dataDirectory(10));
   });
 
-  test('deletes the data of an earlier attempt in the same epoch when a new one starts', async () => {
+  test('deletes the data of an earlier attempt in the same epoch when a new attempt starts', async () => {
     const fixture = await create();
     const volume = fixture.connect();
     await volume.open(fixture.owner ?? owner);
@@ -113,7 +111,7 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     await expect(volume.writeFence({ epoch: 1, generation: 1 })).rejects.toMatchObject({ code: 'missing' });
   });
 
-  test('reports a damaged file as an error, not as missing, and still reads the others', async () => {
+  test('reports a damaged file as an error, not as missing, and still reads the other files', async () => {
     const fixture = await create();
     const volume = fixture.connect();
     await volume.open(fixture.owner ?? owner);
@@ -126,7 +124,7 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(await next.readIdentity()).toEqual(identity);
   });
 
-  test('has a separate floor for each epoch, which a new identity of the same attempt does not change', async () => {
+  test('stores a Raft log floor per epoch, and keeps the floor when the identity is updated', async () => {
     const fixture = await create();
     const volume = fixture.connect();
     await volume.open(fixture.owner ?? owner);

@@ -47,19 +47,19 @@ describe('access to supervisors over HTTP', () => {
 describe('access to supervisors in the simulation', () => {
   membersContract(async () => await createSimulated());
 
-  test('reports a host that is cut off as unreachable only after a timeout', async () => {
+  test('reports a partitioned host as unreachable only after a timeout', async () => {
     const { members, url, network, clock } = await createSimulated();
     network.isolate(launch.host);
-    const asking = new AbortController();
-    const given = members.status(url, null, asking.signal).catch((error: unknown) => error);
-    const patient = members.status(url, null, new AbortController().signal).catch((error: unknown) => error);
+    const controller = new AbortController();
+    const aborted = members.status(url, null, controller.signal).catch((error: unknown) => error);
+    const timedOut = members.status(url, null, new AbortController().signal).catch((error: unknown) => error);
     const beforeMs = clock.monotonicMs();
     await clock.advance(1_000);
-    asking.abort();
-    expect(await given).toMatchObject({ code: 'aborted' });
+    controller.abort();
+    expect(await aborted).toMatchObject({ code: 'aborted' });
     expect(clock.monotonicMs() - beforeMs).toBe(1_000);
     await clock.advance(6_000);
-    expect(await patient).toMatchObject({ code: 'unreachable' });
+    expect(await timedOut).toMatchObject({ code: 'unreachable' });
   });
 });
 

@@ -7,24 +7,24 @@ import { createOrderKey, type OrderKey, signOrder } from '../../src/protocol/sig
 import { prepare, starts, TOKEN } from '../member/model-member.ts';
 import type { VirtualClock } from '../sim/virtual-clock.ts';
 
-/** A supervisor that is ready, on a new volume, and access to it. */
+/** A running supervisor on a new volume, and clients for that supervisor. */
 export interface MembersFixture {
   readonly members: Members;
-  /** Access for a scheduler of the previous release, which only knows the previous version of the protocol. */
+  /** A client that supports only the previous protocol version, like a scheduler from the previous release. */
   readonly previous: Members;
   readonly url: string;
   /** An address at which nothing listens. */
   readonly unused: string;
   readonly launch: Launch;
   readonly key: OrderKey;
-  /** The clock of the supervisor. */
+  /** The supervisor's clock. */
   readonly clock: VirtualClock;
   /** Kills the supervisor with SIGKILL. */
   kill(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** The contract of every {@link Members}. */
+/** Contract tests for {@link Members} implementations. */
 export function membersContract(create: () => Promise<MembersFixture>): void {
   let fixture: MembersFixture;
   let counter: number;
@@ -34,7 +34,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
   });
   afterEach(async () => await fixture.close());
 
-  /** Lets time pass for the supervisor and the network until the promise is settled. */
+  /** Advances the clock of the supervisor and the network until the promise settles. */
   const settle = async <T>(promise: Promise<T>): Promise<T> => {
     let settled = false;
     const note = () => {
@@ -79,7 +79,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
     });
   });
 
-  test('returns the status in this version of the protocol, or in the previous one to a scheduler that only knows that', async () => {
+  test('returns the status in the protocol version that the scheduler supports', async () => {
     expect((await status()).protocol).toBe(PROTOCOL_VERSION);
     const { previous, url } = fixture;
     const plain = await settle(previous.status(url, null, never()));
@@ -88,7 +88,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
     expect(changed).toEqual(plain);
   });
 
-  test('carries out the orders of a scheduler of the previous release, and reports that to it', async () => {
+  test('executes and acknowledges orders from a scheduler running the previous release', async () => {
     const { previous, url } = fixture;
     for (const body of [prepare, starts('bootstrap')]) {
       const receipt = await settle(previous.order(url, order(body), never()));
@@ -98,7 +98,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
     expect(now).toMatchObject({ protocol: PREVIOUS_PROTOCOL_VERSION, identity: { started: true } });
   });
 
-  test('carries out orders, which changes the status', async () => {
+  test('executes orders and updates the status', async () => {
     const before = await status();
     const prepared = order(prepare);
     expect(await send(prepared)).toMatchObject({ id: 'order-1', outcome: 'done', problem: null });
@@ -110,7 +110,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
     expect(await status()).toMatchObject({ identity: { started: true }, etcd: { restarts: 0 } });
   });
 
-  test('answers a repeated order with the same receipt, without carrying it out again', async () => {
+  test('returns the same receipt for a repeated order without executing the order again', async () => {
     const prepared = order(prepare);
     const receipt = await send(prepared);
     await send(order(starts('bootstrap')));
@@ -134,7 +134,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
     expect((await status()).fence).toEqual({ epoch: 1, generation: 5 });
   });
 
-  test('waits for a change of the status as long as requested, and then returns the unchanged status', async () => {
+  test('returns the unchanged status when a long poll times out', async () => {
     const { sequence } = await status();
     const { members, url } = fixture;
     let received: MemberStatus | null = null;
@@ -163,16 +163,16 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
     { after: 0, waitMs: -1 },
     { after: 0.5, waitMs: 1 },
   ])('rejects a wait of %j as malformed', async (wait) => {
-    const asked = settle(fixture.members.status(fixture.url, wait, never()));
-    await expect(asked).rejects.toMatchObject({ code: 'malformed' });
+    const pending = settle(fixture.members.status(fixture.url, wait, never()));
+    await expect(pending).rejects.toMatchObject({ code: 'malformed' });
   });
 
   test('rejects an order that is too long as malformed', async () => {
     const signed = order(prepare);
     const tooLong = { ...signed, order: signed.order + ' '.repeat(64 * 1024) };
-    for (const strange of [tooLong, { ...signed, signature: 'a'.repeat(201) }]) {
-      const given = settle(fixture.members.order(fixture.url, strange, never()));
-      await expect(given).rejects.toMatchObject({ code: 'malformed' });
+    for (const oversized of [tooLong, { ...signed, signature: 'a'.repeat(201) }]) {
+      const sending = settle(fixture.members.order(fixture.url, oversized, never()));
+      await expect(sending).rejects.toMatchObject({ code: 'malformed' });
     }
     expect((await status()).phase).toBe('idle');
   });
@@ -205,33 +205,33 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
 
   test('rejects at once when the signal aborts', async () => {
     const { sequence } = await status();
-    const asking = new AbortController();
+    const controller = new AbortController();
     const wait = { after: sequence, waitMs: STATUS_WAIT_MS_MAX };
-    const question = fixture.members.status(fixture.url, wait, asking.signal);
+    const poll = fixture.members.status(fixture.url, wait, controller.signal);
     await elapsedMs(fixture.clock.sleep(500));
-    asking.abort();
-    const answer = question.then(
+    controller.abort();
+    const result = poll.then(
       () => 'answered',
       (error: unknown) => (error instanceof MembersError ? error.code : String(error)),
     );
-    expect(await elapsedMs(answer)).toBeLessThan(STATUS_WAIT_MS_MAX / 2);
-    expect(await answer).toBe('aborted');
+    expect(await elapsedMs(result)).toBeLessThan(STATUS_WAIT_MS_MAX / 2);
+    expect(await result).toBe('aborted');
   });
 
-  test('may carry out an order whose signal aborted, and answers it when it is repeated', async () => {
+  test('returns a receipt when an order is retried after an aborted request', async () => {
     const signed = order(prepare);
-    const giving = new AbortController();
-    const given = fixture.members.order(fixture.url, signed, giving.signal);
-    giving.abort();
-    await expect(settle(given)).rejects.toMatchObject({ code: 'aborted' });
+    const orderController = new AbortController();
+    const sending = fixture.members.order(fixture.url, signed, orderController.signal);
+    orderController.abort();
+    await expect(settle(sending)).rejects.toMatchObject({ code: 'aborted' });
     expect(await send(signed)).toMatchObject({ id: 'order-1', outcome: 'done' });
   });
 
-  test('rejects open requests when the supervisor is killed, and later ones too', async () => {
+  test('rejects pending and subsequent requests when the supervisor is killed', async () => {
     const { sequence } = await status();
     const wait = { after: sequence, waitMs: STATUS_WAIT_MS_MAX };
-    const asked = fixture.members.status(fixture.url, wait, never());
-    const outcome = asked.catch((error: unknown) => error);
+    const pending = fixture.members.status(fixture.url, wait, never());
+    const outcome = pending.catch((error: unknown) => error);
     await elapsedMs(fixture.clock.sleep(500));
     await fixture.kill();
     expect(await settle(outcome)).toMatchObject({ code: 'unreachable' });

@@ -32,7 +32,7 @@ const launchOf = (seat: 'own' | 'another') => (seat === 'own' ? launch : another
 describe('orphans on this machine', () => {
   orphansContract(createReal);
 
-  test('reports a process that does not end as an error with its process ID', async () => {
+  test('throws an error that includes the PID if a process does not exit', async () => {
     const fixture = await createReal({ kill: () => {} });
     const etcd = await fixture.leaveEtcd('own');
     const sweep = fixture.orphans.sweep(AbortSignal.abort());
@@ -46,16 +46,16 @@ describe('orphans on this machine', () => {
 
 describe('orphans in the simulation', () => orphansContract(createSimulated));
 
-/** Creates processes with the names and environment variables of real ones. */
+/** Spawns dummy processes that have the same names and environment variables as supervisors and etcd. */
 async function createReal(
   options: { kill: (pid: number, signal: 'SIGKILL') => void } = { kill: process.kill.bind(process) },
 ): Promise<OrphansFixture> {
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-orphans-'));
   const [port = 0] = await freePorts(1);
-  // A unique cluster ID, so that no other process on this machine belongs to it.
+  // Use a unique cluster ID so that the sweep cannot match unrelated processes on this machine.
   const cluster = directory;
   const children: ChildProcess[] = [];
-  const leave = async (program: string, args: string[], env: Record<string, string>, argv0: string) => {
+  const spawnOrphan = async (program: string, args: string[], env: Record<string, string>, argv0: string) => {
     const child = spawn(program, args, { env, argv0, stdio: ['ignore', 'pipe', 'inherit'] });
     children.push(child);
     await once(child, 'spawn');
@@ -76,13 +76,13 @@ async function createReal(
     }),
     leaveSupervisor: async (seat) => {
       const env = { [LAUNCH_VARIABLE]: JSON.stringify({ ...launchOf(seat), cluster }) };
-      return await leave('/bin/sleep', ['600'], env, 'run-member');
+      return await spawnOrphan('/bin/sleep', ['600'], env, 'run-member');
     },
     leaveEtcd: async (seat, holds) => {
       const env = { [MEMBER_VARIABLE]: memberMark({ cluster, seat: launchOf(seat).seat }) };
-      if (holds === undefined) return await leave('/bin/sleep', ['600'], env, 'etcd');
+      if (holds === undefined) return await spawnOrphan('/bin/sleep', ['600'], env, 'etcd');
       const script = `require('node:net').createServer().listen(${port}, '127.0.0.1', () => console.log('listens'))`;
-      const left = await leave(process.execPath, ['-e', script], env, 'etcd');
+      const left = await spawnOrphan(process.execPath, ['-e', script], env, 'etcd');
       await once(left.child.stdout, 'data');
       return left;
     },
@@ -127,7 +127,7 @@ async function createSimulated(): Promise<OrphansFixture> {
       random,
       etcd,
       disk,
-      // This supervisor must not remove the processes that the test has left.
+      // Hide the test's other orphans from this supervisor, so that it does not kill them.
       members: new Set(),
       log: silentLogger,
       stopping: () => {},

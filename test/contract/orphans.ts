@@ -1,27 +1,27 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Orphans } from '../../src/member/orphans.ts';
 
-/** A process that an earlier task has left on the host. */
+/** A process left running on the host by an earlier task. */
 export interface LeftBehind {
-  /** As a report names it. */
+  /** The PID as it appears in the sweep result. */
   readonly pid: number;
   isAlive(): boolean;
 }
 
 export interface OrphansFixture {
-  /** For the supervisor of one seat, which has just started. */
+  /** The implementation under test, set up for a newly started supervisor on the `own` seat. */
   readonly orphans: Orphans;
-  /** Leaves a supervisor of this seat, or of another one on the same host. */
+  /** Starts an orphaned supervisor on the seat under test, or on another seat on the same host. */
   leaveSupervisor(seat: 'own' | 'another'): Promise<LeftBehind>;
-  /** Leaves an etcd whose supervisor has already ended. With `port`, it uses a port of the seat that cleans up. */
+  /** Starts an etcd process with no supervisor. If `port` is set, etcd listens on a port of the seat under test. */
   leaveEtcd(seat: 'own' | 'another', port?: 'own'): Promise<LeftBehind>;
-  /** A port of the seat that cleans up. */
+  /** A port that belongs to the seat under test. */
   readonly port: number;
   settle<T>(promise: Promise<T>): Promise<T>;
   close(): Promise<void>;
 }
 
-/** The contract of every {@link Orphans}. */
+/** Contract tests for {@link Orphans} implementations. */
 export function orphansContract(create: () => Promise<OrphansFixture>): void {
   let fixture: OrphansFixture;
   beforeEach(async () => {
@@ -34,7 +34,7 @@ export function orphansContract(create: () => Promise<OrphansFixture>): void {
     expect(await sweep()).toEqual({ killed: [], foreign: [] });
   });
 
-  test('ends the supervisor of an earlier task, and then its etcd', async () => {
+  test('kills the supervisor of an earlier task, and then its etcd', async () => {
     const etcd = await fixture.leaveEtcd('own');
     const supervisor = await fixture.leaveSupervisor('own');
     const { killed, foreign } = await sweep();
@@ -51,7 +51,7 @@ export function orphansContract(create: () => Promise<OrphansFixture>): void {
     expect(left.map((process) => process.isAlive())).toEqual([true, true]);
   });
 
-  test('reports a process of another seat that uses a port of this one, but does not end it', async () => {
+  test('reports but does not kill another seat’s process that is using this seat’s port', async () => {
     const etcd = await fixture.leaveEtcd('another', 'own');
     const { killed, foreign } = await sweep();
     expect(killed).toEqual([]);

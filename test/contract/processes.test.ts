@@ -5,7 +5,7 @@ import { createMemoryProcesses, type ProgramContext } from '../sim/memory-proces
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { processesContract } from './processes.ts';
 
-describe('processes of this machine', () => {
+describe('local processes', () => {
   const shell = (script: string): ProcessSpec => ({
     command: '/bin/sh',
     args: ['-c', script],
@@ -21,7 +21,7 @@ describe('processes of this machine', () => {
     settle: async (promise) => await promise,
   }));
 
-  test('get the environment of their spec, and nothing from ours', async () => {
+  test('receive only the environment variables in their spec', async () => {
     const lines: string[] = [];
     const process = await createProcesses().start({
       ...shell('pwd; env; cat'),
@@ -29,9 +29,9 @@ describe('processes of this machine', () => {
       onLine: (line) => lines.push(line),
     });
     expect(await process.exit).toEqual({ code: 0, signal: null });
-    // The shell adds these itself.
-    const told = lines.filter((line) => !/^(PWD|OLDPWD|SHLVL|_)=/.test(line));
-    expect(told.toSorted()).toEqual(['/', 'OWN=x y', 'PATH=/usr/bin:/bin']);
+    // Ignore the variables that the shell sets itself.
+    const output = lines.filter((line) => !/^(PWD|OLDPWD|SHLVL|_)=/.test(line));
+    expect(output.toSorted()).toEqual(['/', 'OWN=x y', 'PATH=/usr/bin:/bin']);
   });
 
   test('reject a file that is not executable, and a missing directory', async () => {
@@ -41,7 +41,7 @@ describe('processes of this machine', () => {
     await expect(start({ cwd: '/not/there' })).rejects.toMatchObject({ code: 'not-found' });
   });
 
-  test('are reported as ended even if a child process still holds their output open', async () => {
+  test('are reported as exited even if a child process still holds their output open', async () => {
     const lines: string[] = [];
     const process = await createProcesses().start({
       ...shell('sleep 600 & echo $!'),

@@ -1,24 +1,24 @@
 import { expect, test } from 'vitest';
 import type { Processes, ProcessSpec } from '../../src/base/ports.ts';
 
-/** The commands that an implementation knows, as specs without `onLine`. */
+/** The implementation under test and sample commands that it can run. The specs do not set `onLine`. */
 export interface ProcessesFixture {
   readonly processes: Processes;
   /** Writes `out` to stdout and `err` to stderr, and exits with code 3. */
   readonly speak: ProcessSpec;
-  /** Runs until a signal ends it. */
+  /** Runs until it is terminated by a signal. */
   readonly wait: ProcessSpec;
   /** Ignores SIGTERM. */
   readonly stubborn: ProcessSpec;
-  /** Writes a line of 100,000 characters without a line end, and exits with code 0. */
+  /** Writes 100,000 characters without a newline, and exits with code 0. */
   readonly longLine: ProcessSpec;
   /** Lets time pass until the promise is settled. */
   settle<T>(promise: Promise<T>): Promise<T>;
 }
 
-/** The contract of every {@link Processes}. */
+/** Contract tests for {@link Processes} implementations. */
 export function processesContract(create: () => ProcessesFixture): void {
-  test('report their lines, and then their exit code', async () => {
+  test('report their output lines, and then their exit code', async () => {
     const { processes, speak, settle } = create();
     const lines: string[] = [];
     const spec = { ...speak, onLine: (line: string, stream: string) => lines.push(`${stream}: ${line}`) };
@@ -28,7 +28,7 @@ export function processesContract(create: () => ProcessesFixture): void {
     expect(lines.toSorted()).toEqual(['stderr: err', 'stdout: out']);
   });
 
-  test('end by a signal and report it, and ignore later ones', async () => {
+  test('report the signal that terminated them, and ignore later signals', async () => {
     const { processes, wait, settle } = create();
     const process = await settle(processes.start(wait));
     process.signal('SIGTERM');
@@ -37,7 +37,7 @@ export function processesContract(create: () => ProcessesFixture): void {
     expect(await settle(process.exit)).toEqual({ code: null, signal: 'SIGTERM' });
   });
 
-  test('end by SIGKILL if they ignore SIGTERM', async () => {
+  test('can be killed with SIGKILL if they ignore SIGTERM', async () => {
     const { processes, stubborn, settle } = create();
     const ready = Promise.withResolvers<void>();
     const process = await settle(processes.start({ ...stubborn, onLine: () => ready.resolve() }));
@@ -53,7 +53,7 @@ export function processesContract(create: () => ProcessesFixture): void {
     await expect(settle(start)).rejects.toMatchObject({ code: 'not-found' });
   });
 
-  test('cut a line after 64 KiB', async () => {
+  test('have their output lines truncated to 64 KiB', async () => {
     const { processes, longLine, settle } = create();
     const lines: string[] = [];
     const process = await settle(processes.start({ ...longLine, onLine: (line) => lines.push(line) }));

@@ -2,8 +2,8 @@ import { describe } from 'vitest';
 import { createFakeMember } from '../backup/fake-member.ts';
 import { streamClientContract } from './stream-client.ts';
 
-// test/real-etcd/stream-client.test.ts runs the same contract with the installed etcds.
-describe('the fake member that tests of the archive follow', () =>
+// test/real-etcd/stream-client.test.ts runs the same tests against the installed etcd versions.
+describe('the fake member used by the archive tests', () =>
   streamClientContract(async () => {
     const member = createFakeMember();
     return await Promise.resolve({

@@ -6,7 +6,7 @@ import type { StreamClient, WatchResponse } from '../../src/etcd/port.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { codeOf } from './etcd-client.ts';
 
-/** A member to which nobody else writes, and changes that a test makes without the client. */
+/** An etcd member with no other writers, and methods that modify its data without using the client under test. */
 export interface StreamSubject {
   connect(): StreamClient;
   /** Writes one revision. */
@@ -14,7 +14,6 @@ export interface StreamSubject {
   compact(revision: bigint): Promise<void>;
   /** Creates a lease. */
   grant(): Promise<{ readonly id: bigint; readonly ttlSeconds: bigint }>;
-  /** Changes a user. */
   changeUsers(): Promise<void>;
   /** Whether the member reports its authentication revision. */
   readonly reportsAuth: boolean;
@@ -25,7 +24,7 @@ export interface StreamSubject {
 const GONE_LEASE = 8_000n;
 const within = (ms: number) => AbortSignal.timeout(ms);
 
-/** The contract of every `StreamClient`, and of the etcd behind it. */
+/** Contract tests for `StreamClient` implementations and the etcd behaviour that they rely on. */
 export function streamClientContract(start: () => Promise<StreamSubject>): void {
   let subject: StreamSubject;
   let client: StreamClient;
@@ -39,13 +38,13 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     await subject.close();
   });
   const revisionNow = async (): Promise<bigint> => BigInt((await client.status(within(5000))).revision);
-  /** Watches from one revision to another and returns all revisions. Each must follow the one before it. */
+  /** Watches the given revision range and returns the revisions received, which must be consecutive. */
   const watched = async (from: bigint, to: bigint): Promise<readonly bigint[]> => {
     const { clusterId } = await client.status(within(5000));
     const assembly = createWatchAssembly(clusterId, from);
     const revisions: bigint[] = [];
-    for await (const answer of client.watchAll(from, within(10_000))) {
-      const step = assembly.take(answer);
+    for await (const response of client.watchAll(from, within(10_000))) {
+      const step = assembly.take(response);
       expect(step.ending).toBeNull();
       revisions.push(...step.revisions.map(({ revision }) => revision));
       if (assembly.next > to) break;
@@ -53,15 +52,15 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     return revisions;
   };
 
-  test('a watch first reports that it was created, then all changes from its revision on, including new ones', async () => {
+  test('a watch first reports that it was created, then streams all changes from its start revision', async () => {
     const last = await revisionNow();
-    const answers: WatchResponse[] = [];
-    for await (const answer of client.watchAll(last - 5n, within(10_000))) {
-      answers.push(answer);
-      if (answer.events.length > 0) break;
+    const responses: WatchResponse[] = [];
+    for await (const response of client.watchAll(last - 5n, within(10_000))) {
+      responses.push(response);
+      if (response.events.length > 0) break;
     }
     const { clusterId, memberId } = await client.status(within(5000));
-    expect(answers[0]).toMatchObject({ created: true, cancelled: false, events: [], clusterId, memberId });
+    expect(responses[0]).toMatchObject({ created: true, cancelled: false, events: [], clusterId, memberId });
     const upTo = last + 3n;
     const watching = watched(last - 5n, upTo);
     for (let at = 0; at < 3; at += 1) await subject.write();
@@ -75,16 +74,16 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     expect(await watching).toEqual([last + 2n, last + 3n]);
   });
 
-  test('calls and watches end with aborted if their signal aborts or the client is closed, without effect on others', async () => {
+  test('calls and watches fail with "aborted" only if their own signal aborts or their client is closed', async () => {
     const own = subject.connect();
-    const giveUp = new AbortController();
+    const controller = new AbortController();
     const last = await revisionNow();
-    const watches = [giveUp.signal, within(10_000)].map((signal) =>
+    const watches = [controller.signal, within(10_000)].map((signal) =>
       own.watchAll(last + 1n, signal)[Symbol.asyncIterator](),
     );
     for (const watch of watches) expect((await watch.next()).value).toMatchObject({ created: true });
     const [first, second] = watches.map(async (watch) => await codeOf(watch.next()));
-    giveUp.abort();
+    controller.abort();
     expect(await first).toBe('aborted');
     expect((await own.status(within(5000))).revision).toBe(String(last));
     own.close();
@@ -95,7 +94,7 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     expect(await codeOf(client.authRevision(AbortSignal.abort()))).toBe('aborted');
   });
 
-  test('a snapshot ends with the hash of its content, and contains everything that was reported before', async () => {
+  test('a snapshot ends with the hash of its content, and contains the latest reported revision', async () => {
     const last = await revisionNow();
     const pieces: Uint8Array[] = [];
     for await (const piece of client.snapshot(within(10_000))) pieces.push(piece);
@@ -105,13 +104,13 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     expect((await openBackend(createMemoryFile(data))).revision).toBe(last);
   });
 
-  test('a lease has the duration for which it was granted, and an unknown lease has none', async () => {
+  test('leaseTtl returns the granted TTL, or null for an unknown lease', async () => {
     const { id, ttlSeconds } = await subject.grant();
     expect(await client.leaseTtl(id, within(5000))).toBe(ttlSeconds);
     expect(await client.leaseTtl(GONE_LEASE, within(5000))).toBeNull();
   });
 
-  test('a change of users increases the authentication revision, if it is reported; a snapshot contains it', async () => {
+  test('if the member reports an auth revision, changing a user increases it and snapshots include it', async () => {
     const before = await client.authRevision(within(5000));
     await subject.changeUsers();
     const after = await client.authRevision(within(5000));
@@ -126,7 +125,7 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     expect(authRevision).toBe(after);
   });
 
-  test('hashes and watches are rejected for compacted revisions, and hashes for future ones', async () => {
+  test('watches reject compacted revisions, and HashKV rejects compacted and future revisions', async () => {
     const last = await revisionNow();
     const hash = await client.hashKv(String(last), within(5000));
     expect(hash).toEqual(await client.hashKv(String(last), within(5000)));
@@ -136,12 +135,12 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     await subject.compact(compacted);
     expect((await client.hashKv(String(last), within(5000))).compactRevision).toBe(String(compacted));
     expect(await codeOf(client.hashKv(String(compacted - 1n), within(5000)))).toBe('compacted');
-    const answers: WatchResponse[] = [];
-    for await (const answer of client.watchAll(compacted - 1n, within(5000))) answers.push(answer);
-    expect(answers.at(-1)).toMatchObject({ cancelled: true, compactRevision: compacted });
+    const responses: WatchResponse[] = [];
+    for await (const response of client.watchAll(compacted - 1n, within(5000))) responses.push(response);
+    expect(responses.at(-1)).toMatchObject({ cancelled: true, compactRevision: compacted });
     expect(await watched(compacted + 1n, last)).toEqual([last - 3n, last - 2n, last - 1n, last]);
-    // After a compaction up to the newest revision, only that one has a hash. From etcd 3.5 on, it may be the hash from
-    // before.
+    // After compacting to the latest revision, only that revision can be hashed. etcd 3.5 and later may return the hash
+    // from before the compaction.
     await subject.compact(last);
     const { compactRevision } = await client.hashKv(String(last), within(5000));
     expect([String(compacted), String(last)]).toContain(compactRevision);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { sealSnapshot } from '../../src/backup/backend/snapshot-file.ts';
 import type { WorkDirectory } from '../../src/backup/restore/work-directory.ts';
 
-/** The contract of every work directory of a restore. */
+/** Contract tests for the work directory that a restore uses. */
 export function workDirectoryContract(create: () => Promise<WorkDirectory>): void {
   test('creates separate files, which can be closed and removed in any order', async () => {
     const work = await create();
@@ -18,7 +18,7 @@ export function workDirectoryContract(create: () => Promise<WorkDirectory>): voi
     await full.remove();
   });
 
-  test('provides a directory for as long as it is used', async () => {
+  test('provides a temporary directory for the duration of a callback', async () => {
     const work = await create();
     const paths = [
       await work.withDirectory(async (path) => path),

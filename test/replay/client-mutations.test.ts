@@ -8,7 +8,7 @@ const MUTATIONS = Number(process.env['MUTATIONS'] ?? 30);
 const SEED = Number(process.env['SEED'] ?? 1);
 
 describe('a recording with one changed field', () => {
-  console.log(`seed ${SEED}; again: SEED=${SEED} npx vitest run --project replay client-mutations`);
+  console.log(`seed ${SEED}; to reproduce: SEED=${SEED} npx vitest run --project replay client-mutations`);
   const random = createChance(SEED).stream('mutations');
   const traces = new Map(
     MESOS_VERSIONS.flatMap((version) =>
@@ -17,7 +17,7 @@ describe('a recording with one changed field', () => {
   );
   const possible = new Map([...traces].map(([name, trace]) => [name, mutations(trace, wireParts)]));
 
-  /** Picks a random recording and a random change that makes a difference. */
+  /** Picks a random recording and a random mutation that is still visible after normalisation. */
   const pick = (): { readonly name: string; readonly trace: readonly TraceEntry[]; mutation: Mutation } => {
     for (;;) {
       const [name, trace] = random.pick([...traces]);

@@ -20,20 +20,20 @@ import {
 import { replayHttp } from './http-replay.ts';
 import type { Entry, Json, JsonObject, TraceEntry } from './trace.ts';
 
-/** The client does not behave as recorded. */
+/** Thrown when the client's behaviour differs from the recording. */
 export class ReplayMismatch extends Error {}
 
 /**
- * Plays the master's side of `played` to the real client. A script that was taken from `recorded` drives the client.
- * Its requests must be those of `played`, and the events that it reports those of `recorded`. If both are the same,
- * this replays a recording; if anything in `played` was changed, it must fail.
+ * Drives the real client with the calls in `recorded`, and responds with the master's side of `played`. The client's
+ * requests must match `played`, and the events that it reports must match `recorded`. By default, the two traces are
+ * identical. Mutation tests pass a modified `played` trace and expect the replay to fail.
  * @throws ReplayMismatch
  */
 export async function replayClient(
   recorded: readonly TraceEntry[],
   played: readonly TraceEntry[] = recorded,
 ): Promise<void> {
-  assert(recorded.length === played.length, 'both must be the same recording');
+  assert(recorded.length === played.length, 'both traces must have the same length');
   const replay = createReplay(recorded);
   const steps = inCallOrder(recorded).map((index) => ({
     index,
@@ -45,16 +45,16 @@ export async function replayClient(
       try {
         await replayStep(replay, step.recorded, step.played, played.slice(step.index + 1));
       } catch (error) {
-        // A type error or range error is a bug of the replay, not a difference from the recording.
+        // A TypeError or RangeError indicates a bug in the replay code rather than a mismatch.
         if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError)
           throw error;
         const where = `entry ${step.index + 1} (${step.recorded.kind})`;
         throw new ReplayMismatch(`${where}: ${error.message}`, { cause: error });
       }
     }
-    if (replay.arrived.length > 0) throw new ReplayMismatch(`${replay.arrived.length} additional requests`);
+    if (replay.arrived.length > 0) throw new ReplayMismatch(`${replay.arrived.length} unexpected requests`);
     const reported = [...replay.clients.values()].flatMap((client) => client.events);
-    if (reported.length > 0) throw new ReplayMismatch(`${reported.length} additional events were reported`);
+    if (reported.length > 0) throw new ReplayMismatch(`${reported.length} unexpected events were reported`);
   } finally {
     for (const client of new Set(replay.clients.values())) client.stop();
     await replay.clock.settle();
@@ -162,7 +162,7 @@ async function replayCall(replay: Replay, recorded: Entry<'call'>, played: Entry
     (error: unknown) => error as MesosError,
   );
   if (client.end() !== null) {
-    // A scheduler that has lost its subscription. Our client would not send this call, so it is sent directly.
+    // Our client rejects calls after losing its subscription, so send this call as a raw HTTP request.
     expectEqual((await outcome)?.code, 'not-subscribed', 'the outcome');
     const { streamId } = client;
     await replayHttp(replay, asHttp(recorded, streamId.recorded), asHttp(played, streamId.played));
@@ -223,7 +223,7 @@ function errorCodeOf(event: JsonObject): MesosError['code'] {
   return message === 'Framework has been removed' ? 'framework-removed' : 'refused-subscription';
 }
 
-/** How the client must report a recorded event. */
+/** Returns the events that the client is expected to report for a recorded event. */
 function reportedOf(event: JsonObject): Json[] {
   if (event['type'] === 'HEARTBEAT') return [];
   if (event['type'] !== 'SUBSCRIBED') return [event];
@@ -257,7 +257,7 @@ function expectSchedulerRequest(request: MemoryRequest): void {
 
 function expectEnd(client: Client): void {
   const error = client.end()?.error as MesosError | null | undefined;
-  expectEqual(error?.code, client.endsIn, 'the error with which the subscription ended');
+  expectEqual(error?.code, client.endsIn, 'the error that ended the subscription');
 }
 
 function expectOutcome(outcome: MesosError | null, status: number, message: string): void {
@@ -269,13 +269,13 @@ function expectOutcome(outcome: MesosError | null, status: number, message: stri
   expectMessage(outcome, message);
 }
 
-/** The message of the error must end with that of the master. */
+/** Checks that the error message ends with the master's message. */
 function expectMessage(error: MesosError | null, message: string): void {
   if (error?.message.endsWith(`: ${message}`) !== true)
     throw new Error(`the error does not end with: ${message}`);
 }
 
-/** Converts a call that our client would not make into a plain request. */
+/** Converts a call that our client would not send into a raw HTTP request. */
 function asHttp(entry: Entry<'call'>, streamId: string): Entry<'http'> {
   const headers = { 'Mesos-Stream-Id': streamId };
   return {
@@ -299,7 +299,7 @@ function withoutFrameworkId(call: JsonObject): JsonObject {
   return rest;
 }
 
-/** The order in which the entries are replayed: a stream that TEARDOWN closes is closed after that call. */
+/** Returns the entry indexes in replay order, moving each TEARDOWN call ahead of the stream closure it caused. */
 function inCallOrder(recorded: readonly TraceEntry[]): readonly number[] {
   const order = recorded.map((_, index) => index);
   for (const [index, entry] of recorded.entries()) {

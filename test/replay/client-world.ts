@@ -12,18 +12,18 @@ import { createLearnedIds, type LearnedIds } from './learned-ids.ts';
 import { createSymbols, normalise, type Symbols } from './normalise.ts';
 import { isObject, type Json, type JsonObject, type TraceEntry } from './trace.ts';
 
-/** A network with masters whose answers come from a recording, and the clients that are connected to them. */
+/** A simulated network of masters that serve recorded responses, and the clients connected to those masters. */
 export interface Replay {
   readonly clock: VirtualClock;
   readonly transport: HttpTransport;
-  /** Requests that wait for their answer. */
+  /** Requests that are waiting for a response. */
   readonly arrived: Arrived[];
   /** Origins of masters that have failed. */
   readonly dead: Set<string>;
-  /** URLs to which connections were rejected. */
+  /** The URLs of refused connection attempts. */
   readonly refused: string[];
   readonly clients: Map<string, Client>;
-  /** The masters of this recording, in the order in which they led. */
+  /** The masters in this recording, in the order they became leader. */
   readonly masters: readonly string[];
   readonly ids: LearnedIds;
   readonly tables: { readonly observed: Symbols; readonly played: Symbols; readonly recorded: Symbols };
@@ -42,11 +42,11 @@ export interface Client {
   readonly stop: () => void;
   stream: ServedStream | null;
   origin: string;
-  /** The stream ID that the client received, here and in the recording. */
+  /** The client's stream ID in the replay and in the original recording. */
   streamId: { readonly played: string; readonly recorded: string };
-  /** The error with which `run` must end; `null` while it must continue. */
+  /** The error code that `run` is expected to fail with, or `null` if it should keep running. */
   endsIn: MesosError['code'] | null;
-  /** Its stream has broken, and it must reconnect by itself. */
+  /** Whether the client has lost its stream and is expected to reconnect on its own. */
   lost: boolean;
 }
 
@@ -75,10 +75,7 @@ export function createReplay(recorded: readonly TraceEntry[]): Replay {
   };
 }
 
-/**
- * Starts a scheduler with the recorded subscription. It connects to the master `only`, or to all masters of the
- * recording.
- */
+/** Starts a client with the recorded SUBSCRIBE call. Uses the master `only` if set, or else all recorded masters. */
 export function startClient(
   replay: Replay,
   subscribe: JsonObject,
@@ -127,11 +124,11 @@ export function startClient(
   };
 }
 
-/** Waits for a request. Time only passes if none arrives at once, for example between two attempts. */
+/** Waits for the next request. Advances the clock only if necessary, for example during a retry delay. */
 export async function nextRequest(replay: Replay): Promise<Arrived> {
   await replay.clock.runUntil(() => replay.arrived.length > 0, 30_000);
   const [first, ...more] = replay.arrived.splice(0);
-  assert(first !== undefined && more.length === 0, 'there must be one request at a time');
+  assert(first !== undefined && more.length === 0, 'expected exactly one pending request');
   return first;
 }
 
@@ -151,15 +148,15 @@ export function clientOf(replay: Replay, scheduler: string): Client {
 }
 
 /**
- * Compares an observed value with the `played` conversation (for what our client sends) or the `recorded` one (for what
- * our client reports). IDs are replaced by symbols, and times are ignored.
+ * Compares an observed value with a trace. Requests are compared with `played`, and reported events with `recorded`.
+ * IDs are replaced by symbols, and timestamps are ignored.
  */
 export function check(
   replay: Replay,
   against: 'played' | 'recorded',
   values: { readonly observed: Json; readonly played: Json; readonly recorded: Json },
 ): void {
-  // All three values are normalised, so that their symbols stay in step.
+  // Normalise all three values to keep the three symbol tables in sync.
   const observed = normalise(values.observed, replay.tables.observed);
   const played = normalise(values.played, replay.tables.played);
   const recorded = normalise(values.recorded, replay.tables.recorded);
@@ -192,7 +189,7 @@ function differenceOf(observed: Json | undefined, expected: Json | undefined, pa
   return `${path === '' ? 'the value' : path} is ${JSON.stringify(observed)}, expected ${JSON.stringify(expected)}`;
 }
 
-/** The origins of the masters that led in this recording, in order. */
+/** Returns the origins of the recorded masters, in the order they became leader. */
 function mastersOf(recorded: readonly TraceEntry[]): readonly string[] {
   const origins = recorded.flatMap((entry) => {
     if (entry.kind !== 'event' || entry.event['type'] !== 'SUBSCRIBED') return [];

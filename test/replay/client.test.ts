@@ -2,7 +2,7 @@ import { describe, it } from 'vitest';
 import { replayClient } from './client-replay.ts';
 import { MESOS_VERSIONS, readTrace, traceNames } from './trace.ts';
 
-describe.each(MESOS_VERSIONS)('our client, in conversations that were recorded with Mesos %s', (version) => {
+describe.each(MESOS_VERSIONS)('our client, replaying traffic recorded from Mesos %s', (version) => {
   it.each(traceNames(version))(
     'sends the recorded requests and reports the recorded events: %s',
     async (name) => {

@@ -5,10 +5,7 @@ import type { MemoryRequest } from '../sim/memory-transport.ts';
 import { check, expectEqual, nextRequest, type Replay, settled, startClient } from './client-world.ts';
 import { type Entry, isObject, type Json, type JsonObject } from './trace.ts';
 
-/**
- * Replays a request that does not belong to a subscription: through our client if it has this call, otherwise as it was
- * recorded.
- */
+/** Replays a request that does not belong to a subscription. */
 export async function replayHttp(
   replay: Replay,
   recorded: Entry<'http'>,
@@ -52,7 +49,7 @@ export async function replayHttp(
   replay.ids.learn(expected, read);
 }
 
-/** Makes the request of an `http` entry through our own client if it has this call, otherwise as it was recorded. */
+/** Sends the entry's request through our client if the client supports the call, or else as raw HTTP. */
 async function makeRequest(
   replay: Replay,
   base: string,
@@ -114,9 +111,7 @@ async function makeRawRequest(
 
 const OUR_REQUESTS: ReadonlySet<string> = new Set(['GET_AGENTS', 'GET_FRAMEWORKS', 'GET_TASKS']);
 
-/**
- * Whether our client makes this request too, and the recording shows how it must behave: with an answer or a redirect.
- */
+/** Whether our client supports this request and the recorded response is a success or a redirect. */
 function isOurs(entry: Entry<'http'>): boolean {
   const type = requestTypeOf(entry);
   if (type === 'SUBSCRIBE') return entry.response.status === 307;
@@ -128,7 +123,7 @@ function requestTypeOf({ request }: Entry<'http'>): string {
   return typeof type === 'string' ? type : request.path;
 }
 
-/** What the answer to our client, or the raw answer, must contain. */
+/** Returns the expected result of our client's call, or the entire recorded response for a raw request. */
 function expectedOf(entry: Entry<'http'>): Json {
   const { body } = entry.response;
   if (!isOurs(entry)) return entry.response as unknown as Json;
@@ -136,7 +131,7 @@ function expectedOf(entry: Entry<'http'>): Json {
   return isObject(body) && isObject(body[field]) ? body[field] : (body ?? null);
 }
 
-/** The request in the form of the recording, with only those headers that were recorded. */
+/** Converts a request to the recording's format, keeping only the headers that were recorded. */
 function requestView(request: MemoryRequest, recorded: Entry<'http'>): Json {
   const names = Object.keys(recorded.request.headers).map((name) => name.toLowerCase());
   return {
@@ -162,7 +157,7 @@ function wireBody(body: Json | undefined): string {
   return typeof body === 'string' ? body : body === undefined ? '' : JSON.stringify(body);
 }
 
-/** Parses JSON, and returns other text as it is, like the recorder. */
+/** Parses the body as JSON, falling back to the raw text as the recorder does. */
 function parsedBody(text: string): Json {
   try {
     return JSON.parse(text) as Json;
@@ -171,7 +166,7 @@ function parsedBody(text: string): Json {
   }
 }
 
-/** Our client adds lists that were omitted, so only the fields of the recording are compared. */
+/** Keeps only the recorded fields, because our client fills in lists that Mesos omits. */
 function fieldsOf(value: Json, expected: Json): Json {
   if (!isObject(value) || !isObject(expected)) return value;
   return Object.fromEntries(Object.keys(expected).map((name) => [name, value[name] ?? null]));

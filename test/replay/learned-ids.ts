@@ -2,13 +2,13 @@ import { MADE_ID } from './normalise.ts';
 import { isObject, type Json } from './trace.ts';
 
 /**
- * Maps the IDs of the recording to those of the replayed conversation. It learns them from what arrives, and uses them
- * in what is sent, as a scheduler does.
+ * Maps recorded IDs to the IDs used in the replay. Like a scheduler, the replay learns IDs from incoming messages and
+ * uses them in outgoing requests.
  */
 export interface LearnedIds {
-  /** Learns the IDs in `observed`, which arrived in place of `recorded`. */
+  /** Maps each ID in `recorded` to the ID at the same position in `observed`. */
   learn(recorded: Json, observed: Json): void;
-  /** Returns `recorded` with the learned IDs. */
+  /** Returns a copy of `recorded` with the learned IDs substituted. */
   resolve(recorded: Json): Json;
 }
 
@@ -18,8 +18,9 @@ export function createLearnedIds(): LearnedIds {
   const learn = (recorded: Json, observed: Json, key: string): void => {
     if (typeof recorded === 'string' && typeof observed === 'string') {
       if (key === 'uuid') ids.set(recorded, observed);
-      const made = observed.match(MADE_ID) ?? [];
-      for (const [index, id] of (recorded.match(MADE_ID) ?? []).entries()) ids.set(id, made[index] ?? id);
+      const observedIds = observed.match(MADE_ID) ?? [];
+      for (const [index, id] of (recorded.match(MADE_ID) ?? []).entries())
+        ids.set(id, observedIds[index] ?? id);
     } else if (Array.isArray(recorded) && Array.isArray(observed)) {
       for (const [index, item] of (recorded as readonly Json[]).entries()) {
         learn(item, observed[index] as Json, key);

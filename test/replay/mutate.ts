@@ -4,7 +4,7 @@ import { isObject, type Json, type TraceEntry } from './trace.ts';
 
 /** A recording with one changed field. */
 export interface Mutation {
-  /** Index of the entry. */
+  /** The index of the changed entry. */
   readonly index: number;
   readonly path: readonly string[];
   /** A description of the change. */
@@ -12,13 +12,12 @@ export interface Mutation {
   readonly mutated: readonly TraceEntry[];
 }
 
-/** The parts of an entry that may be changed: paths below the entry, such as `['response', 'status']`. */
+/** Returns the paths within an entry that may be mutated, such as `['response', 'status']`. */
 export type Parts = (entry: TraceEntry, entries: readonly TraceEntry[]) => readonly (readonly string[])[];
 
 /**
- * All possible changes of one field, within `parts`. A string gets another letter, a number becomes larger, and a
- * boolean is inverted. A change is `null` if it makes no difference after IDs were replaced by symbols and times were
- * removed.
+ * Lists all single-field mutations within `parts`. A mutation appends a letter to a string, increases a number or
+ * inverts a boolean. Each function returns `null` if normalising IDs and timestamps would hide its mutation.
  */
 export function mutations(entries: readonly TraceEntry[], parts: Parts): readonly (() => Mutation | null)[] {
   const plain = normalised(entries);
@@ -40,7 +39,7 @@ export function mutations(entries: readonly TraceEntry[], parts: Parts): readonl
   );
 }
 
-/** The parts of an entry that are sent between client and server, and that matter to them. */
+/** Returns the parts of an entry that are sent over the wire and affect the client or the server. */
 export function wireParts(entry: TraceEntry, entries: readonly TraceEntry[]): readonly (readonly string[])[] {
   switch (entry.kind) {
     case 'event':
@@ -51,7 +50,7 @@ export function wireParts(entry: TraceEntry, entries: readonly TraceEntry[]): re
         ['response', 'status'],
         ['response', 'headers', 'location'],
         ...(entry.response.status === 200 ? [['response', 'headers', 'content-type']] : []),
-        // A stream ID only matters if a call repeats it.
+        // The stream ID matters only if a later call sends it back.
         ...(entries.some((other) => other.kind === 'call' && other.scheduler === entry.scheduler)
           ? [['response', 'headers', 'mesos-stream-id']]
           : []),

@@ -10,16 +10,14 @@ import {
   traceNames,
 } from './trace.ts';
 
-/** A recording with which the local Mesos is compared, and what happened around it. */
+/** A recording to compare the local Mesos against, and the script that recreates its agents and tasks. */
 export interface ServerCase {
   readonly name: string;
   readonly trace: readonly TraceEntry[];
   readonly script: ServerScript;
 }
 
-/**
- * The scripts contain the times of the recordings with 1.12. Those with 1.11 were made in the same way, at other times.
- */
+/** Returns the test cases for a Mesos version. Scripts use the 1.12 timings, so they are retimed for 1.11. */
 export function serverCases(version: MesosVersion): readonly ServerCase[] {
   return traceNames(version).map((name) => {
     const script = SERVER_SCRIPTS[name];
@@ -35,8 +33,8 @@ export function serverCases(version: MesosVersion): readonly ServerCase[] {
 type Change = (trace: readonly TraceEntry[]) => readonly TraceEntry[];
 
 /**
- * The local Mesos always does the same where the behaviour of Mesos 1.11 was random. These recordings are changed to
- * match it. Entries are counted from 1.
+ * Adjusts recordings in which Mesos 1.11 behaved nondeterministically, so that they match the deterministic local
+ * Mesos. Entry numbers start at 1.
  */
 const RANDOM_IN_1_11: Readonly<Record<string, readonly Change[]>> = {
   // The first heartbeat came after the first offers.
@@ -48,7 +46,7 @@ const RANDOM_IN_1_11: Readonly<Record<string, readonly Change[]>> = {
   '13-default-executor-task-group': [withoutNetwork(8)],
 };
 
-/** Swaps two entries without their times. */
+/** Swaps two entries but leaves the timestamps in their original order. */
 function swap(first: number, second: number): Change {
   return (trace) => {
     const [a, b] = [trace[first - 1], trace[second - 1]] as [TraceEntry, TraceEntry];
@@ -67,7 +65,7 @@ function asLocalVersion(trace: readonly TraceEntry[]): readonly TraceEntry[] {
   return withLocalVersion(trace as unknown as Json) as unknown as readonly TraceEntry[];
 }
 
-/** Replaces what Mesos 1.12 reports about its version by the values of the version that the local Mesos has. */
+/** Replaces the version information of Mesos 1.12 with the values that the local Mesos reports. */
 function withLocalVersion(value: Json): Json {
   if (value === '1.12.0') return MESOS_VERSION;
   if (Array.isArray(value)) return (value as readonly Json[]).map(withLocalVersion);
@@ -80,7 +78,7 @@ function withLocalVersion(value: Json): Json {
   );
 }
 
-/** Moves the times of the script by the differences between the two recordings. */
+/** Shifts the script's times from the `before` recording to the matching events in the `after` recording. */
 function retimed(
   script: ServerScript,
   before: readonly TraceEntry[],
@@ -112,7 +110,7 @@ interface Pair {
   readonly after: number;
 }
 
-/** Pairs notes and messages from the master. The times of the scripts come from these. */
+/** Matches up the notes and master messages of two recordings. Script times are based on these entries. */
 function pairsOf(before: readonly TraceEntry[], after: readonly TraceEntry[]): readonly Pair[] {
   const waiting = after.map((entry) => ({ t: entry.t, what: describe(entry) }));
   return before.flatMap((entry) => {

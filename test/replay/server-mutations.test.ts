@@ -8,7 +8,7 @@ import { MESOS_VERSIONS } from './trace.ts';
 const MUTATIONS = Number(process.env['MUTATIONS'] ?? 30);
 const SEED = Number(process.env['SEED'] ?? 1);
 
-/** What a server sends. Chunked encoding is up to the socket; an empty stream ID would be a different one. */
+/** Selects the fields that the server sends, except the transfer encoding and the randomly generated stream ID. */
 const serverParts: Parts = (entry) => {
   switch (entry.kind) {
     case 'event':
@@ -38,8 +38,8 @@ interface Case extends ServerCase {
   readonly mutation: Mutation;
 }
 
-describe('a recording with one changed field in an answer or event', () => {
-  console.log(`seed ${SEED}; again: SEED=${SEED} npx vitest run --project replay server-mutations`);
+describe('a recording with one changed field in a response or event', () => {
+  console.log(`seed ${SEED}; to reproduce: SEED=${SEED} npx vitest run --project replay server-mutations`);
   const random = createChance(SEED).stream('mutations');
   const recordings = MESOS_VERSIONS.flatMap((version) =>
     serverCases(version).map((recording) => ({
@@ -49,7 +49,7 @@ describe('a recording with one changed field in an answer or event', () => {
     })),
   );
 
-  /** Picks a random recording and a random change that makes a difference. */
+  /** Picks a random recording and a random mutation that is still visible after normalisation. */
   const pick = (): Case => {
     for (;;) {
       const { possible, ...recording } = random.pick(recordings);
@@ -61,7 +61,7 @@ describe('a recording with one changed field in an answer or event', () => {
   it.each(Array.from({ length: MUTATIONS }, pick))(
     'is rejected: $name, $mutation.what',
     ({ trace, script, mutation }) => {
-      // The allocation times of the real master are not part of the comparison.
+      // Allocation times are an input to the replay, so take them from the unmodified recording.
       const allocationsMs = batchAllocations(trace, script);
       expect(() => replayServer(mutation.mutated, { script, allocationsMs })).toThrow(ReplayDifference);
     },

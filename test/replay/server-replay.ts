@@ -5,11 +5,11 @@ import { createServerWorld, type ServerAnswer } from './server-world.ts';
 import { isObject, type Json, type JsonObject, type TraceEntry, type TraceResponse } from './trace.ts';
 
 /**
- * Plays the side of the schedulers and operators of a recording against the local master and agents, and compares their
- * answers with those of the real ones: status, headers and body of every response, every event in order, and the ends
- * of streams. IDs are replaced by symbols and times are ignored. So is the order of offers and agents in lists, and the
- * distribution of offers over consecutive OFFERS events. The clock has the times of the recording.
- * Throws a {@link ReplayDifference} that names the first entry with a different answer.
+ * Sends the recorded scheduler and operator requests to the local Mesos at their recorded times. Compares every
+ * response (status, headers and body), event and stream closure with the recording, in order. IDs are replaced by
+ * symbols. The comparison ignores timestamps, the order of offers and agents in lists, and how offers are split across
+ * consecutive OFFERS events.
+ * Throws a {@link ReplayDifference} that identifies the first mismatched entry.
  */
 export function replayServer(recorded: readonly TraceEntry[], options: ServerReplayOptions): void {
   const trace = joinOffers(recorded);
@@ -21,8 +21,8 @@ export function replayServer(recorded: readonly TraceEntry[], options: ServerRep
 export interface ServerReplayOptions {
   readonly script: ServerScript;
   /**
-   * Recorded times at which the real master allocated by itself. Between two of them, the local master allocates about
-   * every 200 ms, so that it also does at each of them. See {@link batchAllocations}.
+   * The times of the real master's periodic allocations. The local master allocates at exactly these times, and about
+   * every 200 ms in between. See {@link batchAllocations}.
    */
   readonly allocationsMs: readonly number[];
 }
@@ -32,8 +32,8 @@ export class ReplayDifference extends Error {
 }
 
 /**
- * The times at which the real master allocated by itself: those of OFFERS events without a subscription, REVIVE or new
- * agent just before them.
+ * Returns the times of the real master's periodic allocations. An OFFERS event counts as periodic if it does not
+ * directly follow a subscription, a REVIVE call or an agent registration.
  */
 export function batchAllocations(trace: readonly TraceEntry[], script: ServerScript): readonly number[] {
   const causes = trace.flatMap((entry) => {
@@ -48,29 +48,29 @@ export function batchAllocations(trace: readonly TraceEntry[], script: ServerScr
   });
 }
 
-/** Maximum time between a cause and the resulting offers in the recordings. */
+/** The maximum delay in the recordings between a trigger, such as REVIVE, and the resulting offers. */
 const CAUSE_MS = 20;
-/** The recording has the time of a call's response. The call itself was up to this much earlier. */
+/** A call is recorded when its response arrives, so it may have been sent up to this much earlier. */
 const CALL_MS = 15;
-/** Mesos answers a call before it has authorised it, and carries it out afterwards. */
-const TAKEN_MS = 2;
-/** How much earlier than in the recording an event may come, because the real master needs time for its work. */
+/** The delay before a call takes effect. Mesos responds first, and then authorises and executes the call. */
+const CALL_DELAY_MS = 2;
+/** An event may arrive this much earlier than recorded, because the simulated master has no processing delay. */
 const EARLY_MS = 60;
-/** How much later than in the recording an event may come, because it is recorded a moment after it was created. */
+/** An event may arrive this much later than recorded, because recorded times are slightly imprecise. */
 const LATE_MS = 5;
-/** A scheduler that closes its stream misses what the master has written just before. */
+/** A scheduler may miss events that the master sends within this time before the scheduler disconnects. */
 const UNREAD_MS = 10;
 const ALLOCATION_INTERVAL_MS = 200;
 /** Maximum time between two OFFERS events of the same allocation. */
-const TOGETHER_MS = 10;
+const SAME_ALLOCATION_MS = 10;
 
 interface Stream {
   readonly exchange: string;
-  /** Records that have arrived and were not compared yet; `null` is the end of the stream. */
+  /** Received records that have not been compared yet. `null` marks the end of the stream. */
   readonly records: { readonly record: JsonObject | null; readonly atMs: number }[];
 }
 
-/** Offers of the same allocation come in one event or in several, depending on the threads of the real master. */
+/** Merges the OFFERS events of one allocation, which the real master may split depending on thread timing. */
 function joinOffers(trace: readonly TraceEntry[]): readonly TraceEntry[] {
   const joined: TraceEntry[] = [];
   for (const entry of trace) {
@@ -79,7 +79,7 @@ function joinOffers(trace: readonly TraceEntry[]): readonly TraceEntry[] {
       before?.kind === 'event' &&
       entry.kind === 'event' &&
       before.scheduler === entry.scheduler &&
-      entry.t - before.t <= TOGETHER_MS;
+      entry.t - before.t <= SAME_ALLOCATION_MS;
     const both = isNext ? joinEvents(before.event, entry.event) : null;
     if (both === null || before === undefined) joined.push(entry);
     else joined[joined.length - 1] = { ...before, event: both } as TraceEntry;
@@ -87,7 +87,7 @@ function joinOffers(trace: readonly TraceEntry[]): readonly TraceEntry[] {
   return joined;
 }
 
-/** Joins two OFFERS events into one; `null` if they are other events. */
+/** Merges two OFFERS events. Returns `null` if either event has a different type. */
 function joinEvents(first: JsonObject, second: JsonObject): JsonObject | null {
   const [left, right] = [offersOf(first), offersOf(second)];
   if (left === null || right === null) return null;
@@ -107,9 +107,9 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
   const actualSymbols = createSymbols();
   const ids = createLearnedIds();
   const sent = new Set<number>();
-  /** Scheduler → its last stream ID, even if that stream is closed. */
+  /** Maps each scheduler to its latest stream ID, even if that stream is closed. */
   const streamIds = new Map<string, string>();
-  /** Scheduler → the rejection of its subscription, whose body is a separate entry in the recordings. */
+  /** Rejected SUBSCRIBE responses by scheduler. Recordings store the response body as a separate entry. */
   const rejections = new Map<string, JsonObject>();
   let exchanges = 0;
   const world = createServerWorld({
@@ -131,7 +131,7 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
       case 'call':
       case 'http':
         if (sent.has(index)) return;
-        world.advanceTo(entry.kind === 'call' ? entry.t + TAKEN_MS : entry.t);
+        world.advanceTo(entry.kind === 'call' ? entry.t + CALL_DELAY_MS : entry.t);
         send(index, describe);
         return;
       case 'event':
@@ -140,14 +140,19 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
       case 'stream-closed': {
         const next = nextRecord(entry, index);
         if (next === undefined) throw describe('the stream is still open');
-        if (next.record !== null) throw describe(`instead of the end: ${JSON.stringify(next.record)}`);
+        if (next.record !== null)
+          throw describe(`expected end of stream, got ${JSON.stringify(next.record)}`);
         return;
       }
       case 'disconnect':
         disconnect(entry, describe);
         return;
       case 'subscribe-refused':
-        same({ status: entry.status, body: entry.body }, rejections.get(entry.scheduler) ?? null, describe);
+        expectSame(
+          { status: entry.status, body: entry.body },
+          rejections.get(entry.scheduler) ?? null,
+          describe,
+        );
         rejections.delete(entry.scheduler);
         return;
       case 'note':
@@ -164,7 +169,7 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
     }
     for (const [scheduler, { records }] of streams) {
       if (records.length === 0) continue;
-      throw new ReplayDifference(`${scheduler} received additional events: ${JSON.stringify(records)}`);
+      throw new ReplayDifference(`${scheduler} received unexpected events: ${JSON.stringify(records)}`);
     }
   }
 
@@ -176,11 +181,11 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
     const next = nextRecord(entry, index);
     if (next === undefined) throw describe(`no event arrived; expected ${JSON.stringify(entry.event)}`);
     if (next.record === null) throw describe('the stream ended');
-    same(entry.event, withAllOffers(next.record, entry), describe);
+    expectSame(entry.event, withAllOffers(next.record, entry), describe);
     if (next.atMs < entry.t - EARLY_MS) throw describe(`the event came too early, at ${next.atMs}`);
   }
 
-  /** Adds the offers of the next OFFERS events while there are fewer than in the recording. */
+  /** Merges subsequent OFFERS events into `record` until it has as many offers as the recorded event. */
   function withAllOffers(record: JsonObject, entry: Extract<TraceEntry, { kind: 'event' }>): JsonObject {
     const wanted = offersOf(entry.event)?.length ?? 0;
     const records = streams.get(entry.scheduler)?.records ?? [];
@@ -193,8 +198,8 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
   }
 
   /**
-   * Returns the next record of the scheduler's stream. If there is none, later calls are sent and time passes, within
-   * limits.
+   * Returns the next record from the scheduler's stream. If no record is waiting, sends the calls recorded in the next
+   * CALL_MS and then advances the clock by up to LATE_MS.
    */
   function nextRecord({ t, scheduler }: { readonly t: number; readonly scheduler: string }, index: number) {
     world.advanceTo(t);
@@ -222,14 +227,14 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
     if (entry?.kind === 'http') {
       const { method, path, headers, body } = entry.request;
       const type: Record<string, string> = body === undefined ? {} : { 'content-type': 'application/json' };
-      const answer = world.request({
+      const response = world.request({
         exchange,
         method,
         path,
         headers: { accept: 'application/json', ...type, ...translateHeaders(headers) },
         body: typeof body === 'string' ? body : body === undefined ? '' : JSON.stringify(ids.resolve(body)),
       });
-      compareResponse(entry.response, answer, describe);
+      compareResponse(entry.response, response, describe);
       return;
     }
     if (entry?.kind !== 'call' && entry?.kind !== 'subscribe') return;
@@ -239,7 +244,7 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
       byExchange.set(exchange, stream);
     }
     const body = ids.resolve(entry.kind === 'call' ? entry.call : entry.request);
-    const answer = world.request({
+    const response = world.request({
       exchange,
       method: 'POST',
       path: '/api/v1/scheduler',
@@ -251,12 +256,12 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
       },
       body: JSON.stringify(body),
     });
-    const streamId = answer.headers['mesos-stream-id'];
+    const streamId = response.headers['mesos-stream-id'];
     if (streamId !== undefined && entry.kind === 'subscribe') streamIds.set(entry.scheduler, streamId);
-    if (entry.kind === 'subscribe' && answer.body !== null) {
-      rejections.set(entry.scheduler, { status: answer.status, body: answer.body });
-      compareResponse(entry.response, { ...answer, body: null }, describe);
-    } else compareResponse(entry.response, answer, describe);
+    if (entry.kind === 'subscribe' && response.body !== null) {
+      rejections.set(entry.scheduler, { status: response.status, body: response.body });
+      compareResponse(entry.response, { ...response, body: null }, describe);
+    } else compareResponse(entry.response, response, describe);
   }
 
   function credentialsOf(scheduler: string): Record<string, string> {
@@ -266,18 +271,18 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
 
   function compareResponse(
     recorded: TraceResponse,
-    answer: ServerAnswer,
+    response: ServerAnswer,
     describe: (what: string) => Error,
   ): void {
-    // Chunked encoding is up to the socket, not to the machine.
+    // Ignore Transfer-Encoding, which is set by the HTTP server rather than the master's state machine.
     const { 'transfer-encoding': _, ...headers } = recorded.headers;
-    const isJson = answer.headers['content-type'] === 'application/json' && answer.body !== null;
+    const isJson = response.headers['content-type'] === 'application/json' && response.body !== null;
     const actual = {
-      status: answer.status,
-      headers: answer.headers,
-      body: answer.body === null ? null : isJson ? (JSON.parse(answer.body) as Json) : answer.body,
+      status: response.status,
+      headers: response.headers,
+      body: response.body === null ? null : isJson ? (JSON.parse(response.body) as Json) : response.body,
     };
-    same({ status: recorded.status, headers, body: recorded.body ?? null }, actual, describe);
+    expectSame({ status: recorded.status, headers, body: recorded.body ?? null }, actual, describe);
   }
 
   function disconnect(
@@ -287,20 +292,21 @@ function createReplay(trace: readonly TraceEntry[], { script, allocationsMs }: S
     world.advanceTo(t);
     const stream = streams.get(scheduler);
     if (stream === undefined) return;
-    // The recording ends when the scheduler stopped reading, which may be before it had read everything.
+    // The recorded scheduler may have disconnected before reading the last events, so ignore those events.
     const read = stream.records.filter(({ record, atMs }) => record !== null && atMs < t - UNREAD_MS);
-    if (read.length > 0) throw describe(`not recorded: ${JSON.stringify(read)}`);
+    if (read.length > 0)
+      throw describe(`received events that are not in the recording: ${JSON.stringify(read)}`);
     stream.records.splice(0);
     byExchange.delete(stream.exchange);
     world.closeStream(stream.exchange);
   }
 
-  function same(recorded: Json, actual: Json, describe: (what: string) => Error): void {
+  function expectSame(recorded: Json, actual: Json, describe: (what: string) => Error): void {
     const expected = sortLists(recorded);
     const found = sortLists(actual);
     const left = JSON.stringify(normalise(expected, recordedSymbols));
     const right = JSON.stringify(normalise(found, actualSymbols));
-    if (left !== right) throw describe(`\nrecorded ${left}\nanswered ${right}`);
+    if (left !== right) throw describe(`\nrecorded ${left}\nreceived ${right}`);
     ids.learn(expected, found);
   }
 
@@ -343,6 +349,6 @@ function nextAllocation(nowMs: number, recordedMs: readonly number[]): number {
   const nextMs = recordedMs.find((ms) => ms > nowMs);
   if (nextMs === undefined) return nowMs + ALLOCATION_INTERVAL_MS;
   const intervals = Math.max(1, Math.floor((nextMs - nowMs) / ALLOCATION_INTERVAL_MS));
-  // Integer milliseconds except for the last step, which must match the recorded time.
+  // Round down to whole milliseconds, except in the last step, which must match the recorded time.
   return intervals === 1 ? nextMs : Math.floor(nowMs + (nextMs - nowMs) / intervals);
 }

@@ -9,24 +9,24 @@ import { parseAcls } from '../../src/local/processes/access-files.ts';
 import type { DomainInfo, Resource } from '../../src/mesos/wire.ts';
 
 /**
- * What happened around each recorded conversation: the agents, the processes of their tasks, and actions on the agents.
- * It was written by hand from the notes, commands and times of the recordings, so that the recordings themselves are
- * only used for the comparison.
+ * Describes the environment of a recording: its agents, their task processes, and actions taken on the agents. Scripts
+ * are transcribed from the recordings' notes, commands and times rather than derived at run time, so the recordings
+ * themselves are used only for the comparison.
  */
 export interface ServerScript {
-  /** In the order of their registration. */
+  /** The agents, in registration order. */
   readonly agents: readonly ScriptedAgent[];
   readonly masterDomain?: DomainInfo;
-  /** Default: one master on port 5050. The first one leads at the beginning. */
+  /** Defaults to a single master on port 5050. The first master is the initial leader. */
   readonly masterPorts?: readonly number[];
   /** Default: no authentication. */
   readonly authentication?: MasterAuthentication;
-  /** Scheduler → its `Authorization` header, which the recordings do not contain. */
+  /** Maps each scheduler to its `Authorization` header, which the recordings omit. */
   readonly credentials?: Readonly<Record<string, string>>;
   readonly authorize?: Authorizer;
   /** Failures and elections of masters. Agents connect to the leader. */
   readonly elections?: readonly Election[];
-  /** Which master gets the requests from a time on, by its index. Before that, it is the first one. */
+  /** The index of the master that receives requests from `fromMs` onwards. Initially, requests go to master 0. */
   readonly asked?: readonly { readonly fromMs: number; readonly master: number }[];
   readonly tasks?: Readonly<Record<string, readonly TaskStep[]>>;
   readonly actions?: readonly AgentAction[];
@@ -34,7 +34,7 @@ export interface ServerScript {
 
 export interface ScriptedAgent {
   readonly description: AgentDescription;
-  /** Recorded time of its registration. It only matters because its pings start then. */
+  /** The time at which the agent registered. It matters only because it determines when the agent is pinged. */
   readonly registeredMs: number;
 }
 
@@ -56,8 +56,8 @@ export interface AgentAction {
   readonly t: number;
   readonly hostname: string;
   /**
-   * `pause` and `resume`: SIGSTOP and SIGCONT. `kill`: ends the agent's process, but not its tasks. `start`: starts it
-   * with its work directory. `start-empty`: starts it with an empty one. `shut-down`: SIGUSR1.
+   * `pause`, `resume` and `shut-down` simulate SIGSTOP, SIGCONT and SIGUSR1. `kill` terminates the agent but not its
+   * tasks. `start` reuses the agent's work directory, and `start-empty` uses an empty work directory.
    */
   readonly what: 'pause' | 'resume' | 'kill' | 'start' | 'start-empty' | 'shut-down';
 }
@@ -104,12 +104,12 @@ const killed = (killing: number, end: number, signal: string, graceMs: number) =
   at(end, { kind: 'exited', code: null, signal, killed: true }, graceMs),
 ];
 
-/** The process of a task in a group is known when the task runs, or at random a little earlier. */
+/** In a task group, a task's PID is reported once the task is running, or sometimes while it is still starting. */
 const startedInGroup = (first: number, second: number, knownPid: number | null = null) => [
   at(first, { kind: 'starting', executorPid: knownPid }),
   at(second, { kind: 'running', executorPid: knownPid ?? 4000 + second }),
 ];
-/** Killed by its executor because another task of its group had ended. */
+/** The steps of a task that the executor kills because another task in its group has exited. */
 const died = (killing: number, end: number, signal: string) => [
   at(killing, { kind: 'killing', becauseUnhealthy: false }),
   at(end, { kind: 'exited', code: null, signal, killed: true }),
@@ -128,9 +128,9 @@ export const SERVER_SCRIPTS: Readonly<Record<string, ServerScript>> = {
   '02-launch-update-kill': {
     agents: agents(2, 1, 3),
     tasks: {
-      // `exec python3 -m http.server`, killed with the grace period of its own kill policy, 5 s.
+      // Runs `exec python3 -m http.server`. The task's kill policy sets a 5 s grace period.
       'etcd-0__1': [...started(580, 588), health(1772, true), ...killed(1800, 1874, 'SIGTERM', 5000)],
-      // `trap "" TERM; …`, killed with the grace period of the call, 2 s.
+      // Runs `trap "" TERM; …`. The KILL call sets a 2 s grace period.
       stubborn__1: [...started(2057, 2066), ...killed(3075, 6171, 'SIGKILL', 2000)],
     },
   },
@@ -179,7 +179,7 @@ export const SERVER_SCRIPTS: Readonly<Record<string, ServerScript>> = {
   },
   '10-maintenance-and-drain': {
     agents: agents(3, 2, 1),
-    // The grace period of the drain is in a field that Mesos does not know, so it is 0.
+    // The grace period is 0 because the recorded drain request set it in a field that Mesos does not recognise.
     tasks: { m__1: [...started(768, 782), ...killed(2668, 2695, 'SIGTERM', 0)] },
   },
   '11-authentication': {
@@ -222,7 +222,7 @@ export const SERVER_SCRIPTS: Readonly<Record<string, ServerScript>> = {
   },
   '14-unacknowledged-updates': {
     agents: agents(1),
-    // `sleep 1`.
+    // The task runs `sleep 1`.
     tasks: { noack__1: [...started(774, 778), exited(1790, 0)] },
   },
   '15-pod-with-volume-two-groups': {
@@ -306,7 +306,7 @@ export const SERVER_SCRIPTS: Readonly<Record<string, ServerScript>> = {
   },
 };
 
-/** Replaces parts of the scripts above for recordings with 1.11. The times are those of these recordings. */
+/** Script overrides for the Mesos 1.11 recordings. The times here are taken from the 1.11 recordings. */
 export const DIFFERENCES_WITH_1_11: Readonly<Record<string, Partial<ServerScript>>> = {
   '09-agent-shutdown': { actions: [{ t: 725, hostname: 'agent-1.example', what: 'shut-down' }] },
   '13-default-executor-task-group': {
@@ -320,6 +320,6 @@ export const DIFFERENCES_WITH_1_11: Readonly<Record<string, Partial<ServerScript
       'pod-0': [at(1184, { kind: 'executor-ended', status: 0 })],
     },
   },
-  // The agent repeats the last update 10 s after it was first sent, which was some time before it arrived.
+  // The task exits before the recorded update arrives, because the agent's 10 s retry timer starts on sending.
   '14-unacknowledged-updates': { tasks: { noack__1: [...started(331, 395), exited(1300, 0)] } },
 };

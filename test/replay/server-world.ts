@@ -13,11 +13,11 @@ import type { Registry } from '../../src/local/master/state/registry.ts';
 import type { AgentDescription, MasterToAgent } from '../../src/local/messages/messages.ts';
 import type { AgentAction, Election, ServerScript, TaskStep } from './server-scripts.ts';
 
-/** The local Mesos in memory. Its clock has the times of a recording, and a script determines what its processes do. */
+/** An in-memory local Mesos that follows a recording's timeline. A script controls its agents and tasks. */
 export interface ServerWorld {
-  /** Runs everything that is due until this time. */
+  /** Advances the clock to this time and runs everything that becomes due. */
   advanceTo(ms: number): void;
-  /** Sends a request and returns the immediate answer. The records of a stream follow through `onRecord`. */
+  /** Sends a request and returns the immediate response. Stream records are delivered later through `onRecord`. */
   request(request: Omit<Extract<MasterInput, { kind: 'request' }>, 'kind'>): ServerAnswer;
   closeStream(exchange: string): void;
 }
@@ -25,34 +25,34 @@ export interface ServerWorld {
 export interface ServerAnswer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  /** `null` for a stream. */
+  /** `null` if the response is a stream. */
   readonly body: string | null;
 }
 
 export interface ServerWorldOptions {
   readonly script: ServerScript;
-  /** When the master allocates by itself; see `nextAllocationMs` of the master machine. */
+  /** Returns the time of the master's next periodic allocation. Passed to `createMasterMachine`. */
   readonly nextAllocationMs: (nowMs: number) => number;
-  /** Called for each record of an open stream, and with `null` at its end. */
+  /** Called with each record of an open stream, and with `null` when the stream closes. */
   readonly onRecord: (exchange: string, json: string | null, atMs: number) => void;
 }
 
 interface Master {
-  /** `null` after it was killed. */
+  /** `null` if the master has been killed. */
   machine: MasterMachine | null;
-  /** Its open streams. */
+  /** The master's open streams. */
   readonly streams: Set<string>;
 }
 
 interface Agent {
   readonly description: AgentDescription;
-  /** `null` while its process does not run. */
+  /** `null` if the agent is not running. */
   machine: AgentMachine | null;
   checkpoint: AgentCheckpoint | null;
   link: string | null;
   paused: boolean;
   readonly waiting: AgentInput[];
-  /** Container ID → the task whose steps it follows, and the grace period with which it was killed. */
+  /** Maps each container ID to its task ID and, once the container is killed, the kill grace period. */
   readonly containers: Map<string, { readonly taskId: string; killedGraceMs: number | null }>;
 }
 
@@ -63,14 +63,14 @@ interface Scheduled {
 
 /** Any wall time works, because times are not compared. */
 const EPOCH_MS = 1_795_395_000_000;
-/** Maximum number of steps. If there are more, the conversation is endless. */
+/** Limits the steps per `advanceTo` call, to guard against an infinite loop. */
 const STEPS_MAX = 100_000;
 
 export function createServerWorld(options: ServerWorldOptions): ServerWorld {
   const { script } = options;
   const ids = countingIds();
   const scheduled: Scheduled[] = [];
-  const answers = new Map<string, ServerAnswer>();
+  const responses = new Map<string, ServerAnswer>();
   const agents: Agent[] = [];
   let nowMs = 0;
   let links = 0;
@@ -96,7 +96,7 @@ export function createServerWorld(options: ServerWorldOptions): ServerWorld {
   });
   let leading = masters[0];
   if (masters.length > 1) elect(0);
-  for (const election of script.elections ?? []) schedule(election.t, () => follow(election));
+  for (const election of script.elections ?? []) schedule(election.t, () => applyElection(election));
   for (const { description, registeredMs } of script.agents) {
     const agent: Agent = {
       description,
@@ -123,11 +123,11 @@ export function createServerWorld(options: ServerWorldOptions): ServerWorld {
       nowMs = Math.max(nowMs, ms);
     },
     request(request) {
-      const asked = script.asked?.findLast(({ fromMs }) => fromMs <= nowMs)?.master ?? 0;
-      toMaster(masters[asked], { kind: 'request', ...request });
-      const answer = answers.get(request.exchange);
-      if (answer === undefined) throw new Error(`${request.method} ${request.path} was not answered`);
-      return answer;
+      const target = script.asked?.findLast(({ fromMs }) => fromMs <= nowMs)?.master ?? 0;
+      toMaster(masters[target], { kind: 'request', ...request });
+      const response = responses.get(request.exchange);
+      if (response === undefined) throw new Error(`${request.method} ${request.path} got no response`);
+      return response;
     },
     closeStream: (exchange) => {
       const master = masters.find(({ streams }) => streams.delete(exchange));
@@ -135,7 +135,7 @@ export function createServerWorld(options: ServerWorldOptions): ServerWorld {
     },
   };
 
-  function follow({ master: index, what }: Election): void {
+  function applyElection({ master: index, what }: Election): void {
     const master = masters[index];
     if (master === undefined) throw new Error(`the script has no master ${index}`);
     if (what === 'elected') {
@@ -203,10 +203,10 @@ export function createServerWorld(options: ServerWorldOptions): ServerWorld {
       case 'exit':
         throw new Error(`a master exited: ${output.message}`);
       case 'respond':
-        answers.set(output.exchange, output);
+        responses.set(output.exchange, output);
         return;
       case 'open-stream':
-        answers.set(output.exchange, { ...output, body: null });
+        responses.set(output.exchange, { ...output, body: null });
         return;
       case 'record':
         options.onRecord(output.exchange, output.json, nowMs);
@@ -236,7 +236,7 @@ export function createServerWorld(options: ServerWorldOptions): ServerWorld {
   function carryOutAgent(agent: Agent, output: AgentOutput): void {
     switch (output.kind) {
       case 'persist':
-        // The checkpoint must not change when it is written to a file and read again.
+        // Round-trip the checkpoint through JSON, as if it were written to a file and read back.
         agent.checkpoint = JSON.parse(JSON.stringify(output.checkpoint)) as AgentCheckpoint;
         return;
       case 'send':
@@ -268,7 +268,8 @@ export function createServerWorld(options: ServerWorldOptions): ServerWorld {
 
   function launch(agent: Agent, containerId: string, taskId: string): void {
     agent.containers.set(containerId, { taskId, killedGraceMs: null });
-    for (const step of script.tasks?.[taskId] ?? []) schedule(step.t, () => happen(agent, containerId, step));
+    for (const step of script.tasks?.[taskId] ?? [])
+      schedule(step.t, () => applyTaskStep(agent, containerId, step));
   }
 
   function launchGroup(agent: Agent, spec: GroupSpec): void {
@@ -276,7 +277,7 @@ export function createServerWorld(options: ServerWorldOptions): ServerWorld {
     if (!agent.containers.has(spec.containerId)) launch(agent, spec.containerId, spec.executorId);
   }
 
-  function happen(agent: Agent, containerId: string, step: TaskStep): void {
+  function applyTaskStep(agent: Agent, containerId: string, step: TaskStep): void {
     const container = agent.containers.get(containerId);
     if (container === undefined) return;
     if (step.killedGraceMs !== undefined && container.killedGraceMs !== step.killedGraceMs) return;
@@ -337,7 +338,7 @@ export function createServerWorld(options: ServerWorldOptions): ServerWorld {
   }
 }
 
-/** UUIDs of version 4 that count up. */
+/** Generates sequential IDs in UUID version 4 format. */
 function countingIds(): Ids {
   let count = 0;
   return {

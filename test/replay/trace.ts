@@ -1,14 +1,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
 /**
- * The conversations that were recorded with a real Mesos, `*.jsonl`: one entry per line. The `event` lines of each
- * scheduler are in the order in which they were sent. The line of a call comes after events that arrived before its
- * response.
+ * The directories of traffic recorded from real Mesos, as `*.jsonl` files with one entry per line. Each scheduler's
+ * events appear in the order they were sent. A call appears after any events that arrived before its response.
  */
 const FOLDERS = {
-  /** The newest release. */
+  /** The latest Mesos release. */
   '1.11': new URL('../data/mesos-traces-1.11/', import.meta.url),
-  /** The future release 1.12. */
+  /** Mesos 1.12, which has not been released yet. */
   '1.12': new URL('../data/mesos-traces/', import.meta.url),
 } as const;
 
@@ -24,13 +23,13 @@ export function isObject(value: Json | undefined): value is JsonObject {
 
 export interface TraceResponse {
   readonly status: number;
-  /** Lower-case names. */
+  /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Parsed if it was JSON; absent for a subscription. */
+  /** The response body, parsed if it is JSON. Subscriptions have no body. */
   readonly body?: Json;
 }
 
-/** `t` is in milliseconds since the recording began; `scheduler` names the client. */
+/** `t` is the time in milliseconds since the recording started. `scheduler` identifies the client. */
 export type TraceEntry =
   | {
       readonly t: number;
@@ -53,9 +52,9 @@ export type TraceEntry =
       readonly request: {
         readonly method: 'GET' | 'POST';
         readonly path: string;
-        /** Names as they were sent, without `Content-Type` and `Accept`. */
+        /** Header names keep their original case. `Content-Type` and `Accept` are omitted. */
         readonly headers: Readonly<Record<string, string>>;
-        /** A string if it was sent as text. */
+        /** The body is a string if it was sent as raw text. */
         readonly body?: Json;
       };
       readonly response: TraceResponse;
@@ -87,7 +86,6 @@ export function traceNames(version: MesosVersion): readonly string[] {
     .sort();
 }
 
-/** Returns all entries of a recording. */
 export function readTrace(version: MesosVersion, name: string): readonly TraceEntry[] {
   return readFileSync(new URL(`${name}.jsonl`, FOLDERS[version]), 'utf8')
     .split('\n')

@@ -5,7 +5,7 @@ const never = new AbortController().signal;
 const put = { ifAbsent: false, signal: never };
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** The contract of every archive store. `reopen` opens the same place again. */
+/** Contract tests for archive stores. `reopen` opens a new store at the same location. */
 export function archiveStoreContract(
   name: string,
   setUp: () => Promise<{ store: ArchiveStore; reopen: () => Promise<ArchiveStore> }>,
@@ -28,7 +28,7 @@ export function archiveStoreContract(
       await store.remove('a/b', never);
     });
 
-    it('returns what was stored, also after it was opened again', async () => {
+    it('returns stored objects after being reopened', async () => {
       const { store, reopen } = await setUp();
       const bytes = Uint8Array.from([10, 0, 255, 13]);
       expect(await store.put('a/b', bytes, put)).toEqual({ key: 'a/b', sizeBytes: 4 });
@@ -40,7 +40,7 @@ export function archiveStoreContract(
       expect(await again.head('a/b', never)).toEqual({ key: 'a/b', sizeBytes: 4 });
     });
 
-    it('stores a long object from a stream, and returns any range of it', async () => {
+    it('stores a large object from a stream, and returns any range of it', async () => {
       const { store } = await setUp();
       const whole = Buffer.alloc(13 * 1024 * 1024);
       for (let at = 0; at < whole.byteLength; at += 4) whole.writeUInt32LE(at, at);
@@ -70,7 +70,7 @@ export function archiveStoreContract(
       await expect(beyond[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: 'not-found' });
     });
 
-    it('replaces an object, unless the name has to be free', async () => {
+    it('overwrites an object unless ifAbsent is set', async () => {
       const { store } = await setUp();
       await store.put('a', bytesOf('one'), { ifAbsent: true, signal: never });
       await expect(store.put('a', bytesOf('two'), { ifAbsent: true, signal: never })).rejects.toMatchObject({
@@ -81,7 +81,7 @@ export function archiveStoreContract(
       expect(await textOf(store, 'a')).toBe('three');
     });
 
-    it('gives a name to only one of many concurrent writers', async () => {
+    it('lets only one of many concurrent writers create a key', async () => {
       const { store } = await setUp();
       const outcomes = await Promise.allSettled(
         Array.from(
@@ -117,7 +117,7 @@ export function archiveStoreContract(
       }
     });
 
-    it('lists more keys than a page has', async () => {
+    it('lists more keys than fit on one page', async () => {
       const { store } = await setUp();
       const keys = Array.from({ length: 1205 }, (_, at) => `page/${String(at).padStart(6, '0')}`);
       for (let at = 0; at < keys.length; at += 50) {
@@ -129,7 +129,7 @@ export function archiveStoreContract(
       expect(await keysOf(store, 'page/', keys[1100])).toEqual(keys.slice(1101));
     });
 
-    it('removes an object, also if there is none', async () => {
+    it('removes an object, and ignores an object that does not exist', async () => {
       const { store } = await setUp();
       await store.put('a/b', bytesOf('one'), put);
       await store.remove('a/b', never);
@@ -139,21 +139,21 @@ export function archiveStoreContract(
       expect(await textOf(store, 'a/b')).toBe('two');
     });
 
-    it('stores nothing if the content ends with an error, and passes the error on', async () => {
+    it('stores nothing and rethrows the error if the input stream fails', async () => {
       const { store } = await setUp();
-      const wrong = new Error('the member is gone');
+      const streamError = new Error('the member is gone');
       for (const sizeBytes of [10, 6 * 1024 * 1024]) {
         const content = async function* () {
           yield await Promise.resolve(Buffer.alloc(sizeBytes));
-          throw wrong;
+          throw streamError;
         };
-        await expect(store.put('half', content(), put)).rejects.toBe(wrong);
+        await expect(store.put('half', content(), put)).rejects.toBe(streamError);
       }
       expect(await store.head('half', never)).toBeNull();
       expect(await keysOf(store, '')).toEqual([]);
     });
 
-    it('does nothing after its signal has aborted, and stops when it aborts', async () => {
+    it('rejects a call whose signal is aborted before or during the call', async () => {
       const { store } = await setUp();
       await store.put('a', Buffer.alloc(100), put);
       const signal = AbortSignal.abort();
@@ -163,15 +163,15 @@ export function archiveStoreContract(
       await expect(store.remove('a', signal)).rejects.toMatchObject(aborted);
       await expect(store.read('a', { signal })[Symbol.asyncIterator]().next()).rejects.toMatchObject(aborted);
       await expect(store.list('', { signal })[Symbol.asyncIterator]().next()).rejects.toMatchObject(aborted);
-      const giveUp = new AbortController();
+      const controller = new AbortController();
       const endless = async function* () {
         for (;;) {
           yield await Promise.resolve(Buffer.alloc(1024));
-          giveUp.abort();
+          controller.abort();
         }
       };
       await expect(
-        store.put('c', endless(), { ifAbsent: false, signal: giveUp.signal }),
+        store.put('c', endless(), { ifAbsent: false, signal: controller.signal }),
       ).rejects.toMatchObject(aborted);
       expect(await keysOf(store, '')).toEqual(['a']);
     });
@@ -186,13 +186,13 @@ export function archiveStoreContract(
   });
 }
 
-/** The contract of stores with objects that grow. */
+/** Contract tests for stores that support appending to objects. */
 export function growingObjectsContract(
   name: string,
   setUp: () => Promise<{ store: ArchiveStore; reopen: () => Promise<ArchiveStore> }>,
 ): void {
   describe(`growing objects: ${name}`, () => {
-    it('returns everything that is durable, and gives the name to no other writer', async () => {
+    it('returns all appended data, and prevents other writers from creating the same key', async () => {
       const { store, reopen } = await setUp();
       const grown = await store.growing?.create('log/1', bytesOf('head '), never);
       await grown?.append(bytesOf('one '));

@@ -1,8 +1,8 @@
 import { openDirectoryArchiveStore } from '../../../src/runtime/archive/directory-archive-store.ts';
 
 /*
- * Writes objects to the directory, and appends to one, until it is killed. Prints what is durable, one per line:
- * node directory-writer.ts <directory> <run>
+ * Writes and appends to objects until the process is killed. Prints a line after each durable write.
+ * Usage: node directory-writer.ts <directory> <run>
  */
 const [, , root = '', run = ''] = process.argv;
 const signal = new AbortController().signal;

@@ -30,7 +30,7 @@ const setUp = async () => {
 archiveStoreContract('in a directory', setUp);
 growingObjectsContract('in a directory', setUp);
 
-test('a writer that is killed at any moment leaves complete objects, and all that were acknowledged', async () => {
+test('killing a writer leaves no partial objects and loses no acknowledged writes', async () => {
   const root = await freshDirectory();
   const writer = join(import.meta.dirname, 'directory-writer.ts');
   for (let run = 0; run < 12; run += 1) {
@@ -99,10 +99,10 @@ test.for(['removed', 'moved', 'replaced'] as const)(
   },
 );
 
-test('a full disk is reported, old objects stay, and the store works again when there is space', async (context) => {
+test('a full disk is reported, existing objects are kept, and writes resume once space is freed', async (context) => {
   const root = await freshDirectory();
   const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', root]).status === 0;
-  skipUnless(context, mounted, 'to mount a small file system');
+  skipUnless(context, mounted, 'permission to mount a tmpfs');
   try {
     const store = await openDirectoryArchiveStore(root);
     await store.put('kept', Buffer.alloc(200_000, 1), { ifAbsent: true, signal: never });
@@ -112,7 +112,7 @@ test('a full disk is reported, old objects stay, and the store works again when 
 
     const grown = await store.growing?.create('log', Buffer.alloc(1000, 3), never);
     await expect(grown?.append(Buffer.alloc(1_000_000, 4))).rejects.toMatchObject({ code: 'full' });
-    // A part of it may have been written, so nothing may follow.
+    // The failed append may have been partly written, so later appends must be rejected.
     await store.remove('kept', never);
     await expect(grown?.append(Buffer.alloc(10, 5))).rejects.toMatchObject({ code: 'unavailable' });
     await grown?.close();
@@ -124,18 +124,18 @@ test('a full disk is reported, old objects stay, and the store works again when 
   }
 });
 
-test('a path that cannot be a directory is rejected by name', async () => {
+test('an unusable directory is rejected with an error that includes its path', async () => {
   const root = await freshDirectory();
   const file = join(root, 'file');
   await writeFile(file, 'x');
   await expect(openDirectoryArchiveStore(file)).rejects.toThrow(file);
   await expect(openDirectoryArchiveStore(join(file, 'below'))).rejects.toThrow(file);
   // Root may write anywhere, except to special file systems.
-  const closed = process.getuid?.() === 0 ? '/sys/kernel' : join(root, 'closed');
-  if (closed.startsWith(root)) await mkdir(closed, { mode: 0o500 });
-  await expect(openDirectoryArchiveStore(closed)).rejects.toMatchObject({
+  const unwritable = process.getuid?.() === 0 ? '/sys/kernel' : join(root, 'closed');
+  if (unwritable.startsWith(root)) await mkdir(unwritable, { mode: 0o500 });
+  await expect(openDirectoryArchiveStore(unwritable)).rejects.toMatchObject({
     code: 'denied',
-    message: expect.stringContaining(closed),
+    message: expect.stringContaining(unwritable),
   });
 });
 

@@ -1,12 +1,12 @@
 import { createServer, type IncomingMessage, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-/** What happens to a request: it is forwarded, rejected as by an overloaded S3, or cut off in the middle of its body. */
+/** Whether the proxy forwards a request, rejects it with SlowDown, or disconnects halfway through its body. */
 export type S3Outcome = 'pass' | 'slow-down' | 'cut';
 
 export interface S3Proxy {
   readonly endpoint: string;
-  /** The status codes of the server's answers, oldest first. */
+  /** The status codes of the server's responses, oldest first. */
   readonly statuses: readonly number[];
   close(): Promise<void>;
 }
@@ -14,41 +14,41 @@ export interface S3Proxy {
 const SLOW_DOWN =
   '<?xml version="1.0" encoding="UTF-8"?><Error><Code>SlowDown</Code><Message>Please reduce your request rate.</Message></Error>';
 
-/** A proxy before an S3 server, controlled by a test. */
+/** Starts a fault-injecting proxy in front of an S3 server. */
 export async function startS3Proxy(
   targetPort: number,
   outcomeOf: (incoming: IncomingMessage) => S3Outcome,
 ): Promise<S3Proxy> {
   const statuses: number[] = [];
-  const server = createServer((incoming, answer) => {
+  const server = createServer((incoming, response) => {
     const outcome = outcomeOf(incoming);
     if (outcome === 'slow-down') {
       incoming.resume();
-      incoming.on('end', () => answer.writeHead(503, { 'content-type': 'application/xml' }).end(SLOW_DOWN));
+      incoming.on('end', () => response.writeHead(503, { 'content-type': 'application/xml' }).end(SLOW_DOWN));
       return;
     }
     const { method, url, headers } = incoming;
-    const passed = request({ host: '127.0.0.1', port: targetPort, method, path: url, headers });
-    passed.on('error', () => answer.destroy());
-    passed.on('response', (received) => {
+    const upstream = request({ host: '127.0.0.1', port: targetPort, method, path: url, headers });
+    upstream.on('error', () => response.destroy());
+    upstream.on('response', (received) => {
       const { statusCode = 500 } = received;
       statuses.push(statusCode);
-      answer.writeHead(statusCode, received.headers);
-      received.on('error', () => answer.destroy());
-      received.pipe(answer);
+      response.writeHead(statusCode, received.headers);
+      received.on('error', () => response.destroy());
+      received.pipe(response);
     });
-    incoming.on('error', () => passed.destroy());
+    incoming.on('error', () => upstream.destroy());
     if (outcome === 'pass') {
-      incoming.pipe(passed);
+      incoming.pipe(upstream);
       return;
     }
     let left = Number(headers['content-length'] ?? 0) / 2;
     incoming.on('data', (part: Buffer) => {
       if (left <= 0) return;
-      passed.write(part.subarray(0, left));
+      upstream.write(part.subarray(0, left));
       left -= part.byteLength;
       if (left > 0) return;
-      passed.destroy();
+      upstream.destroy();
       incoming.socket.destroy();
     });
   });

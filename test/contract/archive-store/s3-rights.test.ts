@@ -10,7 +10,7 @@ import { openS3ArchiveStore } from '../../../src/runtime/archive/s3-archive-stor
 import { type S3Proxy, startS3Proxy } from './s3-proxy.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from './s3-server.ts';
 
-/** The rights that docs/backup.md lists, given to a user of a server that enforces them. */
+/** Tests the permissions listed in docs/backup.md against an S3 server that enforces them. */
 
 interface Policy {
   readonly Statement: readonly { readonly Action: readonly string[]; readonly Resource: string }[];
@@ -22,13 +22,13 @@ const user = { accessKeyId: 'scheduler', secretAccessKey: 'schedulersecret' };
 const text = await readFile(join(import.meta.dirname, '../../../docs/backup.md'), 'utf8');
 const [, listed = ''] = /### Rights.*?```json\n(.*?)```/s.exec(text) ?? [];
 const policy = JSON.parse(listed) as Policy;
-const rights = policy.Statement.flatMap(({ Action }) => Action);
+const permissions = policy.Statement.flatMap(({ Action }) => Action);
 const table = [...text.matchAll(/^\| `(s3:\w+)` \| (?:objects|bucket) \| \S/gm)].map(
-  ([, right = '']) => right,
+  ([, permission = '']) => permission,
 );
 
-/** By the request that a right allows; Amazon's documentation of each request names it. */
-const RIGHT_OF: Readonly<Record<string, string>> = {
+/** Maps each S3 request to the permission that it requires, according to the AWS documentation. */
+const PERMISSION_OF: Readonly<Record<string, string>> = {
   GetObject: 's3:GetObject',
   HeadObject: 's3:GetObject',
   ListObjectsV2: 's3:ListBucket',
@@ -41,18 +41,18 @@ const RIGHT_OF: Readonly<Record<string, string>> = {
   ListMultipartUploads: 's3:ListBucketMultipartUploads',
 };
 
-test('the documentation lists the right for every request that is sent, with its purpose', async () => {
+test('the documentation lists and explains every S3 permission that the store needs', async () => {
   const folder = join(import.meta.dirname, '../../../src/runtime/archive');
   const names = (await readdir(folder)).filter((name) => name.startsWith('s3-'));
   const sources = await Promise.all(names.map(async (name) => await readFile(join(folder, name), 'utf8')));
   const sent = [...sources.join().matchAll(/new (\w+)Command\(/g)].map(
-    ([, name = '']) => RIGHT_OF[name] ?? name,
+    ([, name = '']) => PERMISSION_OF[name] ?? name,
   );
   expect(new Set(table)).toEqual(new Set(sent));
-  expect(new Set(rights)).toEqual(new Set(sent));
+  expect(new Set(permissions)).toEqual(new Set(sent));
 });
 
-describe.skipIf(program === null)('the rights that the documents list', () => {
+describe.skipIf(program === null)('the documented S3 permissions', () => {
   let server: S3Server;
   let proxy: S3Proxy;
   let directory: string;
@@ -81,7 +81,7 @@ describe.skipIf(program === null)('the rights that the documents list', () => {
     await rm(directory, { recursive: true });
   });
 
-  const allow = async (isAllowed: (right: string) => boolean): Promise<void> => {
+  const allow = async (isAllowed: (permission: string) => boolean): Promise<void> => {
     const Statement = policy.Statement.map((statement) => ({
       ...statement,
       Principal: { AWS: [user.accessKeyId] },
@@ -91,12 +91,12 @@ describe.skipIf(program === null)('the rights that the documents list', () => {
     await root.send(new PutBucketPolicyCommand({ Bucket: server.bucket, Policy }));
   };
   const open = async (readOnly: boolean) => {
-    const place = { bucket: server.bucket, prefix: 'etcd', endpoint: proxy.endpoint, region: 'us-east-1' };
+    const location = { bucket: server.bucket, prefix: 'etcd', endpoint: proxy.endpoint, region: 'us-east-1' };
     const access = { pathStyle: true, caCertificates: null, credentials: user };
-    return await openS3ArchiveStore({ ...place, ...access }, never, { readOnly });
+    return await openS3ArchiveStore({ ...location, ...access }, never, { readOnly });
   };
-  /** Uses everything that an archive needs of a bucket. Resolves with the number of rejected requests. */
-  const rejectionsOfUse = async (): Promise<number> => {
+  /** Performs every bucket operation that an archive needs. Returns the number of denied requests. */
+  const countDeniedRequests = async (): Promise<number> => {
     const before = proxy.statuses.length;
     const attempt = async (work: () => Promise<unknown>): Promise<void> =>
       void (await work().catch(() => null));
@@ -117,13 +117,13 @@ describe.skipIf(program === null)('the rights that the documents list', () => {
 
   test('are sufficient', async () => {
     await allow(() => true);
-    expect(await rejectionsOfUse()).toBe(0);
+    expect(await countDeniedRequests()).toBe(0);
   });
 
-  test('the first two are sufficient for reading', async () => {
+  test('allow reading if only the first two are granted', async () => {
     await allow(() => true);
-    await rejectionsOfUse();
-    await allow((right) => table.slice(0, 2).includes(right));
+    await countDeniedRequests();
+    await allow((permission) => table.slice(0, 2).includes(permission));
     const store = await open(true);
     expect(await countOf(store.list('', { signal: never }))).toBe(1);
     expect(await store.head('large', never)).toEqual({ key: 'large', sizeBytes: 10_000_000 });
@@ -131,9 +131,9 @@ describe.skipIf(program === null)('the rights that the documents list', () => {
     store.close();
   });
 
-  test.for(rights)('include %s, without which something fails', async (right) => {
-    await allow((other) => other !== right);
-    expect(await rejectionsOfUse()).toBeGreaterThan(0);
+  test.for(permissions)('include %s, without which a request is denied', async (permission) => {
+    await allow((other) => other !== permission);
+    expect(await countDeniedRequests()).toBeGreaterThan(0);
   });
 });
 

@@ -7,23 +7,23 @@ import { join } from 'node:path';
 import { findProgram } from '../../needs.ts';
 import { freePorts, until } from '../../wait.ts';
 
-/** A versitygw with a directory. `scripts/check` builds it if Go is installed. */
+/** A versitygw S3 server backed by a directory. `scripts/check` builds versitygw if Go is installed. */
 export interface S3Server {
   readonly port: number;
   readonly bucket: string;
   /** The directory that contains the buckets. */
   readonly directory: string;
   readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string };
-  /** After SIGSTOP it accepts connections, and does not answer. SIGKILL ends it; its objects stay. */
+  /** After SIGSTOP, the server accepts connections but does not respond. Stored objects survive SIGKILL. */
   signal(name: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void;
-  /** Starts it again after it was killed, with the same port and objects. */
+  /** Restarts a killed server with the same port and objects. */
   start(): Promise<void>;
   close(): Promise<void>;
 }
 
 const CACHED = join(import.meta.dirname, '..', '..', '..', '.cache', 'versitygw', 'versitygw');
 
-/** The path of versitygw, from VERSITYGW, `.cache/versitygw` or PATH; `null`, with a message, if there is none. */
+/** Looks for versitygw in VERSITYGW, `.cache/versitygw` and PATH. Logs a message and returns `null` if not found. */
 export function s3ServerProgram(): string | null {
   const named = process.env['VERSITYGW'];
   const found = named ?? (existsSync(CACHED) ? CACHED : findProgram('versitygw'));
@@ -31,7 +31,7 @@ export function s3ServerProgram(): string | null {
   return found;
 }
 
-/** @param flags additional ones, for example for TLS. */
+/** @param flags additional versitygw flags, for example to enable TLS. */
 export async function startS3Server(program: string, flags: readonly string[] = []): Promise<S3Server> {
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-s3-'));
   const [port = 0] = await freePorts(1);
@@ -50,7 +50,7 @@ export async function startS3Server(program: string, flags: readonly string[] = 
       },
     );
     ended = new Promise((resolve) => child.once('close', resolve));
-    await until('the S3 server answers', 20_000, async () => await isOpen(port));
+    await until('the S3 server accepts connections', 20_000, async () => await isOpen(port));
   };
   await start();
   return {

@@ -38,7 +38,7 @@ describe.skipIf(program === null)('S3', () => {
     for (const proxy of proxies) await proxy.close();
     await server.close();
   });
-  const placeOf = (more: Partial<S3Location> = {}): S3Location => ({
+  const locationOf = (more: Partial<S3Location> = {}): S3Location => ({
     bucket: server.bucket,
     prefix: '',
     endpoint: `http://127.0.0.1:${server.port}`,
@@ -48,50 +48,50 @@ describe.skipIf(program === null)('S3', () => {
     credentials: server.credentials,
     ...more,
   });
-  const open = async (place: S3Location): Promise<S3ArchiveStore> => {
-    const store = await openS3ArchiveStore(place, never);
+  const open = async (location: S3Location): Promise<S3ArchiveStore> => {
+    const store = await openS3ArchiveStore(location, never);
     stores.push(store);
     return store;
   };
 
   archiveStoreContract('in S3', async () => {
     prefixes += 1;
-    const place = placeOf({ prefix: `deep/archive-${prefixes}` });
-    return { store: await open(place), reopen: async () => await open(place) };
+    const location = locationOf({ prefix: `deep/archive-${prefixes}` });
+    return { store: await open(location), reopen: async () => await open(location) };
   });
 
   archiveStoreContract('encrypted, in S3', async () => {
     prefixes += 1;
-    const place = placeOf({ prefix: `deep/sealed-${prefixes}` });
-    const sealed = async () => sealedStore(await open(place), sampleKey);
+    const location = locationOf({ prefix: `deep/sealed-${prefixes}` });
+    const sealed = async () => sealedStore(await open(location), sampleKey);
     return { store: await sealed(), reopen: sealed };
   });
 
-  test('rejects a second write to the same name, which the store detects when it is opened', async () => {
-    expect((await open(placeOf())).isConditional).toBe(true);
+  test('detects support for conditional writes when the store is opened', async () => {
+    expect((await open(locationOf())).isConditional).toBe(true);
   });
 
-  test('stores a log that one writer takes over from another', async () => {
-    const place = await sampleArchive(await open(placeOf({ prefix: 'log' })));
-    const old = await sampleWriter(place, 1);
+  test('lets a new writer take over the log and fences the old writer', async () => {
+    const location = await sampleArchive(await open(locationOf({ prefix: 'log' })));
+    const old = await sampleWriter(location, 1);
     const write = async (log: typeof old, from: bigint, to: bigint) =>
       await log.write({ atMs: 1, leases: [], revisions: sampleRevisions(from, to) });
     await write(old, 1n, 40n);
     await write(old, 41n, 50n);
-    const young = await sampleWriter(place, 2);
+    const newer = await sampleWriter(location, 2);
     await expect(write(old, 51n, 52n)).rejects.toMatchObject({ code: 'fenced' });
-    await write(young, 51n, 60n);
-    expect(shown((await contentOf(place)).revisions)).toEqual(shown(sampleRevisions(1n, 60n)));
+    await write(newer, 51n, 60n);
+    expect(shown((await contentOf(location)).revisions)).toEqual(shown(sampleRevisions(1n, 60n)));
   });
 
   test('continues a read after the connection was lost', async () => {
-    const direct = await open(placeOf({ prefix: 'broken' }));
+    const direct = await open(locationOf({ prefix: 'broken' }));
     const bytes = Buffer.alloc(3_000_000);
     for (let at = 0; at < bytes.byteLength; at += 4) bytes.writeUInt32LE(at, at);
     await direct.put('long', bytes, { ifAbsent: true, signal: never });
     const proxy = await startTcpProxy(server.port);
     try {
-      const store = await open(placeOf({ prefix: 'broken', endpoint: `http://127.0.0.1:${proxy.port}` }));
+      const store = await open(locationOf({ prefix: 'broken', endpoint: `http://127.0.0.1:${proxy.port}` }));
       proxy.breakNextAnswerAfter(10_000);
       const back = await readWhole(store, 'long', { bytesMax: 1e7, signal: never });
       expect(back.equals(bytes)).toBe(true);
@@ -115,20 +115,20 @@ describe.skipIf(program === null)('S3', () => {
       client.destroy();
     }
   };
-  /** A store behind a proxy. `outcome` decides what happens to each request. */
-  const behind = async (prefix: string, outcome: (request: IncomingMessage) => S3Outcome) => {
+  /** Opens a store through a proxy. `outcome` decides how the proxy handles each request. */
+  const openViaProxy = async (prefix: string, outcome: (request: IncomingMessage) => S3Outcome) => {
     const proxy = await startS3Proxy(server.port, outcome);
     proxies.push(proxy);
-    return await open(placeOf({ prefix, endpoint: proxy.endpoint }));
+    return await open(locationOf({ prefix, endpoint: proxy.endpoint }));
   };
   const parts = async function* (count: number) {
     for (let at = 0; at < count; at += 1) yield await Promise.resolve(Buffer.alloc(1_000_000, at));
   };
   const isPart = ({ url = '' }: IncomingMessage): boolean => url.includes('partNumber=');
 
-  test('repeats requests that an overloaded server rejects', async () => {
+  test('retries requests that an overloaded server rejects', async () => {
     let requests = 0;
-    const store = await behind('slow', () => {
+    const store = await openViaProxy('slow', () => {
       requests += 1;
       return requests % 3 === 0 ? 'pass' : 'slow-down';
     });
@@ -145,7 +145,7 @@ describe.skipIf(program === null)('S3', () => {
 
   test('reports a server that stays overloaded as unavailable', async () => {
     let isSlow = false;
-    const store = await behind('away', () => (isSlow ? 'slow-down' : 'pass'));
+    const store = await openViaProxy('away', () => (isSlow ? 'slow-down' : 'pass'));
     isSlow = true;
     await expect(readWhole(store, 'a', { bytesMax: 9, signal: never })).rejects.toMatchObject({
       code: 'unavailable',
@@ -155,7 +155,7 @@ describe.skipIf(program === null)('S3', () => {
 
   test('sends a part again after the connection was lost', async () => {
     let cuts = 0;
-    const store = await behind('cut', (request) => {
+    const store = await openViaProxy('cut', (request) => {
       if (!isPart(request) || cuts === 2) return 'pass';
       cuts += 1;
       return 'cut';
@@ -170,7 +170,7 @@ describe.skipIf(program === null)('S3', () => {
 
   test('leaves no object and no parts if an upload fails repeatedly', async () => {
     let sent = 0;
-    const store = await behind('gone', (request) => {
+    const store = await openViaProxy('gone', (request) => {
       if (!isPart(request)) return 'pass';
       sent += 1;
       return sent > 1 ? 'cut' : 'pass';
@@ -181,9 +181,9 @@ describe.skipIf(program === null)('S3', () => {
     expect(await uploads()).toEqual([]);
   });
 
-  test('leaves nothing if the caller cancels an upload, or if its content ends with an error', async () => {
-    const store = await open(placeOf({ prefix: 'left' }));
-    const giveUp = new AbortController();
+  test('cleans up if an upload is cancelled or its input stream fails', async () => {
+    const store = await open(locationOf({ prefix: 'left' }));
+    const controller = new AbortController();
     const wrong = new Error('the member is gone');
     const ending = async function* (end: () => void) {
       yield* parts(18);
@@ -193,8 +193,8 @@ describe.skipIf(program === null)('S3', () => {
     };
     const abandoned = store.put(
       'large',
-      ending(() => giveUp.abort()),
-      { ifAbsent: true, signal: giveUp.signal },
+      ending(() => controller.abort()),
+      { ifAbsent: true, signal: controller.signal },
     );
     await expect(abandoned).rejects.toMatchObject({ code: 'aborted' });
     expect(await uploads()).toEqual([]);
@@ -206,55 +206,55 @@ describe.skipIf(program === null)('S3', () => {
     expect(await store.head('large', never)).toBeNull();
   });
 
-  test('aborts an upload that a crash left a day ago', async () => {
+  test('aborts unfinished uploads that are more than a day old', async () => {
     const client = new S3Client({
       endpoint: `http://127.0.0.1:${server.port}`,
       region: 'us-east-1',
       forcePathStyle: true,
       credentials: server.credentials,
     });
-    const [old, young] = [1, 2].map((atMs) => `crash/${fullDataKey(1, fullName(atMs, 1))}`);
-    for (const Key of [old, young]) {
+    const [old, newer] = [1, 2].map((atMs) => `crash/${fullDataKey(1, fullName(atMs, 1))}`);
+    for (const Key of [old, newer]) {
       await client.send(new CreateMultipartUploadCommand({ Bucket: server.bucket, Key }));
     }
     client.destroy();
-    const begun = createHash('sha256').update(String(old)).digest('hex');
-    const folder = join(server.directory, server.bucket, '.sgwtmp', 'multipart', begun);
+    const keyHash = createHash('sha256').update(String(old)).digest('hex');
+    const folder = join(server.directory, server.bucket, '.sgwtmp', 'multipart', keyHash);
     const twoDaysAgo = new Date(clock.wallMs() - 2 * 86_400_000);
     for (const upload of await readdir(folder)) await utimes(join(folder, upload), twoDaysAgo, twoDaysAgo);
-    await openS3ArchiveStore(placeOf({ prefix: 'crash' }), never, { readOnly: true }).then((store) =>
+    await openS3ArchiveStore(locationOf({ prefix: 'crash' }), never, { readOnly: true }).then((store) =>
       store.close(),
     );
-    expect(await uploads()).toEqual([old, young]);
-    await open(placeOf({ prefix: 'crash' }));
-    expect(await uploads()).toEqual([young]);
+    expect(await uploads()).toEqual([old, newer]);
+    await open(locationOf({ prefix: 'crash' }));
+    expect(await uploads()).toEqual([newer]);
   });
 
   test('can use the credentials of the machine or container', async () => {
     const { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey } = server.credentials;
     let requests = 0;
-    const giver = createServer((_, answer) => {
+    const metadataServer = createServer((_, response) => {
       requests += 1;
       const Expiration = new Date(clock.wallMs() + 3_600_000).toISOString();
-      answer.setHeader('content-type', 'application/json');
-      answer.end(JSON.stringify({ AccessKeyId, SecretAccessKey, Token: '', Expiration }));
+      response.setHeader('content-type', 'application/json');
+      response.end(JSON.stringify({ AccessKeyId, SecretAccessKey, Token: '', Expiration }));
     });
-    await new Promise<void>((resolve) => giver.listen(0, '127.0.0.1', resolve));
-    const { port } = giver.address() as AddressInfo;
+    await new Promise<void>((resolve) => metadataServer.listen(0, '127.0.0.1', resolve));
+    const { port } = metadataServer.address() as AddressInfo;
     vi.stubEnv('AWS_CONTAINER_CREDENTIALS_FULL_URI', `http://127.0.0.1:${port}/credentials`);
     vi.stubEnv('AWS_SHARED_CREDENTIALS_FILE', '/nowhere');
     vi.stubEnv('AWS_CONFIG_FILE', '/nowhere');
     try {
-      const store = await open(placeOf({ prefix: 'given', credentials: null }));
+      const store = await open(locationOf({ prefix: 'given', credentials: null }));
       await store.put('a', Buffer.from('x'), { ifAbsent: true, signal: never });
       expect(requests).toBe(1);
     } finally {
       vi.unstubAllEnvs();
-      giver.close();
+      metadataServer.close();
     }
   });
 
-  test('trusts only the named certificates', async (context) => {
+  test('trusts a private CA only if it is configured', async (context) => {
     skipWithout(context, 'openssl');
     const certificates = await makeCertificates('DNS:localhost');
     const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-tls-'));
@@ -264,11 +264,15 @@ describe.skipIf(program === null)('S3', () => {
     const secure = await startS3Server(program ?? '', ['--cert', certificate, '--key', key]);
     try {
       const endpoint = `https://localhost:${secure.port}`;
-      const place = placeOf({ endpoint, credentials: secure.credentials, caCertificates: certificates.ca });
-      const store = await open(place);
+      const location = locationOf({
+        endpoint,
+        credentials: secure.credentials,
+        caCertificates: certificates.ca,
+      });
+      const store = await open(location);
       await store.put('a', Buffer.alloc(9_000_000, 1), { ifAbsent: true, signal: never });
       expect((await store.head('a', never))?.sizeBytes).toBe(9_000_000);
-      await expect(openS3ArchiveStore({ ...place, caCertificates: null }, never)).rejects.toMatchObject({
+      await expect(openS3ArchiveStore({ ...location, caCertificates: null }, never)).rejects.toMatchObject({
         code: 'unsuitable',
         message: expect.stringContaining('certificate'),
       });
@@ -279,9 +283,9 @@ describe.skipIf(program === null)('S3', () => {
     }
   });
 
-  test('can have the name of the bucket in the host name', async () => {
+  test('supports virtual-hosted-style bucket addressing', async () => {
     const named = await startS3Server(program ?? '', ['--virtual-domain', 'localhost']);
-    // Names below localhost cannot be resolved here.
+    // Stub DNS, because subdomains of localhost may not resolve on the test machine.
     const { lookup } = dns;
     const requests: string[] = [];
     const spied = vi.spyOn(dns, 'lookup').mockImplementation(((host: string, ...rest: never[]) => {
@@ -290,7 +294,7 @@ describe.skipIf(program === null)('S3', () => {
     }) as never);
     try {
       const endpoint = `http://localhost:${named.port}`;
-      const store = await open(placeOf({ endpoint, pathStyle: false, credentials: named.credentials }));
+      const store = await open(locationOf({ endpoint, pathStyle: false, credentials: named.credentials }));
       await store.put('a/b', Buffer.from('x'), { ifAbsent: true, signal: never });
       expect((await readWhole(store, 'a/b', { bytesMax: 9, signal: never })).toString()).toBe('x');
       expect(new Set(requests)).toEqual(new Set(['bucket.localhost']));
@@ -300,8 +304,8 @@ describe.skipIf(program === null)('S3', () => {
     }
   });
 
-  test('reports what is wrong with the location', async () => {
-    const wrong = async (more: Partial<S3Location>) => await openS3ArchiveStore(placeOf(more), never);
+  test('reports a wrong bucket, wrong credentials and an unreachable endpoint', async () => {
+    const wrong = async (more: Partial<S3Location>) => await openS3ArchiveStore(locationOf(more), never);
     await expect(wrong({ bucket: 'another' })).rejects.toMatchObject({ code: 'unsuitable' });
     const credentials = { accessKeyId: 'test', secretAccessKey: 'wrong' };
     await expect(wrong({ credentials })).rejects.toMatchObject({ code: 'denied' });

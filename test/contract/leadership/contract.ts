@@ -11,13 +11,13 @@ export interface Candidate {
   heal(): void;
 }
 export interface LeadershipFixture {
-  /** After this time without contact, a candidate loses the leadership. */
+  /** A leader loses its leadership after this long without contact with the servers. */
   readonly timeoutMs: number;
   candidate(): Promise<Candidate>;
   close(): Promise<void>;
 }
 
-/** The contract of every {@link Leadership}. */
+/** Contract tests for {@link Leadership} implementations. */
 export function leadershipContract(name: string, create: () => Promise<LeadershipFixture>): void {
   describe(`leadership: ${name}`, () => {
     let fixture: LeadershipFixture;
@@ -30,8 +30,8 @@ export function leadershipContract(name: string, create: () => Promise<Leadershi
       await fixture.close();
     });
 
-    /** Makes the candidate take part in the election. `term` is set when it leads. */
-    const takePart = ({ leadership }: Candidate) => {
+    /** Enters the candidate in the election. `term` is set once the candidate is elected. */
+    const campaign = ({ leadership }: Candidate) => {
       const end = new AbortController();
       ends.push(end);
       const candidacy = {
@@ -55,34 +55,34 @@ export function leadershipContract(name: string, create: () => Promise<Leadershi
       );
       return candidacy;
     };
-    type Candidacy = ReturnType<typeof takePart>;
+    type Candidacy = ReturnType<typeof campaign>;
     const termOf = (candidacy: Candidacy): Promise<LeadershipTerm> =>
-      until('the candidate leads', 20_000, () => candidacy.term);
-    /** The first candidate leads, and two more wait in this order. */
+      until('the candidate is elected', 20_000, () => candidacy.term);
+    /** Elects the first candidate and queues two more candidates behind it. */
     const electFirst = async () => {
       const [one, two, three] = [
         await fixture.candidate(),
         await fixture.candidate(),
         await fixture.candidate(),
       ];
-      const first = await termOf(takePart(one));
-      const second = takePart(two);
-      await until('the second knows the first', 10_000, () => two.leadership.leaderUrl() === one.url);
-      const third = takePart(three);
-      await until('the third knows the first', 10_000, () => three.leadership.leaderUrl() === one.url);
+      const first = await termOf(campaign(one));
+      const second = campaign(two);
+      await until('candidate 2 sees the leader', 10_000, () => two.leadership.leaderUrl() === one.url);
+      const third = campaign(three);
+      await until('candidate 3 sees the leader', 10_000, () => three.leadership.leaderUrl() === one.url);
       return { first, second, third, two, three };
     };
 
     it('elects a single candidate', async () => {
       const one = await fixture.candidate();
       expect(one.leadership.leaderUrl()).toBeNull();
-      const term = await termOf(takePart(one));
+      const term = await termOf(campaign(one));
       expect(term.over.aborted).toBe(false);
       expect(term.holds()).toBe(true);
       expect(one.leadership.leaderUrl()).toBe(one.url);
     });
 
-    it('lets other candidates wait, who know the leader, and elects one of them when the leader resigns', async () => {
+    it('reports the leader to waiting candidates, and elects one of them when the leader resigns', async () => {
       const { first, second, third, two, three } = await electFirst();
       expect([second.term, third.term]).toEqual([null, null]);
       await first.resign();
@@ -100,12 +100,12 @@ export function leadershipContract(name: string, create: () => Promise<Leadershi
       await termOf(other);
     });
 
-    it('ends the term of a leader that is cut off before another one leads', async () => {
+    it('ends the term of a partitioned leader before electing a new leader', async () => {
       const [one, two] = [await fixture.candidate(), await fixture.candidate()];
-      const first = takePart(one);
+      const first = campaign(one);
       const term = await termOf(first);
-      const second = takePart(two);
-      await until('the second knows the first', 10_000, () => two.leadership.leaderUrl() === one.url);
+      const second = campaign(two);
+      await until('candidate 2 sees the leader', 10_000, () => two.leadership.leaderUrl() === one.url);
       one.freeze();
       await termOf(second);
       expect(term.over.aborted).toBe(true);
@@ -113,8 +113,8 @@ export function leadershipContract(name: string, create: () => Promise<Leadershi
       expect(first.overMs).toBeLessThan(second.sinceMs);
       expect(two.leadership.leaderUrl()).toBe(two.url);
       one.heal();
-      const again = takePart(one);
-      await until('the first knows the second', 20_000, () => one.leadership.leaderUrl() === two.url);
+      const again = campaign(one);
+      await until('candidate 1 sees the new leader', 20_000, () => one.leadership.leaderUrl() === two.url);
       expect(again.term).toBeNull();
       await (await termOf(second)).resign();
       expect((await termOf(again)).holds()).toBe(true);
@@ -122,7 +122,7 @@ export function leadershipContract(name: string, create: () => Promise<Leadershi
 
     it('continues the term after an interruption that is shorter than the session timeout', async () => {
       const one = await fixture.candidate();
-      const term = await termOf(takePart(one));
+      const term = await termOf(campaign(one));
       one.freeze();
       await clock.sleep(fixture.timeoutMs / 5);
       one.heal();

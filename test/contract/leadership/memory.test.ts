@@ -8,7 +8,7 @@ import { leadershipContract } from './contract.ts';
 
 const SESSION_TIMEOUT_MS = 2_000;
 
-leadershipContract('in a ZooKeeper in memory', () => {
+leadershipContract('with an in-memory ZooKeeper', () => {
   const server = createMemoryZooKeeper(clock);
   const clients: MemoryClient[] = [];
   return Promise.resolve({

@@ -6,7 +6,7 @@ import type { ZooKeeper } from '../../../src/zookeeper/port.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { clock } from '../../wait.ts';
 
-/** The election in which a leader is paused, from the view of the candidate at `url`. */
+/** Creates the candidate at `url` for the election in paused-leader.test.ts. */
 export function pausedElection(zooKeeper: ZooKeeper, url: string): Leadership {
   return createElection({
     zooKeeper,

@@ -14,7 +14,7 @@ function actsIn(output: string): number[] {
   return [...output.matchAll(/^act (\d+)$/gm)].map(([, when]) => Number(when));
 }
 
-it.skipIf(lacksZooKeeper())('a leader that is paused does nothing once another one leads', async () => {
+it.skipIf(lacksZooKeeper())('a paused leader never acts after a new leader is elected', async () => {
   const server = await startZooKeeper();
   const script = join(import.meta.dirname, 'leader-process.ts');
   const child = spawn(process.execPath, [script, String(server.port), String(SESSION_TIMEOUT_MS)], {
@@ -26,17 +26,17 @@ it.skipIf(lacksZooKeeper())('a leader that is paused does nothing once another o
     output += chunk.toString();
   });
   try {
-    await until('the process leads', 20_000, () => output.includes('led\n'));
+    await until('the child process is elected', 20_000, () => output.includes('led\n'));
     const election = pausedElection(zooKeeper, 'http://127.0.0.1:2');
-    const standing = election.lead(new AbortController().signal);
+    const elected = election.lead(new AbortController().signal);
     await until('the other candidate waits', 20_000, () => election.leaderUrl() === 'http://127.0.0.1:1');
     await until('the leader acts', 20_000, () => actsIn(output).length > 10);
     child.kill('SIGSTOP');
-    await standing;
-    const ledMs = Number(process.hrtime.bigint() / 1_000_000n);
+    await elected;
+    const electedMs = Number(process.hrtime.bigint() / 1_000_000n);
     child.kill('SIGCONT');
     await until('the process knows that its term is over', 20_000, () => output.endsWith('over\n'));
-    expect(Math.max(...actsIn(output))).toBeLessThan(ledMs);
+    expect(Math.max(...actsIn(output))).toBeLessThan(electedMs);
   } finally {
     child.kill('SIGKILL');
     await zooKeeper.close();

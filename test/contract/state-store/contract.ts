@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { LOG_ENTRIES_MAX, LOG_ENTRY_BYTES_MAX, type StateStore } from '../../../src/base/ports.ts';
 import { RECORD_BYTES_MAX } from '../../../src/protocol/record/stored-record.ts';
 
-/** The contract of every state store. `reopen` opens the same state again. */
+/** Contract tests for state stores. `reopen` opens a new store on the same state. */
 export function stateStoreContract(
   name: string,
   setUp: () => Promise<{ store: StateStore; reopen: () => Promise<StateStore> }>,
@@ -20,7 +20,7 @@ export function stateStoreContract(
       expect(await store.read('audit')).toEqual([]);
     });
 
-    it('returns what was saved, with the version that the save returned', async () => {
+    it('loads the last saved record and its version', async () => {
       const { store, reopen } = await setUp();
       const first = await store.save(bytesOf('one'), null);
       const second = await store.save(bytesOf('two'), first);
@@ -33,7 +33,7 @@ export function stateStoreContract(
     });
 
     it.each([
-      ['a first save if there is a record', null],
+      ['an initial save if a record already exists', null],
       ['a version that was overwritten', 'first'],
       ['a version that never existed', '999'],
     ])('rejects %s, and keeps the record', async (_what, expected) => {
@@ -45,7 +45,7 @@ export function stateStoreContract(
       expect(await textOf(store)).toBe('two');
     });
 
-    it('rejects a version if there is no record', async () => {
+    it('rejects a save with an expected version if no record exists', async () => {
       const { store } = await setUp();
       await expect(store.save(bytesOf('one'), '1')).rejects.toMatchObject({ code: 'conflict' });
       expect(await store.load()).toBeNull();
@@ -79,7 +79,7 @@ export function stateStoreContract(
       expect(await textOf(store)).toBe(won[0]);
     });
 
-    it('stores any bytes, including none, newlines and zeros', async () => {
+    it('stores empty records and records that contain newlines or zero bytes', async () => {
       const { store, reopen } = await setUp();
       const bytes = Uint8Array.from([10, 0, 255, 10, 13, 0]);
       const version = await store.save(bytes, null);
@@ -108,7 +108,7 @@ export function stateStoreContract(
 
     it('rejects a log entry that is too long, and keeps the others', async () => {
       const { store } = await setUp();
-      // As JSON text, the string also has two quotation marks.
+      // JSON encoding adds two quotation marks, which count towards the limit.
       const longest = 'x'.repeat(LOG_ENTRY_BYTES_MAX - 2);
       await store.append('audit', longest);
       await expect(store.append('audit', `${longest}x`)).rejects.toMatchObject({ code: 'too-large' });

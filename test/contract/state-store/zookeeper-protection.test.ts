@@ -56,7 +56,7 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
       ids: createSystemIds(),
       log,
     });
-  /** Creates the order key like a leader that stores the first record. */
+  /** Creates the order key the way the active scheduler does when it stores the first cluster record. */
   const keyWith = async (credentials: DigestCredentials | null, log: Logger = silentLogger) => {
     const keys = createOrderKeyNode({
       zooKeeper: connect(credentials),
@@ -76,7 +76,7 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
     };
     return { lines, log };
   };
-  /** The paths of all nodes from the framework's node on. */
+  /** Returns the paths of the framework's node and all its descendants. */
   const nodesOf = async (zooKeeper: ZooKeeper, path = nodes.base): Promise<string[]> => {
     const names = await (await zooKeeper.session()).children(path);
     const below = await Promise.all(names.map(async (name) => await nodesOf(zooKeeper, `${path}/${name}`)));
@@ -147,9 +147,9 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
     const version = await store.save(bytes('{"a":1}'), null);
     const session = await connect(null).session();
     const { data } = await session.get(nodes.record);
-    const harmed = Uint8Array.from(data);
-    harmed[harmed.length - 2] = 50;
-    await session.set(nodes.record, harmed, null);
+    const corrupted = Uint8Array.from(data);
+    corrupted[corrupted.length - 2] = 50;
+    await session.set(nodes.record, corrupted, null);
     await expect(store.load()).rejects.toMatchObject({ code: 'corrupt' });
     await expect(store.save(bytes('x'), version)).rejects.toMatchObject({ code: 'conflict' });
   });
@@ -193,7 +193,7 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
           version = await store.save(mine, version);
           break;
         } catch {
-          // Like the record keeper: the stored record shows whether the save was carried out.
+          // Read the record back to find out whether the save succeeded, as the scheduler does.
           const found = await store.load().catch(() => undefined);
           if (found === undefined) continue;
           const text = found === null ? '' : Buffer.from(found.bytes).toString();

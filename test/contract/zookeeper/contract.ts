@@ -28,7 +28,7 @@ export interface ZooKeeperFixture {
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'utf8');
 const text = (data: Uint8Array): string => Buffer.from(data).toString('utf8');
 
-/** The contract of every {@link ZooKeeper}. */
+/** Contract tests for {@link ZooKeeper} implementations. */
 export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperFixture>): void {
   describe(`zookeeper: ${name}`, () => {
     let fixture: ZooKeeperFixture;
@@ -45,7 +45,7 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
     const another = async (credentials?: DigestCredentials): Promise<ZooKeeperSession> =>
       await (await fixture.client(credentials)).zooKeeper.session();
 
-    it('stores data, and counts the changes', async () => {
+    it('stores data and increments the version on each write', async () => {
       expect(await session.stat(path)).toBeNull();
       await expect(session.get(path)).rejects.toMatchObject({ code: 'no-node' });
       expect(await session.create(path, bytes('one'))).toBe(path);
@@ -65,7 +65,7 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
       expect(again?.created).not.toBe(first.stat.created);
     });
 
-    it('has nodes below others', async () => {
+    it('supports child nodes', async () => {
       await expect(session.create(`${path}/below`, bytes(''))).rejects.toMatchObject({ code: 'no-node' });
       await session.create(path, bytes(''));
       for (const child of ['b', 'a', 'c']) await session.create(`${path}/${child}`, bytes(child));
@@ -74,7 +74,7 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
       await expect(session.children(`${path}/x`)).rejects.toMatchObject({ code: 'no-node' });
     });
 
-    it('numbers sequential nodes, and never uses a number again', async () => {
+    it('numbers sequential nodes, and never reuses a number', async () => {
       await session.create(path, bytes(''));
       const make = async (): Promise<string> =>
         await session.create(`${path}/n-`, bytes(''), { sequential: true });
@@ -86,7 +86,7 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
       expect((await make()) > second).toBe(true);
     });
 
-    it('shows every session what the others have written', async () => {
+    it('makes writes visible to other sessions', async () => {
       const other = await another();
       for (let at = 0; at < 20; at += 1) {
         await (at === 0 ? session.create(path, bytes('0')) : session.set(path, bytes(String(at)), null));
@@ -108,7 +108,7 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
       await expect(two.zooKeeper.session()).rejects.toMatchObject({ code: 'closed' });
     });
 
-    it('reports one change of what is watched', async () => {
+    it('fires a watch when the node or its children change', async () => {
       const other = await another();
       const absent = await session.watchStat(path);
       expect(absent.stat).toBeNull();
@@ -128,7 +128,7 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
       await last.changed;
     });
 
-    it('makes all of several changes or none', async () => {
+    it('applies a multi request atomically', async () => {
       await session.create(path, bytes('one'));
       await session.multi([
         { kind: 'check', path, version: 0 },
@@ -192,14 +192,14 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
       expect(session.ended.aborted).toBe(false);
     });
 
-    it('ends a session that was disconnected for too long, and removes its ephemeral nodes', async () => {
+    it('expires a session that was disconnected for too long, and removes its ephemeral nodes', async () => {
       const other = await another();
       await session.create(path, bytes(''), { ephemeral: true });
       const { changed } = await other.watchStat(path);
       one.cut();
       await changed;
       await until(
-        'the node of the session is gone',
+        'the ephemeral node is deleted',
         fixture.timeoutMs * 4,
         async () => (await other.stat(path)) === null,
       );
@@ -211,19 +211,19 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
       expect(await next.stat(path)).toBeNull();
     });
 
-    it('guarantees a session for its timeout after the last answer, and not longer', async () => {
+    it('considers a session valid for only one timeout period after the last response', async () => {
       await session.stat(path);
-      const sure = session.certainUntilMs();
-      await until('the guarantee was extended', 5_000, async () => {
+      const initialDeadlineMs = session.certainUntilMs();
+      await until('the session’s validity is extended', 5_000, async () => {
         await session.stat(path);
-        return session.certainUntilMs() > sure;
+        return session.certainUntilMs() > initialDeadlineMs;
       });
       const { changed } = await session.watchStat(path);
       one.cut();
       await changed;
-      const lastly = session.certainUntilMs();
+      const finalDeadlineMs = session.certainUntilMs();
       await expect(one.zooKeeper.session({ waitMs: 300 })).rejects.toMatchObject({ code: 'not-connected' });
-      expect(session.certainUntilMs()).toBe(lastly);
+      expect(session.certainUntilMs()).toBe(finalDeadlineMs);
     });
 
     it('stops waiting for a session when the signal aborts', async () => {
@@ -236,7 +236,7 @@ export function zooKeeperContract(name: string, create: () => Promise<ZooKeeperF
       await expect(waiting).rejects.toMatchObject({ code: 'aborted' });
     });
 
-    it('denies access to nodes that only their creator may use', async () => {
+    it('denies other users access to nodes that have a creator-only ACL', async () => {
       const mine = await another({ user: 'etcd', password: 'right' });
       await mine.create(path, bytes('secret'), { acl: CREATOR_ACL });
       await mine.create(childPath(path, 'child'), bytes('x'), { acl: CREATOR_ACL });

@@ -10,9 +10,9 @@ import { clock, until } from '../../wait.ts';
 import { startZooKeeperEnsemble, type ZooKeeperEnsemble } from '../../zookeeper-server.ts';
 import { connectTo } from './real.ts';
 
-/** Long enough that delays on a busy machine do not matter. */
+/** The timeout is long so that delays on a busy machine do not expire the session. */
 const SESSION_TIMEOUT_MS = 40_000;
-const PATIENCE_MS = 30_000;
+const PROGRESS_TIMEOUT_MS = 30_000;
 
 describe.skipIf(lacksZooKeeper())('an ensemble of three', () => {
   let ensemble: ZooKeeperEnsemble;
@@ -27,7 +27,7 @@ describe.skipIf(lacksZooKeeper())('an ensemble of three', () => {
     await ensemble.dispose();
   });
 
-  it('keeps the session, the leadership and every write if its leader fails, or a majority for a while', async () => {
+  it('keeps the session, the scheduler’s term and all writes after losing its leader or its quorum', async () => {
     const session = await zooKeeper.session();
     const leadership = createElection({
       zooKeeper,
@@ -40,11 +40,11 @@ describe.skipIf(lacksZooKeeper())('an ensemble of three', () => {
     const term = await leadership.lead(new AbortController().signal);
     const counting = count(zooKeeper);
     try {
-      await counting.goesOn();
+      await counting.awaitProgress();
 
       const leader = await ensemble.leader();
       await leader.stop();
-      await counting.goesOn();
+      await counting.awaitProgress();
       await leader.start();
       expect((await ensemble.leader()).port).not.toBe(leader.port);
 
@@ -54,7 +54,7 @@ describe.skipIf(lacksZooKeeper())('an ensemble of three', () => {
         isTransient,
       );
       await Promise.all([one?.start(), other?.start()]);
-      await counting.goesOn();
+      await counting.awaitProgress();
 
       expect((await zooKeeper.session()).id).toBe(session.id);
       expect(term.holds()).toBe(true);
@@ -64,17 +64,17 @@ describe.skipIf(lacksZooKeeper())('an ensemble of three', () => {
   });
 });
 
-/** Increments a number in a node until it is stopped. */
-function count(zooKeeper: ZooKeeper): { goesOn(): Promise<void>; end(): Promise<void> } {
+/** Keeps incrementing a counter in a node until `end` is called. */
+function count(zooKeeper: ZooKeeper): { awaitProgress(): Promise<void>; end(): Promise<void> } {
   const path = '/count';
   let written = 0;
   let over = false;
-  const raise = async (): Promise<void> => {
+  const increment = async (): Promise<void> => {
     const session = await zooKeeper.session({ waitMs: 1_000 });
     const { data, stat } = await session.get(path);
     const found = Number(Buffer.from(data).toString('utf8'));
-    // If the answer to a write was lost, it may still have been carried out.
-    if (found < written) throw new Error(`${written} was written, ${found} is read`);
+    // The counter may be higher than expected, because a write can succeed even if its response is lost.
+    if (found < written) throw new Error(`wrote ${written} but read back ${found}`);
     await session.set(path, Buffer.from(String(found + 1)), stat.version);
     written = found + 1;
   };
@@ -82,7 +82,7 @@ function count(zooKeeper: ZooKeeper): { goesOn(): Promise<void>; end(): Promise<
     await (await zooKeeper.session()).create(path, Buffer.from('0'));
     while (!over) {
       try {
-        await raise();
+        await increment();
       } catch (error) {
         if (!isTransient(error)) throw error;
         await clock.sleep(20);
@@ -90,12 +90,15 @@ function count(zooKeeper: ZooKeeper): { goesOn(): Promise<void>; end(): Promise<
     }
   };
   const running = run();
-  // Those who wait for it get the error.
+  // Avoid an unhandled rejection. The methods below rethrow the error.
   running.catch(() => undefined);
   return {
-    goesOn: async () => {
+    awaitProgress: async () => {
       const before = written;
-      await Promise.race([running, until('writes continue', PATIENCE_MS, () => written > before + 10)]);
+      await Promise.race([
+        running,
+        until('writes continue', PROGRESS_TIMEOUT_MS, () => written > before + 10),
+      ]);
     },
     end: async () => {
       over = true;

@@ -8,7 +8,7 @@ import { startZooKeeper, type ZooKeeperServer } from '../../zookeeper-server.ts'
 import { connectTo } from './real.ts';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'utf8');
-/** Maximum duration of a call: half the session timeout, and some time for a busy machine. */
+/** The time limit for a call is half the session timeout plus a margin for a busy machine. */
 const CALL_MS = 4_000;
 
 describe.skipIf(lacksZooKeeper())('a session with a real ZooKeeper', () => {
@@ -26,7 +26,7 @@ describe.skipIf(lacksZooKeeper())('a session with a real ZooKeeper', () => {
     closers.push(() => zooKeeper.close());
     return zooKeeper;
   };
-  /** Listens, and passes each connection to the function. */
+  /** Starts a TCP server with the given connection handler and returns its port. */
   const listen = async (onConnection: (socket: Socket) => void): Promise<number> => {
     const sockets = new Set<Socket>();
     const listener: Server = createServer((socket) => {
@@ -42,26 +42,26 @@ describe.skipIf(lacksZooKeeper())('a session with a real ZooKeeper', () => {
     return (listener.address() as AddressInfo).port;
   };
 
-  it('finds the only server of a list that answers', async () => {
+  it('finds the only working server in a list', async () => {
     const silent = await listen(() => undefined);
     const closing = await listen((socket) => socket.destroy());
-    const talking = await listen((socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'.repeat(100)));
+    const http = await listen((socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'.repeat(100)));
     for (let at = 0; at < 4; at += 1) {
-      const zooKeeper = connect([silent, closing, talking, server.port], { sessionTimeoutMs: 2_000 });
+      const zooKeeper = connect([silent, closing, http, server.port], { sessionTimeoutMs: 2_000 });
       await (await zooKeeper.session({ waitMs: CALL_MS })).stat('/');
     }
   });
 
-  it('reports what it received from a server that is no ZooKeeper', async () => {
-    const talking = await listen((socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'.repeat(100)));
-    const zooKeeper = connect([talking], { sessionTimeoutMs: 2_000 });
+  it('reports what it received from a server that is not ZooKeeper', async () => {
+    const http = await listen((socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'.repeat(100)));
+    const zooKeeper = connect([http], { sessionTimeoutMs: 2_000 });
     await expect(zooKeeper.session({ waitMs: 1_000 })).rejects.toMatchObject({
       code: 'not-connected',
       message: expect.stringContaining('1213486160 bytes') as string,
     });
   });
 
-  it('disconnects from a server that is paused, and continues when that is resumed', async () => {
+  it('disconnects from a paused server and reconnects when the server resumes', async () => {
     const zooKeeper = connect([server.port], { sessionTimeoutMs: 4_000 });
     const session = await zooKeeper.session();
     await session.create('/mine', bytes(''), { ephemeral: true });
@@ -78,7 +78,7 @@ describe.skipIf(lacksZooKeeper())('a session with a real ZooKeeper', () => {
     expect((await again.stat('/mine'))?.owner).toBe(session.id);
   });
 
-  it('continues after an answer that was cut off in the middle', async () => {
+  it('survives a truncated response', async () => {
     const proxy = await startTcpProxy(server.port);
     closers.push(() => proxy.close());
     const zooKeeper = connect([proxy.port]);
@@ -86,7 +86,7 @@ describe.skipIf(lacksZooKeeper())('a session with a real ZooKeeper', () => {
     await session.create('/long', new Uint8Array(100_000).fill(65));
     for (const cutAt of [1, 3, 17, 30, 1_000]) {
       proxy.breakNextAnswerAfter(cutAt);
-      await until('a read was cut', 10_000, async () => {
+      await until('a read is interrupted', 10_000, async () => {
         const again = await zooKeeper.session();
         return await again.get('/long').then(
           () => false,
@@ -99,7 +99,7 @@ describe.skipIf(lacksZooKeeper())('a session with a real ZooKeeper', () => {
     }
   });
 
-  it('continues after a restart of the servers', async () => {
+  it('survives a server restart', async () => {
     const zooKeeper = connect([server.port], { sessionTimeoutMs: 10_000 });
     const session = await zooKeeper.session();
     await session.create('/mine', bytes('x'), { ephemeral: true });
@@ -112,7 +112,7 @@ describe.skipIf(lacksZooKeeper())('a session with a real ZooKeeper', () => {
     expect(Buffer.from((await again.get('/mine')).data).toString()).toBe('x');
   });
 
-  it('ends if the servers have lost their data, and a new one is opened', async () => {
+  it('is replaced by a new session if the servers lose their data', async () => {
     const zooKeeper = connect([server.port]);
     const session = await zooKeeper.session();
     for (let at = 0; at < 20; at += 1) await session.create(`/n${at}`, bytes(''));
@@ -125,7 +125,7 @@ describe.skipIf(lacksZooKeeper())('a session with a real ZooKeeper', () => {
     expect(await next.stat('/n0')).toBeNull();
   });
 
-  it('rejects too large requests and too many at a time, and continues', async () => {
+  it('stays usable after rejecting oversized requests and excess concurrent requests', async () => {
     const zooKeeper = connect([server.port], { sessionTimeoutMs: 60_000 });
     const session = await zooKeeper.session();
     const refusal = { code: 'too-much' };

@@ -12,7 +12,7 @@ import { connectTo } from './real.ts';
 const never = (): AbortSignal => new AbortController().signal;
 const TRACE = join(import.meta.dirname, '../../data/mesos-traces/12-master-failover-zookeeper.jsonl');
 
-/** The data that a real master has written. */
+/** Returns the ZooKeeper node data recorded from the real master on this port. */
 async function recordedInfo(port: number): Promise<Uint8Array> {
   const lines = (await readFile(TRACE, 'utf8'))
     .split('\n')
@@ -47,7 +47,7 @@ describe.skipIf(lacksZooKeeper())('masters in a real ZooKeeper', () => {
   afterEach(async () => await zooKeeper.close());
   afterAll(async () => await server.dispose());
 
-  it('are read as a real master writes them, the lowest first, and other nodes are ignored', async () => {
+  it('are read from the json.info node with the lowest sequence number', async () => {
     const source = await setUp();
     const first = await register(await recordedInfo(5050));
     await register(await recordedInfo(5060));
@@ -69,7 +69,7 @@ describe.skipIf(lacksZooKeeper())('masters in a real ZooKeeper', () => {
     expect(await source.next(never())).toEqual(['http://127.0.0.1:5050']);
   });
 
-  it('are the last known ones while ZooKeeper is unreachable', async () => {
+  it('are served from the cache while ZooKeeper is unreachable', async () => {
     const source = await setUp();
     await register(await recordedInfo(5050));
     await source.next(never());
@@ -81,7 +81,7 @@ describe.skipIf(lacksZooKeeper())('masters in a real ZooKeeper', () => {
     }
   });
 
-  it('are returned by address and by host name, and other content is rejected', async () => {
+  it('are returned by address and by host name, and invalid node data is rejected', async () => {
     const source = await setUp();
     const named = { address: { hostname: 'm1.example', ip: '10.0.0.1', port: 5050 } };
     const node = await register(Buffer.from(JSON.stringify(named)));
@@ -94,7 +94,7 @@ describe.skipIf(lacksZooKeeper())('masters in a real ZooKeeper', () => {
     }
   });
 
-  it('of Mesos before 0.24 are rejected with that reason', async () => {
+  it('are rejected with an explanation if they are older than Mesos 0.24', async () => {
     const source = await setUp();
     await session.create(path, new Uint8Array());
     await session.create(`${path}/info_`, Buffer.from([10, 3, 1, 2, 3]), { sequential: true });

@@ -14,8 +14,8 @@ zooKeeperContract('in memory', async () => {
     return Promise.resolve(made);
   };
 
-  const maker = await client();
-  await (await maker.zooKeeper.session()).create('/test', new Uint8Array());
+  const setupClient = await client();
+  await (await setupClient.zooKeeper.session()).create('/test', new Uint8Array());
   return {
     timeoutMs: SESSION_TIMEOUT_MS,
     root: '/test',

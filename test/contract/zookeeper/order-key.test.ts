@@ -26,7 +26,7 @@ describe.skipIf(lacksZooKeeper())('the order key and the endpoints in ZooKeeper'
     closers = [];
   });
 
-  /** A framework, and its schedulers on different machines. */
+  /** Sets up a framework whose schedulers each have their own directory, as if on separate machines. */
   function world() {
     count += 1;
     const nodes = frameworkNodes('/services', `etcd-${count}`);
@@ -71,46 +71,46 @@ describe.skipIf(lacksZooKeeper())('the order key and the endpoints in ZooKeeper'
     expect(readFileSync(first.copyFile, 'utf8')).toBe(await stored());
   });
 
-  test('a former leader restores the key after ZooKeeper was wiped, with or without its copy file', async () => {
+  test('a previously active scheduler restores the key after a ZooKeeper wipe, from disk or from memory', async () => {
     const { scheduler, wipe, stored } = world();
-    const led = scheduler('a');
-    const key = await led.open(false);
-    await led.store();
+    const active = scheduler('a');
+    const key = await active.open(false);
+    await active.store();
     const pem = await stored();
     await wipe();
-    expect((await scheduler('a').open(false)).publicKey, 'started again').toBe(key.publicKey);
-    rmSync(led.copyFile);
-    expect((await led.open(false)).publicKey, 'from memory').toBe(key.publicKey);
-    await led.store();
+    expect((await scheduler('a').open(false)).publicKey, 'after a restart').toBe(key.publicKey);
+    rmSync(active.copyFile);
+    expect((await active.open(false)).publicKey, 'from memory').toBe(key.publicKey);
+    await active.store();
     expect(await stored()).toBe(pem);
   });
 
-  test('a scheduler that never led restores the key too', async () => {
+  test('a scheduler that has never been active can also restore the key', async () => {
     const { scheduler, wipe } = world();
-    const led = scheduler('a');
-    const key = await led.open(false);
-    await led.store();
+    const active = scheduler('a');
+    const key = await active.open(false);
+    await active.store();
     const standby = scheduler('b');
     await standby.remember();
     await wipe();
     expect((await standby.open(false)).publicKey).toBe(key.publicKey);
   });
 
-  test('a new key of another scheduler does not replace the old one unless it was stored with a record', async () => {
+  test('another scheduler’s new key replaces the old key only if it is stored with a cluster record', async () => {
     const { scheduler, wipe, stored } = world();
-    const led = scheduler('a');
-    const key = await led.open(false);
-    await led.store();
+    const active = scheduler('a');
+    const key = await active.open(false);
+    await active.store();
     await wipe();
     const stranger = scheduler('new');
     expect((await stranger.open(false)).publicKey).not.toBe(key.publicKey);
-    expect((await led.open(false)).publicKey).toBe(key.publicKey);
-    await led.store();
-    expect((await stranger.open(true)).publicKey, 'with a record the node counts').toBe(key.publicKey);
+    expect((await active.open(false)).publicKey).toBe(key.publicKey);
+    await active.store();
+    expect((await stranger.open(true)).publicKey, 'the key in ZooKeeper wins').toBe(key.publicKey);
     expect(await stored()).toBe(readFileSync(stranger.copyFile, 'utf8'));
   });
 
-  test('a missing key is reported if there is a record', async () => {
+  test('a missing key is reported if a cluster record exists', async () => {
     const { scheduler } = world();
     await expect(scheduler('a').open(true)).rejects.toMatchObject({ code: 'order-key-missing' });
   });
@@ -126,11 +126,11 @@ describe.skipIf(lacksZooKeeper())('the order key and the endpoints in ZooKeeper'
     expect(createOrderKey().pem).not.toBe(await stored());
   });
 
-  test('everybody can read the endpoints, except if they are protected by credentials', async () => {
+  test('anyone can read the endpoints unless they are protected by credentials', async () => {
     const { zooKeeper, nodes, connect } = world();
-    const board = createEndpointsNode({ zooKeeper, nodes });
+    const endpoints = createEndpointsNode({ zooKeeper, nodes });
     for (const text of ['{"client":[]}', '{"client":["http://a:2379"]}']) {
-      await board.write(text);
+      await endpoints.write(text);
       const { data } = await (await connect().session()).get(nodes.endpoints);
       expect(Buffer.from(data).toString()).toBe(text);
     }
@@ -141,7 +141,7 @@ describe.skipIf(lacksZooKeeper())('the order key and the endpoints in ZooKeeper'
     await expect(stranger.get(closed.nodes.endpoints)).rejects.toMatchObject({ code: 'no-auth' });
   });
 
-  test('everything is deleted with the framework', async () => {
+  test('removing the framework deletes all its nodes', async () => {
     const { zooKeeper, nodes, scheduler } = world();
     const keys = scheduler('a');
     await keys.open(false);

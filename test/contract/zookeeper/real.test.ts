@@ -16,7 +16,7 @@ describe.skipIf(lacksZooKeeper())('a real ZooKeeper', () => {
   });
   afterAll(async () => await server.dispose());
 
-  zooKeeperContract('by its own protocol', async () => {
+  zooKeeperContract('over the wire protocol', async () => {
     count += 1;
     const root = `/test-${count}`;
     const closers: (() => Promise<void>)[] = [];
@@ -32,8 +32,8 @@ describe.skipIf(lacksZooKeeper())('a real ZooKeeper', () => {
       );
       return { zooKeeper, cut: () => proxy.cut(), heal: () => proxy.heal() };
     };
-    const maker = await client();
-    await (await maker.zooKeeper.session()).create(root, new Uint8Array());
+    const setupClient = await client();
+    await (await setupClient.zooKeeper.session()).create(root, new Uint8Array());
     return {
       timeoutMs: SESSION_TIMEOUT_MS,
       root,

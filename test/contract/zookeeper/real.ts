@@ -5,7 +5,7 @@ import type { DigestCredentials, ZooKeeper } from '../../../src/zookeeper/port.t
 import { silentLogger } from '../../silent-logger.ts';
 import { clock } from '../../wait.ts';
 
-/** A client of the servers that listen on these ports of the loopback address. */
+/** Creates a client for the ZooKeeper servers on these loopback ports. */
 export function connectTo(
   ports: readonly number[],
   options: { readonly sessionTimeoutMs?: number; readonly credentials?: DigestCredentials | null } = {},
