@@ -17,12 +17,12 @@ export interface MemoryArchiveStore extends ArchiveStore {
 export function createMemoryArchiveStore({ grows = true } = {}): MemoryArchiveStore {
   const objects = new Map<string, Buffer>();
   const add = (key: string, bytes: Buffer, ifAbsent: boolean): void => {
-    if (ifAbsent && objects.has(key)) throw new ArchiveStoreError('exists', `${key} is there`);
+    if (ifAbsent && objects.has(key)) throw new ArchiveStoreError('exists', `${key} already exists`);
     objects.set(key, bytes);
   };
   const found = (key: string): Buffer => {
     const bytes = objects.get(key);
-    if (bytes === undefined) throw new ArchiveStoreError('not-found', `${key} is not there`);
+    if (bytes === undefined) throw new ArchiveStoreError('not-found', `${key} does not exist`);
     return bytes;
   };
   return {

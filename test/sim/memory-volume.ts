@@ -50,7 +50,7 @@ export function createMemoryDisk(
 
   const read = (): Contents => {
     if (unreadable) throw new VolumeError('io', `${path}: EIO: i/o error`);
-    if (contents === null) throw new VolumeError('missing', `the volume is not at ${path}`);
+    if (contents === null) throw new VolumeError('missing', `the volume was not found at ${path}`);
     return contents;
   };
   const write = (): Contents => {

@@ -196,7 +196,7 @@ function add(
   allow(above, CREATE, identity, parent);
   const path =
     change.sequential === true ? change.path + String(above.sequence).padStart(10, '0') : change.path;
-  if (tree.has(path)) throw new ZooKeeperError('node-exists', `${path}: the node exists already`);
+  if (tree.has(path)) throw new ZooKeeperError('node-exists', `${path}: the node already exists`);
   tree.set(parent, { ...above, sequence: above.sequence + 1 });
   tree.set(path, {
     data: Uint8Array.from(change.data),
@@ -220,7 +220,7 @@ function alter(
   if (change.kind === 'set') allow(node, WRITE, identity, path);
   if (change.kind === 'remove') allow(nodeAt(tree, parent), DELETE, identity, parent);
   if (version !== null && version !== node.version) {
-    throw new ZooKeeperError('bad-version', `${path}: the node has another version`);
+    throw new ZooKeeperError('bad-version', `${path}: the node’s version does not match`);
   }
   switch (change.kind) {
     case 'check':
@@ -262,14 +262,14 @@ function allow(node: Node, perms: number, { digest }: Identity, path: string): v
   const isAllowed = node.acl.some(
     (entry) => (entry.perms & perms) !== 0 && (entry.scheme === 'world' || entry.id === digest),
   );
-  if (!isAllowed) throw new ZooKeeperError('no-auth', `${path}: the node’s ACL does not let us`);
+  if (!isAllowed) throw new ZooKeeperError('no-auth', `${path}: the node’s ACL denies access`);
 }
 
 /** ZooKeeper stores the scheme "auth" as the digest of the authenticated client. */
 function stored(acl: readonly Permission[], { digest }: Identity): readonly Permission[] {
   return acl.map((entry) => {
     if (entry.scheme !== 'auth') return entry;
-    if (digest === null) throw new ZooKeeperError('refused', 'there are no credentials to give this to');
+    if (digest === null) throw new ZooKeeperError('refused', 'the "auth" scheme requires credentials');
     return { perms: entry.perms, scheme: 'digest', id: digest };
   });
 }
@@ -394,7 +394,7 @@ function createClientSession({
   const end = (): void => {
     server.watchers.delete(watches);
     watches.fireAll();
-    ended.abort(new ZooKeeperError('session-ended', 'the session is over'));
+    ended.abort(new ZooKeeperError('session-ended', 'the ZooKeeper session has ended'));
   };
   const beat = async (): Promise<void> => {
     while (!ended.signal.aborted) {
@@ -413,13 +413,13 @@ function createClientSession({
   /** Sends a request to the server. It arrives one turn of the event loop later, as over a network. */
   const request = async <T>(work: () => T): Promise<T> => {
     await Promise.resolve();
-    if (ended.signal.aborted) throw new ZooKeeperError('session-ended', 'the session is over');
+    if (ended.signal.aborted) throw new ZooKeeperError('session-ended', 'the ZooKeeper session has ended');
     if (isCut()) throw new ZooKeeperError('not-connected', 'no server can be reached');
     const sentMs = clock.monotonicMs();
     await travel();
     if (!server.touch(id)) {
       end();
-      throw new ZooKeeperError('session-ended', 'the session is over');
+      throw new ZooKeeperError('session-ended', 'the ZooKeeper session has ended');
     }
     const answer = work();
     await travel();

@@ -475,7 +475,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       closed.signal.addEventListener('abort', giveUp);
       void clock.sleep(callMs, timer.signal).then(() => {
         if (timer.signal.aborted) return;
-        reject(new EtcdError('timeout', `${url}: no answer within ${callMs} ms`));
+        reject(new EtcdError('timeout', `${url}: no response within ${callMs} ms`));
       });
       answer().then(resolve, reject);
       return promise.finally(() => {
