@@ -10,7 +10,7 @@ import type { Entry, RaftNode } from './model-raft.ts';
 import { eventsOf } from './model-stream.ts';
 import { createVirtualClock } from './virtual-clock.ts';
 
-/** Each test breaks one rule by hand and expects the checker to notice. */
+/** Each test deliberately breaks one rule and expects the checker to report it. */
 
 const { signal } = new AbortController();
 const clock = createVirtualClock();
@@ -61,10 +61,10 @@ function commit(key: string): void {
 }
 
 describe('the owner of the archive', () => {
-  test('reports an object that is written to an archive that the record does not name', async () => {
+  test('reports an object that is written to an archive other than the recorded one', async () => {
     record.archive = known('ours');
     await makeArchive('theirs');
-    expect(violations).toEqual([expect.stringContaining('to archive theirs, but the record names ours')]);
+    expect(violations).toEqual([expect.stringContaining('to archive theirs, but the record refers to ours')]);
   });
 
   test('reports an archive that is created again although the record says that it exists', async () => {
@@ -77,11 +77,11 @@ describe('the owner of the archive', () => {
     expect(violations).toEqual([expect.stringContaining('archive ours is created although the record')]);
   });
 
-  test('reports a record that names another archive than before', () => {
+  test('reports a record whose archive ID has changed', () => {
     checks.recordStored({ archive: known('a', false) } as ClusterRecord);
     checks.recordStored({ archive: known('a') } as ClusterRecord);
     checks.recordStored({ archive: known('b') } as ClusterRecord);
-    expect(violations).toEqual([expect.stringMatching(/"id":"b".*, before it was a/)]);
+    expect(violations).toEqual([expect.stringMatching(/"id":"b".*, but previously referred to a/)]);
   });
 
   test('reports a new cluster whose storage already holds an archive', async () => {
@@ -101,21 +101,21 @@ test('reports a segment of an earlier generation after one of a later generation
   const [segment = ''] = [...storage.objects.keys()].filter((key) => key.includes('/log/'));
   await openLog(at, 3);
   expect(violations).toEqual([]);
-  // The key that the late segment would have.
+  // Simulate a delayed write by copying the generation 2 segment to a later key.
   const late = segment.replace(/\d$/, '9');
   storage.objects.set(late, storage.objects.get(segment) as Buffer);
   checks.written(storage, late);
   expect(violations).toEqual([`${late} was created by generation 2, after a segment of generation 3`]);
 });
 
-describe('a member that gets the next minor version of etcd in a roll-out', () => {
+describe('a member that is upgraded to the next etcd minor version in a rollout', () => {
   const full = 'epochs/00000001/fulls/f/data';
   beforeEach(() => {
     start('3.5.29');
     record.rollout = rollout('one');
   });
 
-  test('is accepted after a full backup for this roll-out was verified', () => {
+  test('is accepted after a full backup for this rollout was verified', () => {
     checks.sending(full);
     checks.read(full);
     start('3.6.11');
@@ -127,11 +127,11 @@ describe('a member that gets the next minor version of etcd in a roll-out', () =
     expect(violations).toEqual([]);
     start('3.6.11');
     expect(violations).toEqual([
-      'etcd-0 is started with etcd 3.6.11 before a full backup for roll-out one was verified',
+      'etcd-0 is started with etcd 3.6.11 before a full backup for rollout one was verified',
     ]);
   });
 
-  test('is reported if the full backup was not verified, is damaged, or is older than the roll-out', () => {
+  test('is reported if the full backup was not verified, is damaged, or is older than the rollout', () => {
     checks.sending(full);
     start('3.6.11');
     checks.damaged(full);
@@ -169,7 +169,7 @@ describe('the content of the archive at the end', () => {
     expect(await checks.atEnd()).toEqual(['no full backup has revision 1, at which the log starts']);
   });
 
-  test('must be what the cluster has committed', async () => {
+  test('must match the revisions that the cluster has committed', async () => {
     commit('x');
     commit('y');
     await write('x', 'z');

@@ -13,28 +13,26 @@ import { eventsOf } from './model-stream.ts';
 import type { ArchiveObserver } from './sim-archive.ts';
 
 /**
- * Rules for the archive, checked from outside: each object is checked when it is written, against the record that is
- * stored at that moment. At the end, everything that a reader finds in the archive is compared with what the cluster
- * has committed.
+ * Black-box checks of the archive. Each object is checked against the stored cluster record when the object is written.
+ * At the end of a run, the archive's contents are compared with the cluster's committed revisions.
  */
 export interface ArchiveChecks extends ArchiveObserver {
   committed(leader: RaftNode, entry: Entry): void;
-  /** An etcd has started. */
+  /** Called when an etcd process has started. */
   started(process: EtcdProcess): void;
-  /** A scheduler has published this about the archive. */
+  /** Called with the archive status that a scheduler has published. */
   published(archive: PublishedArchive | null): void;
-  /** A new record was stored. */
   recordStored(record: ClusterRecord): void;
-  /** The record is lost or replaced by an older one, so what it knew about the archive may be forgotten. */
+  /** Called when the cluster record is lost or rolled back. The next record may then lack the archive ID. */
   recordGone(): void;
-  /** The members have compacted everything before this revision. */
+  /** Called when the members have compacted the history before this revision. */
   compacted(revision: bigint): void;
-  /** Returns what is wrong with the content of the archive. */
+  /** Returns the problems found in the archive's contents. */
   atEnd(): Promise<readonly string[]>;
 }
 
 export interface ArchiveChecksOptions {
-  /** `null`: nothing is archived. */
+  /** Returns `null` if the run has no archive. */
   readonly storage: () => MemoryArchiveStore | null;
   /** Returns the stored record. */
   readonly record: () => ClusterRecord | null;
@@ -43,32 +41,32 @@ export interface ArchiveChecksOptions {
 
 export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveChecks {
   const { record, onViolation } = options;
-  /** Cluster ID → everything that it has committed. */
+  /** Cluster ID → the changes that the cluster has committed. */
   const histories = new Map<string, { readonly store: KeyStore; readonly changes: Map<number, Change> }>();
-  /** Storage → folder of a log → the highest generation that has created a segment in it. */
+  /** Storage → log directory → the highest generation that has created a segment in that directory. */
   const generations = new WeakMap<MemoryArchiveStore, Map<string, number>>();
   const seen = new WeakMap<MemoryArchiveStore, Set<string>>();
   const founded = new Set<string>();
-  /** Keys of data that the disk has damaged. */
+  /** The keys of objects that were corrupted on disk. */
   const damaged = new Set<string>();
   const backupChecks = createFullChecks(record, onViolation, damaged);
   /** Archive ID → the last revision that a scheduler has reported as archived. */
   const reported = new Map<string, bigint>();
-  /** The ID of the archive that a stored record has listed as created. */
-  let made: string | null = null;
+  /** The archive ID, once a stored cluster record has marked the archive as created. */
+  let createdId: string | null = null;
 
   const checkOwner = (storage: MemoryArchiveStore, key: string): void => {
     const known = record()?.archive ?? null;
     const id = idOf(storage);
     if (known === null) return;
     if (id !== known.id) {
-      onViolation(`${key} is written to archive ${id}, but the record names ${known.id}`);
+      onViolation(`${key} is written to archive ${id}, but the record refers to ${known.id}`);
     } else if (key === ARCHIVE_KEY && known.made) {
       onViolation(`archive ${id} is created although the record says that it exists`);
     }
   };
 
-  /** After a scheduler has written, no earlier one may write. */
+  /** Once a scheduler has created a segment, schedulers of older generations must not create any more. */
   const checkGeneration = (storage: MemoryArchiveStore, key: string): void => {
     const log = /^epochs\/\d+\/log/.exec(key)?.[0];
     if (log === undefined) return;
@@ -121,13 +119,15 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
       if (revision > (reported.get(archive.id) ?? 0n)) reported.set(archive.id, revision);
     },
     recordStored: ({ archive }) => {
-      if (made !== null && !(archive?.id === made && archive.made)) {
-        onViolation(`the record names archive ${JSON.stringify(archive)}, before it was ${made}`);
+      if (createdId !== null && !(archive?.id === createdId && archive.made)) {
+        onViolation(
+          `the record refers to archive ${JSON.stringify(archive)}, but previously referred to ${createdId}`,
+        );
       }
-      if (archive?.made === true) made = archive.id;
+      if (archive?.made === true) createdId = archive.id;
     },
     recordGone: () => {
-      made = null;
+      createdId = null;
     },
     compacted: (revision) => {
       const archived = Math.max(0, ...[...reported.values()].map(Number));
@@ -140,7 +140,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
       const known = record()?.archive ?? null;
       const id = idOf(storage);
       if (known === null || !known.made || id !== known.id) {
-        return [`the record names archive ${JSON.stringify(known)}, the storage holds ${id}`];
+        return [`the record refers to archive ${JSON.stringify(known)}, but the storage holds ${id}`];
       }
       return await contentProblems(storage, id, { histories, reported: reported.get(id) ?? 0n, damaged });
     },
@@ -148,27 +148,27 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
 }
 
 /**
- * In a roll-out, no member gets the next minor version of etcd until a full backup was taken for this roll-out and
- * verified.
+ * Checks that a rollout upgrades no member to the next etcd minor version until a full backup has been taken and
+ * verified during that rollout.
  */
 function createFullChecks(
   record: ArchiveChecksOptions['record'],
   onViolation: (text: string) => void,
   damaged: ReadonlySet<string>,
 ): Pick<ArchiveChecks, 'sending' | 'read' | 'started'> {
-  /** Key of a full backup's data → the roll-out that was in progress when it was started. */
-  const begunIn = new Map<string, string>();
-  /** Roll-outs for which a full backup was taken and verified. */
+  /** Key of a full backup's data → the rollout that was in progress when the upload started. */
+  const rolloutByKey = new Map<string, string>();
+  /** Rollouts for which a full backup was taken and verified. */
   const covered = new Set<string>();
   /** Cluster ID → the highest minor version with which one of its members was started. */
   const minors = new Map<string, number>();
   return {
     sending: (key) => {
       const { rollout = null } = record() ?? {};
-      if (key.endsWith('/data') && rollout !== null) begunIn.set(key, rollout.id);
+      if (key.endsWith('/data') && rollout !== null) rolloutByKey.set(key, rollout.id);
     },
     read: (key) => {
-      const rollout = begunIn.get(key);
+      const rollout = rolloutByKey.get(key);
       if (rollout !== undefined && !damaged.has(key)) covered.add(rollout);
     },
     started: ({ version, commandLine, data: { clusterId } }) => {
@@ -178,15 +178,15 @@ function createFullChecks(
       const { rollout = null } = record() ?? {};
       if (minor <= highest || rollout === null || covered.has(rollout.id)) return;
       onViolation(
-        `${commandLine.name} is started with etcd ${version} before a full backup for roll-out ${rollout.id} was verified`,
+        `${commandLine.name} is started with etcd ${version} before a full backup for rollout ${rollout.id} was verified`,
       );
     },
   };
 }
 
 /**
- * Returns why an archive has not settled, according to the scheduler that leads. A failed full backup that an operator
- * has requested does not count: the operator got the error, and nobody retries.
+ * Returns the reasons why the archive has not reached a steady state, according to the active scheduler. A failed
+ * on-demand full backup is ignored, because the operator received the error and the backup is not retried.
  */
 export function archiverProblems(archive: PublishedArchive | null): readonly string[] {
   if (archive === null) return [];
@@ -197,7 +197,7 @@ export function archiverProblems(archive: PublishedArchive | null): readonly str
   return problems;
 }
 
-/** Reads the archive as a restore does. */
+/** Reads the archive the same way as a restore, and returns the problems found. */
 async function contentProblems(
   storage: MemoryArchiveStore,
   id: string,
@@ -242,7 +242,7 @@ async function contentProblems(
   const backups = await listFulls(archive, epoch, signal);
   const usable = backups.filter((full) => revisionOf(full) >= base);
   if (usable.length === 0) problems.push(`no full backup has revision ${base}, at which the log starts`);
-  // Damage by the disk is only noticed when a full backup is read: by an upgrade, a verification or a restore.
+  // Skip corrupted full backups. Only an upgrade, a verification or a restore would have detected the corruption.
   const undamaged = usable.filter(({ name }) => !damaged.has(fullDataKey(epoch.document.epoch, name)));
   for (const full of undamaged.slice(-1)) await verifyFull(archive, full, signal);
   return problems;
@@ -250,7 +250,7 @@ async function contentProblems(
 
 const ARCHIVE_KEY = 'archive.json';
 
-/** The ID of the archive in this storage; `null` if it holds none. */
+/** Returns the ID of the archive in this storage, or `null` if there is no archive. */
 function idOf({ objects }: MemoryArchiveStore): string | null {
   return /"archiveId":\s*"([^"]+)"/.exec(String(objects.get(ARCHIVE_KEY) ?? ''))?.[1] ?? null;
 }
@@ -258,7 +258,7 @@ function idOf({ objects }: MemoryArchiveStore): string | null {
 const MAGIC_BYTES = 16;
 const FRAME_HEAD_BYTES = 40;
 
-/** Reads the header of a segment, by the format that docs/backup.md describes. */
+/** Parses a segment header according to the documented archive format. */
 function headerOf(segment: Buffer): { readonly generation: number } {
   const frame = segment.subarray(MAGIC_BYTES);
   const stored = frame.subarray(FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + frame.readUInt32LE(0));

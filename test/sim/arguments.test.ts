@@ -3,7 +3,7 @@ import { ArgumentsError, parseSimArguments } from './arguments.ts';
 import { MUTANTS } from './mutants.ts';
 
 describe('the arguments of the simulation', () => {
-  test('default to many seeds from 1 on, with persistent volumes', () => {
+  test('default to 200 seeds starting at 1, with persistent volumes', () => {
     expect(parseSimArguments([])).toMatchObject({
       kind: 'many',
       from: 1,

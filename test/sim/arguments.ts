@@ -10,7 +10,7 @@ export type SimCommand =
       readonly seed: number;
       readonly storage: SimStorage;
       readonly mutant: string | null;
-      /** Prints the story while the run goes on. */
+      /** Prints the story (the simulation's event log) during the run. */
       readonly story: boolean;
       /** Prints all logs as well. */
       readonly trace: boolean;
@@ -40,7 +40,7 @@ npm run sim -- --mutants [--mutant NAME]... [--seeds N]   plant bugs: each must 
     --save-seeds                         with --mutants: save the seeds that detect them
     --jobs N                             number of processes (one per core)`;
 
-/** The message names the wrong value and what is accepted. It is printed without a stack. */
+/** A usage error that reports the invalid value and the accepted values. Printed without a stack trace. */
 export class ArgumentsError extends Error {
   override readonly name = 'ArgumentsError';
 }
@@ -51,13 +51,13 @@ const SEEDS_MAX = 10_000_000;
 const HUNTED_SEEDS_MAX = 500;
 const JOBS_MAX = 64;
 
-/** Throws an {@link ArgumentsError}. */
+/** Throws an {@link ArgumentsError} if the arguments are invalid. */
 export function parseSimArguments(args: readonly string[]): SimCommand {
   const given = parsed(args);
-  const jobs = wholeNumber('--jobs', given.jobs, 1, JOBS_MAX) ?? Math.min(availableParallelism(), JOBS_MAX);
+  const jobs = parseInteger('--jobs', given.jobs, 1, JOBS_MAX) ?? Math.min(availableParallelism(), JOBS_MAX);
   const storage = storageOf(given.storage);
   const names = (given.mutant ?? []).map(mutantOf);
-  const seed = wholeNumber('--seed', given.seed, 0, SEED_MAX);
+  const seed = parseInteger('--seed', given.seed, 0, SEED_MAX);
   if (seed !== null) {
     assertAbsent(given, 'cannot be combined with --seed', [
       'seeds',
@@ -73,12 +73,12 @@ export function parseSimArguments(args: readonly string[]): SimCommand {
   assertAbsent(given, 'requires --seed', ['story', 'trace']);
   if (given.mutants === true || names.length > 0) {
     assertAbsent(given, 'cannot be combined with --mutants', ['from', 'storage', 'until-failure']);
-    const seeds = wholeNumber('--seeds', given.seeds, 1, HUNTED_SEEDS_MAX) ?? HUNTED_SEEDS_MAX;
+    const seeds = parseInteger('--seeds', given.seeds, 1, HUNTED_SEEDS_MAX) ?? HUNTED_SEEDS_MAX;
     return { kind: 'hunt', names, seeds, jobs, saveSeeds: given['save-seeds'] ?? false };
   }
   assertAbsent(given, 'requires --mutants', ['save-seeds']);
-  const seeds = wholeNumber('--seeds', given.seeds, 1, SEEDS_MAX) ?? 200;
-  const from = wholeNumber('--from', given.from, 0, SEED_MAX - seeds + 1) ?? 1;
+  const seeds = parseInteger('--seeds', given.seeds, 1, SEEDS_MAX) ?? 200;
+  const from = parseInteger('--from', given.from, 0, SEED_MAX - seeds + 1) ?? 1;
   return { kind: 'many', from, seeds, storage, jobs, untilFailure: given['until-failure'] ?? false };
 }
 
@@ -113,7 +113,7 @@ function assertAbsent(given: Given, problem: string, options: readonly (keyof Gi
   }
 }
 
-function wholeNumber(option: string, text: string | undefined, low: number, high: number): number | null {
+function parseInteger(option: string, text: string | undefined, low: number, high: number): number | null {
   if (text === undefined) return null;
   const value = /^\d+$/.test(text) ? Number(text) : Number.NaN;
   if (value >= low && value <= high) return value;

@@ -4,17 +4,15 @@ import type { Members } from '../../src/protocol/members-port.ts';
 import { orderSchema } from '../../src/protocol/orders.ts';
 
 /**
- * Where a scheduler's process may be killed: at every call that changes something outside it. The process dies before
- * the call is made (`before`), while it is in transit (`sent`), or after it was carried out but before the answer
- * arrives (`after`). Or the process is paused just before the call, and makes it when it is resumed (`held`).
+ * Specifies the call at which a scheduler process is killed. Any call with an external effect can be chosen. The
+ * process dies before the call is made (`before`), while the request is in transit (`sent`), or after the call took
+ * effect but before the response arrives (`after`). With `held`, the process is instead paused just before the call,
+ * and makes the call once it is resumed.
  */
 export interface CrashPlan {
-  /**
-   * One of {@link CrashPoint.kinds}, or `any` for every kind, or `any order` or `any archive` for every kind that
-   * starts with that word.
-   */
+  /** One of {@link CrashPoint.kinds}, or a wildcard: `any`, `any order` or `any archive`. */
   readonly kind: string;
-  /** Which call of this kind, from 1, counted since the plan was made. */
+  /** Selects the nth matching call (1-based) after the plan was set. */
   readonly nth: number;
   readonly when: 'before' | 'sent' | 'after' | 'held';
 }
@@ -33,7 +31,7 @@ export interface CrashPoint {
 
 /**
  * @param kill kills the process that makes the calls.
- * @param hold pauses the process. When it is resumed, it makes the call before it does anything else.
+ * @param hold pauses the process. Once resumed, the process must run `call` before anything else.
  */
 export function createCrashPoint(
   kill: (why: string) => void,
@@ -42,11 +40,11 @@ export function createCrashPoint(
   const kinds = new Set<string>();
   const never = new Promise<never>(() => {});
   let planned: CrashPlan | null = null;
-  let left = 0;
+  let remaining = 0;
 
   const at = async <T>(kind: string, call: () => Promise<T>): Promise<T> => {
     kinds.add(kind);
-    const due = planned !== null && isOf(planned.kind, kind) && --left <= 0;
+    const due = planned !== null && matchesKind(planned.kind, kind) && --remaining <= 0;
     if (!due || planned === null) return await call();
     const { when } = planned;
     planned = null;
@@ -59,9 +57,9 @@ export function createCrashPoint(
       kill(`before ${kind}`);
       return await never;
     }
-    const answer = call();
-    if (when === 'after') await answer.catch(() => {});
-    else void answer.catch(() => {});
+    const response = call();
+    if (when === 'after') await response.catch(() => {});
+    else void response.catch(() => {});
     kill(when === 'after' ? `after ${kind}` : `while ${kind} was in transit`);
     return await never;
   };
@@ -79,7 +77,7 @@ export function createCrashPoint(
   return {
     plan: (plan) => {
       planned = plan;
-      left = plan?.nth ?? 0;
+      remaining = plan?.nth ?? 0;
     },
     get planned() {
       return planned;
@@ -120,12 +118,12 @@ export function describeCrash({ kind, nth, when }: CrashPlan): string {
   return `the scheduler will be killed ${when === 'sent' ? 'during' : when} call ${nth} of kind ${kind}`;
 }
 
-function isOf(planned: string, kind: string): boolean {
+function matchesKind(planned: string, kind: string): boolean {
   if (planned === 'any' || planned === kind) return true;
   return planned.startsWith('any ') && kind.startsWith(`${planned.slice('any '.length)} `);
 }
 
-/** The type of a call to the master; `null` for requests that change nothing. */
+/** Returns the type of a call to the master, or `null` if the request has no body or no type. */
 function typeOf(body: string | undefined): string | null {
   if (body === undefined) return null;
   const { type } = JSON.parse(body) as { type?: string };

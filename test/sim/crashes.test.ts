@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { CrashPlan } from './crash-point.ts';
 import { createWorld, type World } from './world.ts';
 
-/** Runs the same scenario once for each kind of call that the scheduler makes, and kills it at that call. */
+/** Runs the same scenario once for each kind of scheduler call, and kills the scheduler at that call. */
 
 const HEALTHY_WITHIN_MS = 10 * 60_000;
 
@@ -36,9 +36,7 @@ async function runWith(plan: CrashPlan | null): Promise<RunResult> {
     world.network.heal(hidden);
     await untilHealthy('the unreachable member is replaced and its task has ended');
     await world.run(5_000);
-    await untilHealthy(
-      'the cluster is still healthy, or again if the scheduler was killed in the last seconds',
-    );
+    await untilHealthy('the cluster is still healthy, or has recovered from a late scheduler crash');
     return { calls: world.calls, crashes: world.crashes };
   } finally {
     world.end();
@@ -70,10 +68,11 @@ const CHANGES = [
   'order member-promote',
   'order compact',
 ];
-/** These only read. */
+/** Matches read-only calls. */
 const READS = /^(call GET_|order hash-kv$)/;
 /**
- * The scenario makes these calls once. Of all other kinds, the second call is taken, because more is going on by then.
+ * The calls that occur only once in the scenario. For every other kind, the scheduler is killed at the second call,
+ * because more work is in progress by then.
  */
 const ONCE: ReadonlySet<string> = new Set([
   'append',
@@ -86,7 +85,7 @@ const ONCE: ReadonlySet<string> = new Set([
 const TAKE_OVER = 'order fence';
 
 describe('a scheduler that is killed', () => {
-  test('makes no other kinds of calls that change something', async () => {
+  test('makes exactly the kinds of mutating calls that are tested here', async () => {
     const { calls } = await runWith(null);
     const changing = [...calls].filter((call) => !READS.test(call));
     expect(changing.toSorted()).toEqual(CHANGES.toSorted());
@@ -94,7 +93,7 @@ describe('a scheduler that is killed', () => {
 
   for (const kind of [...CHANGES, TAKE_OVER]) {
     test.each(['before', 'sent', 'after'] as const)(
-      `leaves a healthy cluster, killed at ${kind}: %s`,
+      `leaves a healthy cluster when killed at ${kind}: %s`,
       async (when) => {
         const takesOver = kind === TAKE_OVER;
         const { crashes } = takesOver
@@ -106,7 +105,7 @@ describe('a scheduler that is killed', () => {
   }
 });
 
-/** A scheduler that is killed first makes another one take over. That one is killed at the planned call. */
+/** Kills the first scheduler to force a takeover, then kills its successor at the planned call. */
 async function runWithTakeOver(plan: CrashPlan): Promise<RunResult> {
   const world = createWorld({ seed: 8, size: 3, hosts: 4, latencyMs: 1, debug: false });
   const untilHealthy = async (what: string) =>

@@ -5,8 +5,8 @@ import { simArtifact } from './sim-config.ts';
 import { createWorld, type World } from './world.ts';
 
 /**
- * A cluster returns to the previous minor version of etcd, even if the scheduler is killed or the options change again
- * in the meantime.
+ * Tests downgrades to the previous etcd minor version, including ones during which the scheduler is killed or the
+ * options change again.
  */
 
 const NEWER = '3.6.11';
@@ -23,7 +23,7 @@ async function untilUpdated(world: World, etcd: string, onCheck: () => void = ()
   );
 }
 
-/** Returns a cluster with etcd 3.6 whose scheduler was just restarted with the previous version. */
+/** Returns a cluster that runs etcd 3.6 and whose scheduler has just been reconfigured for etcd 3.5. */
 async function startDowngrade(seed: number): Promise<World> {
   const world = createWorld({ seed, size: 3, hosts: 4, latencyMs: 1, debug: false });
   world.startScheduler();
@@ -39,18 +39,21 @@ const CALLS = ['order downgrade', 'call KILL'];
 
 describe('a scheduler that is killed during a downgrade', () => {
   for (const kind of CALLS) {
-    test.each(['before', 'sent', 'after'] as const)(`completes it, killed at ${kind}: %s`, async (when) => {
-      const world = await startDowngrade(11);
-      try {
-        const plan: CrashPlan = { kind, nth: 1, when };
-        world.planCrash({ ...plan, downMs: 500 });
-        await untilUpdated(world, USUAL_VERSION, world.forceUpdate);
-        expect(world.crashes.some((why) => why.includes(kind))).toBe(true);
-        expect(world.calls).toContain('order downgrade');
-      } finally {
-        world.end();
-      }
-    });
+    test.each(['before', 'sent', 'after'] as const)(
+      `finishes it when killed at ${kind}: %s`,
+      async (when) => {
+        const world = await startDowngrade(11);
+        try {
+          const plan: CrashPlan = { kind, nth: 1, when };
+          world.planCrash({ ...plan, downMs: 500 });
+          await untilUpdated(world, USUAL_VERSION, world.forceUpdate);
+          expect(world.crashes.some((why) => why.includes(kind))).toBe(true);
+          expect(world.calls).toContain('order downgrade');
+        } finally {
+          world.end();
+        }
+      },
+    );
   }
 });
 
@@ -60,7 +63,7 @@ test.each([1, 3, 6])(
     const world = await startDowngrade(12);
     try {
       await world.runUntil(
-        'the update to begin',
+        'the update has started',
         () => {
           world.forceUpdate();
           return world.record()?.rollout != null;

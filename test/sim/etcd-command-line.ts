@@ -12,7 +12,7 @@ export interface EtcdCommandLine {
   readonly token: string;
   /** Maximum size of the database. */
   readonly quotaBytes: number;
-  /** Before it serves, the member compares its data with that of its peers. */
+  /** Whether the member compares its data with its peers' data before it serves clients. */
   readonly checksData: boolean;
 }
 

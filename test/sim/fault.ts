@@ -4,17 +4,18 @@ import type { World } from './world.ts';
 
 /** Something that happens to a simulated cluster: a failure, or an action of an operator. */
 export interface Fault {
-  /** Unique. Scenarios choose faults by the beginning of their names. */
+  /** A unique name. Scenarios can select faults by name prefix. */
   readonly name: string;
-  /** The kinds of storage for which it can happen. Default: all. */
+  /** The storage kinds that the fault applies to. Default: all. */
   readonly on?: readonly SimStorage[];
-  /** Whether it can happen now. Default: always. */
+  /** Whether the fault can be injected now. Default: always. */
   readonly possible?: (world: World) => boolean;
   /**
-   * The kinds of storage for which a voter loses its data. Only a minority may lose it at the same time. Default: none.
+   * The storage kinds on which this fault destroys a voter's data. Scenarios never let more than a minority of the
+   * voters lose data at the same time. Default: none.
    */
   readonly losesDataOn?: readonly SimStorage[];
-  /** Resolves when it has happened. Virtual time may pass until then. */
+  /** Resolves once the fault has been injected. May advance virtual time. */
   inject(context: Injection): Promise<void>;
 }
 
@@ -22,15 +23,13 @@ export interface Injection {
   readonly world: World;
   readonly random: RandomStream;
   readonly storage: SimStorage;
-  /** The host that is affected, if it is a single one: the host of a seat, if there are seats. */
+  /** The target of a single-host fault. Chosen from the hosts that have a seat, if there are any. */
   readonly host: string;
   /** The hosts of all seats. */
   readonly seats: readonly string[];
-  /** Adds a line to the story. */
+  /** Adds a line to the story (the simulation's event log). */
   say(text: string): void;
-  /**
-   * Calls `undo` after this time. By random choice it waits for that, or lets the scenario continue in the meantime.
-   */
+  /** Calls `undo` after `durationMs`. Randomly either waits for that call or returns immediately. */
   undoAfter(durationMs: number, undo: () => void): Promise<void>;
 }
 

@@ -6,36 +6,36 @@ import type { SimArchive } from './sim-archive.ts';
 import type { World } from './world.ts';
 
 /*
- * Failures of the archive's storage and of full backups. In a run with an archive, half of the faults are chosen from
- * these by their common prefix.
+ * The name prefix of the faults that affect the archive storage or full backups. In a run with an archive, half of the
+ * injected faults are chosen from this group.
  */
 export const ARCHIVE_THEME = 'archive';
 
 const isArchived = ({ archive }: World): boolean => archive !== null;
-/** Until the record knows of an archive, the scheduler may create another one. */
-const isMade = (world: World): boolean => isArchived(world) && world.record()?.archive?.made === true;
+/** Until the cluster record marks the archive as created, the scheduler is allowed to create a new archive. */
+const isCreated = (world: World): boolean => isArchived(world) && world.record()?.archive?.made === true;
 
 function archiveOf({ archive }: World): SimArchive {
   if (archive === null) throw new Error('this run has no archive');
   return archive;
 }
 
-/** With a probability of one half, another scheduler takes over in the meantime. */
+/** Kills the scheduler with 50% probability, so that a takeover happens during the fault. */
 function maybeKillScheduler({ world, random, say }: Injection): void {
   if (random.chance(0.5)) return;
   say('the scheduler is killed');
   world.killScheduler('by the scenario', random.between(10, 10_000));
 }
 
-/** Makes the archive unreachable while `happens` runs, and for a while after it. */
+/** Makes the archive unreachable while `action` runs and for a while afterwards. */
 const whileUnreachable =
-  (happens: (context: Injection) => Promise<void>): Fault['inject'] =>
+  (action: (context: Injection) => Promise<void>): Fault['inject'] =>
   async (context) => {
     const { world, random, say, undoAfter } = context;
     const { host } = archiveOf(world);
     say('the archive is unreachable');
     world.network.isolate(host);
-    await happens(context);
+    await action(context);
     await undoAfter(random.between(0, 60_000), () => world.network.heal(host));
   };
 
@@ -59,11 +59,11 @@ export const ARCHIVE_FAULTS: readonly Fault[] = [
     inject: async ({ world, random, say, undoAfter }) => {
       const { host } = archiveOf(world);
       const { schedulerHost } = world;
-      const isUnheard = random.chance(0.5);
+      const dropsResponses = random.chance(0.5);
       say(
-        `${isUnheard ? 'answers of the archive do not reach the scheduler' : 'the scheduler cannot reach the archive'}`,
+        `${dropsResponses ? 'responses from the archive do not reach the scheduler' : 'the scheduler cannot reach the archive'}`,
       );
-      if (isUnheard) world.network.cutOneWay(host, schedulerHost);
+      if (dropsResponses) world.network.cutOneWay(host, schedulerHost);
       else world.network.cut(host, schedulerHost);
       await undoAfter(random.between(10, 40_000), () => world.network.heal(host));
     },
@@ -79,7 +79,7 @@ export const ARCHIVE_FAULTS: readonly Fault[] = [
     inject: whileUnreachable(fillWithHistory),
   },
   {
-    // The record is from several generations ago; schedulers have written to the archive since then.
+    // The restored record is several generations old, and newer schedulers have since written to the archive.
     name: `${ARCHIVE_THEME} kept, and the ${RECORD_RESTORED}`,
     possible: isArchived,
     inject: async (context) => {
@@ -144,21 +144,21 @@ export const ARCHIVE_FAULTS: readonly Fault[] = [
     inject: async (context) => {
       const { world, random, say } = context;
       const archive = archiveOf(world);
-      const way = random.pick([
+      const condition = random.pick([
         'reachable',
         'unreachable',
         'full backups fail',
         'full backup damaged',
       ] as const);
-      if (way !== 'reachable') say(`the archive: ${way}`);
-      if (way === 'unreachable') world.network.isolate(archive.host);
-      if (way === 'full backups fail')
+      if (condition !== 'reachable') say(`the archive: ${condition}`);
+      if (condition === 'unreachable') world.network.isolate(archive.host);
+      if (condition === 'full backups fail')
         archive.setSnapshots({ durationMs: random.between(10, 5_000), failure: 'broken' });
-      if (way === 'full backup damaged') archive.damageNextBackup();
+      if (condition === 'full backup damaged') archive.damageNextBackup();
       await upgradeEtcd(context);
-      if (way === 'unreachable') world.network.heal(archive.host);
-      if (way === 'full backups fail') archive.setSnapshots(null);
-      if (way === 'reachable') await downgradeEtcd(context);
+      if (condition === 'unreachable') world.network.heal(archive.host);
+      if (condition === 'full backups fail') archive.setSnapshots(null);
+      if (condition === 'reachable') await downgradeEtcd(context);
     },
   },
   {
@@ -175,7 +175,7 @@ export const ARCHIVE_FAULTS: readonly Fault[] = [
   },
   {
     name: `${ARCHIVE_THEME} replaced`,
-    possible: isMade,
+    possible: isCreated,
     inject: async (context) => {
       const { world, random, say } = context;
       const archive = archiveOf(world);
@@ -185,7 +185,7 @@ export const ARCHIVE_FAULTS: readonly Fault[] = [
         await world.run(1_000);
         say(`the archive is replaced by ${by === 'another' ? "another cluster's" : 'an empty one'}`);
         archive.replace(by);
-        // The next scheduler can lead when the session of the killed one has expired.
+        // Wait for the killed scheduler's session to expire, so that the next scheduler can become active.
         await world.run(random.between(15_000, 60_000));
       }
       say('the archive is back');
@@ -207,8 +207,8 @@ export const ARCHIVE_FAULTS: readonly Fault[] = [
 ];
 
 /**
- * Starts the first scheduler while the archive is unreachable or belongs to another cluster. It must not start a new
- * cluster.
+ * Starts the first scheduler while the archive is unreachable or belongs to another cluster. The scheduler must not
+ * bootstrap a new cluster in that state.
  */
 export async function startWithUnusableArchive(
   world: World,
@@ -221,15 +221,15 @@ export async function startWithUnusableArchive(
     say("the storage holds another cluster's archive");
     archive.replace('another');
   }
-  const isAway = !isForeign || random.chance(0.3);
-  if (isAway) {
+  const isUnreachable = !isForeign || random.chance(0.3);
+  if (isUnreachable) {
     say('the archive is unreachable');
     world.network.isolate(archive.host);
   }
   world.startScheduler();
   await world.run(random.between(1_000, 40_000));
-  if (isAway) world.network.heal(archive.host);
-  if (isForeign && isAway) await world.run(random.between(1_000, 40_000));
+  if (isUnreachable) world.network.heal(archive.host);
+  if (isForeign && isUnreachable) await world.run(random.between(1_000, 40_000));
   if (isForeign) say('the other archive is removed');
   archive.putBack();
 }

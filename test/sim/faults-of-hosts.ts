@@ -41,7 +41,7 @@ export const HOST_FAULTS: readonly Fault[] = [
     name: 'supervisor killed, etcd orphaned',
     on: ON_VOLUMES,
     inject: async ({ world, host, say }) => {
-      say(`the supervisor on ${host} is killed, its etcd keeps running`);
+      say(`the supervisor on ${host} is killed, but its etcd keeps running`);
       world.killSupervisor(host, { orphan: true });
     },
   },
@@ -49,7 +49,7 @@ export const HOST_FAULTS: readonly Fault[] = [
     name: 'host rebooted',
     losesDataOn: ['sandbox'],
     inject: async ({ world, random, host, say }) => {
-      // If this takes long, the member is replaced before its disk is back.
+      // After a long downtime, the member is replaced before its host comes back.
       const downMs = random.chance(0.7) ? random.between(0, 20_000) : random.between(20_000, 60_000);
       say(`${host} is rebooted and keeps its disk, down for ${Math.round(downMs / 1000)} s`);
       world.reboot(host);
@@ -93,13 +93,13 @@ export const HOST_FAULTS: readonly Fault[] = [
     on: ON_VOLUMES,
     losesDataOn: ON_VOLUMES,
     inject: async ({ world, random, host, say }) => {
-      say(`${host} gets an older copy of its disk`);
-      const putBack = world.copyDisk(host);
-      // A copy from just before would hold everything that any client was told.
+      say(`the disk of ${host} is restored from an older copy`);
+      const restoreDisk = world.copyDisk(host);
+      // Let the copy become stale. A fresh copy would still contain every acknowledged write.
       await world.run(random.between(8_000, 40_000));
       world.reboot(host);
       await world.run(random.between(100, 5_000));
-      putBack();
+      restoreDisk();
       world.startAgent(host);
     },
   },
@@ -129,7 +129,7 @@ export const HOST_FAULTS: readonly Fault[] = [
     on: ON_VOLUMES,
     losesDataOn: ON_VOLUMES,
     inject: ({ world, host, say }) => {
-      say(`the agent on ${host} loses its state, its tasks keep running`);
+      say(`the agent on ${host} loses its state, but its tasks keep running`);
       world.wipeAgent(host);
       return Promise.resolve();
     },

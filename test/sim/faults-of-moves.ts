@@ -3,40 +3,41 @@ import { type Fault, type Injection, ON_VOLUMES } from './fault.ts';
 import type { RandomStream } from './prng.ts';
 import type { World } from './world.ts';
 
-/** Failures during a change of the membership, which random failures would seldom hit. */
+/** Failures timed to occur during a membership change, which randomly timed faults would rarely hit. */
 export const MOVE_FAULTS: readonly Fault[] = [
   { name: 'record lost around a move', on: ON_VOLUMES, inject: loseRecord },
   { name: 'hosts cut off in a move', inject: cutHostsOff },
 ];
 
 /**
- * After the loss of the record, nobody knows which of the slot's two seats holds its member. The disk of the old seat
- * comes back either during the move, or after it. Then only the cluster's member list shows that the old member was
- * removed.
+ * Loses the cluster record, so that the scheduler no longer knows which of a slot's two seats holds the member. The old
+ * seat's host comes back during or after the move. Only etcd's member list then shows that the old member was removed.
  */
 async function loseRecord({ world, random, host, say }: Injection): Promise<void> {
-  const isOver = random.chance(0.6);
-  const isOld = isOver && random.chance(0.6);
-  const moment = isOver ? 'was' : 'is being';
+  const isAfterMove = random.chance(0.6);
+  const isOld = isAfterMove && random.chance(0.6);
+  const moment = isAfterMove ? 'was' : 'is being';
   const loss = isOld ? 'an older record is restored' : 'the record is lost';
   say(`${host} is down until its member ${moment} replaced, then ${loss} and the host is back`);
-  // If tasks are reported on agents that are gone, and none runs elsewhere, nothing is adopted.
+  // The scheduler does not adopt a cluster while its only reported tasks are on lost agents.
   await world.markWipedGone();
   world.reboot(host);
   const limitMs = world.unreachableTimeoutMs + 40_000;
   await waitFor({ world, random, limitMs }, (record) => record.intent?.committed === true);
-  if (isOver) await waitFor({ world, random, limitMs }, (record) => record.intent === null);
+  if (isAfterMove) await waitFor({ world, random, limitMs }, (record) => record.intent === null);
   world.killScheduler('together with its record', 10_000, 'all');
   await world.run(random.between(0, 5_000));
   if (isOld) world.rollBackRecord(random.integer(2, 15));
   else await world.wipeRecord();
-  // The host is back at once, or after the other members were adopted.
-  if (isOver) await world.run(random.between(0, 45_000));
+  // The host returns either immediately or after the other members have been adopted.
+  if (isAfterMove) await world.run(random.between(0, 45_000));
   world.startAgent(host);
   await world.run(random.between(0, 10_000));
 }
 
-/** The new learner is cut off for a while, and another voter is cut off when it has caught up. */
+/**
+ * Isolates the new learner and another voter. The learner reconnects first and catches up while the voter is cut off.
+ */
 async function cutHostsOff({ world, random, host, seats, say, undoAfter }: Injection): Promise<void> {
   const others = seats.filter((other) => other !== host);
   if (others.length === 0) return;
@@ -57,7 +58,7 @@ function learnerHost(record: ClusterRecord | null): string | null {
   return record?.seats.find(({ id }) => id === record.intent?.add?.seat)?.host ?? null;
 }
 
-/** Whether the stored record fulfilled the condition in time. */
+/** Polls the stored cluster record until `condition` holds. Returns `false` on timeout. */
 async function waitFor(
   {
     world,

@@ -83,13 +83,11 @@ export function startMessageFaults({
     lateMs: random.pick([300, 3_000, 15_000]),
   };
   const parts = (['lost', 'twice', 'late'] as const).map((what) => `${messageFaults[what] * 100} % ${what}`);
-  say(`of the messages ${parts.join(', ')}, by up to ${messageFaults.lateMs} ms`);
+  say(`message faults: ${parts.join(', ')}, with delays of up to ${messageFaults.lateMs} ms`);
   world.network.setMessageFaults(messageFaults);
 }
 
-/**
- * Messages from one host to others do not arrive, but those in the other direction do, and connections seem to work.
- */
+/** Silently drops messages in one direction only, so that the connections still appear to work. */
 async function muteOneWay({ world, random, host, seats, say, undoAfter }: Injection): Promise<void> {
   const { schedulerHost, masterHost } = world;
   const all = seats.length === 0 ? world.hosts : seats;

@@ -2,14 +2,11 @@ import type { PodVerb } from '../../src/reconcile/commands/pod-commands.ts';
 import type { Fault, Injection } from './fault.ts';
 import type { World } from './world.ts';
 
-/*
- * Commands of an operator on members. They come at random moments, often at bad ones, and then must be rejected or
- * wait.
- */
+/* Operator commands for members, sent at random times. The scheduler must reject or defer unsafe commands. */
 
 const BY = 'an operator';
 
-/** A slot of the record; `etcd-0` if it has none. */
+/** Returns a random slot from the cluster record, or `etcd-0` if there are no seats. */
 function anySlot({ world, random }: Injection): string {
   const slots = (world.record()?.seats ?? []).map(({ slot }) => slot);
   return slots.length === 0 ? 'etcd-0' : random.pick(slots);
@@ -19,7 +16,7 @@ function sendPodCommand(world: World, verb: PodVerb, slot: string, force = false
   world.send({ kind: 'pod', verb, slot, by: BY, force });
 }
 
-/** The command, and with some probability a second one that may come while the first is carried out. */
+/** Creates a fault that sends a pod command, sometimes followed by a second command that may overlap the first. */
 function podCommand(verb: PodVerb, participle: string): Fault {
   return {
     name: `pod ${verb}`,
@@ -27,7 +24,7 @@ function podCommand(verb: PodVerb, participle: string): Fault {
       const { world, random, say } = context;
       const force = random.chance(0.15);
       const slot = anySlot(context);
-      say(`${slot} is to be ${participle}${force ? ', forced' : ''}`);
+      say(`an operator requests that ${slot} be ${participle}${force ? ', forced' : ''}`);
       sendPodCommand(world, verb, slot, force);
       if (!random.chance(0.4)) return;
       await world.run(random.between(0, 6_000));
@@ -56,7 +53,7 @@ export const POD_COMMANDS: readonly Fault[] = [
     inject: async (context) => {
       const { world, random, say } = context;
       const to = random.chance(0.5) ? null : anySlot(context);
-      say(`leadership is to move to ${to ?? 'the most suitable member'}`);
+      say(`an operator requests a leadership transfer to ${to ?? 'the most suitable member'}`);
       world.send({ kind: 'move-leader', to, by: BY });
       await world.run(random.between(0, 2_000));
     },
@@ -76,7 +73,7 @@ function sendRecoveryCommand(world: World, verb: 'interrupt' | 'continue'): void
   world.send({ kind: 'plan', plan: 'recovery', verb, step: null, force: false, by: BY });
 }
 
-/** Resumes everything that is paused or may be paused in a moment. */
+/** Resumes the recovery plan and every pod unconditionally, because a pause may still be pending. */
 export function resumeAll(world: World): void {
   sendRecoveryCommand(world, 'continue');
   for (const slot of new Set((world.record()?.seats ?? []).map((seat) => seat.slot))) {

@@ -3,11 +3,11 @@ import type { Fault, Injection } from './fault.ts';
 import { type SimOptions, simArtifact, simEtcdOptions } from './sim-config.ts';
 
 /*
- * Schedulers that are restarted with other options. Operators start, pause, force and cancel the roll-out at random
- * moments.
+ * Faults that restart the scheduler with different options. An operator then starts, pauses, forces or cancels the
+ * rollout at random times.
  */
 
-/** Possible options. A run starts with the first ones. */
+/** The resource settings to choose from. Every run starts with the first entry. */
 const RESOURCES = [
   { cpus: 1, memMb: 512, diskMb: 2048 },
   { cpus: 2.5, memMb: 1024, diskMb: 2048 },
@@ -20,7 +20,7 @@ const ARTIFACTS = [1, 2, 3];
 const NEXT_ETCD = '3.6.11';
 const ETCD = [10_000, 5_000].map((snapshotCount) => simEtcdOptions({ snapshotCount }));
 
-/** Keeps the version of etcd, so that this is no downgrade. */
+/** Picks an artifact with the currently requested etcd version, to avoid an accidental downgrade. */
 function otherArtifact({ world, random }: Injection): string {
   return simArtifact(random.pick(ARTIFACTS), world.requestedEtcd);
 }
@@ -48,8 +48,8 @@ function otherOptions(context: Injection): SimOptions {
 }
 
 /**
- * Upgrades etcd to the next minor version. With an archive, the roll-out waits for a full backup.
- * @param before runs after the scheduler was restarted with the new options, and before the roll-out is started.
+ * Upgrades etcd to the next minor version. With an archive, the rollout waits for a full backup.
+ * @param before runs after the scheduler has been restarted with the new options, and before the rollout starts.
  */
 export async function upgradeEtcd(context: Injection, before?: () => Promise<void>): Promise<void> {
   const { world, random, say } = context;
@@ -61,14 +61,11 @@ export async function upgradeEtcd(context: Injection, before?: () => Promise<voi
   await world.run(random.between(0, 60_000));
 }
 
-/**
- * Returns to the previous version at a random moment during or after an upgrade, and upgrades again with a probability
- * of one half.
- */
+/** Downgrades etcd at a random time during or after an upgrade, then upgrades it again with 50% probability. */
 export async function downgradeEtcd(context: Injection): Promise<void> {
   const { world, random, say } = context;
   await world.run(random.between(0, 120_000));
-  say('an operator returns to the previous minor version of etcd');
+  say('an operator downgrades etcd to the previous minor version');
   world.startWith({ artifact: simArtifact(random.pick(ARTIFACTS)) });
   await world.run(random.between(500, 10_000));
   sendPlanCommand(context, 'start');
@@ -78,12 +75,12 @@ export async function downgradeEtcd(context: Injection): Promise<void> {
 
 function sendPlanCommand({ world, random }: Injection, verb: PlanVerb): void {
   const slot = `etcd-${random.integer(0, world.size)}`;
-  const isPart = verb === 'forceComplete' || (verb === 'restart' && random.chance(0.5));
+  const targetsStep = verb === 'forceComplete' || (verb === 'restart' && random.chance(0.5));
   world.send({
     kind: 'plan',
     plan: 'update',
     verb,
-    step: isPart ? `${slot}:[server]` : null,
+    step: targetsStep ? `${slot}:[server]` : null,
     force: random.chance(0.2),
     by: 'an operator',
   });
@@ -94,7 +91,7 @@ export const ROLLOUT_FAULTS: readonly Fault[] = [
     name: 'options rolled out',
     inject: async (context) => {
       const { world, random, say } = context;
-      say('the scheduler is restarted with other options, and an operator starts the roll-out');
+      say('the scheduler is restarted with different options, and an operator starts the rollout');
       world.startWith(otherOptions(context));
       await world.run(random.between(500, 10_000));
       sendPlanCommand(context, 'start');
@@ -105,7 +102,7 @@ export const ROLLOUT_FAULTS: readonly Fault[] = [
     name: 'roll-out disturbed',
     inject: async (context) => {
       const { world, random, say } = context;
-      say('a roll-out starts, and an operator sends other commands meanwhile');
+      say('a rollout starts, and an operator sends other commands meanwhile');
       world.startWith(otherOptions(context));
       await world.run(random.between(500, 10_000));
       sendPlanCommand(context, 'start');

@@ -2,7 +2,7 @@ import type { Fault } from './fault.ts';
 import type { RandomStream } from './prng.ts';
 import type { World } from './world.ts';
 
-/** Operators who change the size of the cluster at random moments, even if there are too few hosts. */
+/** Faults in which an operator resizes the cluster at a random time, even if there are too few hosts. */
 export const SCALING_FAULTS: readonly Fault[] = [
   {
     name: 'size changed by command',
@@ -26,7 +26,7 @@ export const SCALING_FAULTS: readonly Fault[] = [
   },
   {
     name: 'size changed by option',
-    // A scheduler that adopts a cluster needs its old size in the options.
+    // Wait until the cluster has formed, because adoption requires the size option to match the existing cluster.
     possible: (world) => world.record()?.epoch.phase === 'formed',
     inject: ({ world, random, say }) => {
       const size = anotherSize(world, random);

@@ -24,9 +24,9 @@ export const SCHEDULER_FAULTS: readonly Fault[] = [
     name: 'scheduler cut off from members',
     inject: async ({ world, random, seats, say, undoAfter }) => {
       const { schedulerHost } = world;
-      const apart = random.shuffle(seats).slice(0, random.integer(1, Math.max(1, seats.length)));
-      say(`the scheduler can reach the master, but not ${apart.join(', ')}`);
-      for (const host of apart) world.network.cut(schedulerHost, host);
+      const unreachableHosts = random.shuffle(seats).slice(0, random.integer(1, Math.max(1, seats.length)));
+      say(`the scheduler can reach the master, but not ${unreachableHosts.join(', ')}`);
+      for (const host of unreachableHosts) world.network.cut(schedulerHost, host);
       await undoAfter(random.between(100, 40_000), () => world.network.heal(schedulerHost));
     },
   },
@@ -64,7 +64,7 @@ export const ZOOKEEPER_FAULTS: readonly Fault[] = [
     possible: hasZooKeeper,
     inject: async ({ world, random, say }) => {
       const times = random.integer(1, 3);
-      say(`the leading scheduler loses its session ${times} times`);
+      say(`the active scheduler loses its session ${times} times`);
       for (let count = 0; count < times; count += 1) {
         world.expireSession();
         await world.run(random.between(1, 10_000));
@@ -86,7 +86,7 @@ export const ZOOKEEPER_FAULTS: readonly Fault[] = [
     possible: hasZooKeeper,
     inject: async ({ world, random, say, undoAfter }) => {
       const { schedulerHost } = world;
-      say('the leading scheduler cannot reach ZooKeeper');
+      say('the active scheduler cannot reach ZooKeeper');
       world.network.cut(schedulerHost, world.zooKeeperHost ?? '');
       await undoAfter(random.between(100, 40_000), () => world.network.heal(schedulerHost));
     },
@@ -95,14 +95,14 @@ export const ZOOKEEPER_FAULTS: readonly Fault[] = [
     name: 'paused before an order is sent',
     possible: hasZooKeeper,
     inject: async ({ world, random, storage, host, say }) => {
-      // Longer than its session timeout: another scheduler takes over and sends orders before this one is resumed.
+      // The pause exceeds the session timeout, so another scheduler takes over and sends orders in the meantime.
       const downMs = random.between(13_000, 40_000);
       const seconds = (downMs / 1000).toFixed(1);
       say(
         `the scheduler will be paused for ${seconds} s after it has signed its next order and before it sends it`,
       );
       world.planCrash({ kind: 'any order', nth: 1, when: 'held', downMs });
-      // This makes the scheduler send an order.
+      // Either of the following events makes the scheduler send an order.
       if (storage === 'sandbox' || random.chance(0.5)) {
         say('an operator requests that all members are defragmented');
         world.send({ kind: 'defragment', slot: null, by: 'operator', force: false });
@@ -135,27 +135,27 @@ export const RECORD_FAULTS: readonly Fault[] = [
   },
 ];
 
-/** Restores the record that was stored this many saves ago. */
+/** Rolls the cluster record back by `saves` versions. */
 export async function restoreRecord({ world, random, say }: Injection, saves: number): Promise<void> {
-  say(`the record of ${saves} saves ago is restored`);
+  say(`the record is rolled back by ${saves} versions`);
   world.rollBackRecord(saves);
   await world.run(random.between(0, 10_000));
 }
 
 export async function loseRecord({ world, random, storage, seats, say }: Injection): Promise<void> {
-  // Without its task a sandbox is lost, so nothing would be left to adopt.
+  // With sandbox storage, stopping the tasks would destroy the data and leave nothing to adopt.
   const picked =
     storage === 'sandbox' ? random.pick(['while everything runs'] as const) : random.pick(RECORD_LOST);
-  // If the framework was removed and all hosts are down, the master shows nothing, and the scheduler starts a new
-  // cluster.
+  // Keep the hosts up after a teardown. Otherwise the master would show no trace of the cluster, and the scheduler
+  // would bootstrap a new one.
   const how = picked === 'while all hosts are down' && world.isTornDown ? 'while everything runs' : picked;
   say(`the record is lost ${how}`);
-  // If tasks are reported on agents that are gone, and none runs elsewhere, nothing is adopted.
+  // The scheduler does not adopt a cluster while its only reported tasks are on lost agents.
   await world.markWipedGone();
   world.killScheduler('together with its record', 10_000, 'all');
   if (how === 'and the framework torn down') await world.tearDown();
   if (how === 'while all hosts are down') for (const seatHost of seats) world.reboot(seatHost);
-  // Orders that are in transit are carried out before the record is lost.
+  // Let in-flight orders complete before the record is deleted.
   await world.run(5_000);
   await world.wipeRecord();
   await world.run(random.between(0, 10_000));

@@ -2,7 +2,7 @@ import { ANYWHERE, type Fault, type Injection } from './fault.ts';
 import type { ModelEtcdClient } from './model-etcd.ts';
 import type { World } from './world.ts';
 
-/** Failures of etcd's database: it fills up or is damaged. Operators defragment it at random moments. */
+/** Faults that fill up, corrupt or defragment etcd's database at random times. */
 export const SPACE_FAULTS: readonly Fault[] = [
   {
     name: 'defragmentation requested',
@@ -34,7 +34,7 @@ export const SPACE_FAULTS: readonly Fault[] = [
       };
       await during(world, fill(world, keyOf));
       await undoAfter(random.between(0, 60_000), () => {
-        say('an operator deletes them and compacts the history');
+        say('an operator deletes the large values and compacts the history');
         void clear(world, keys);
       });
     },
@@ -43,12 +43,12 @@ export const SPACE_FAULTS: readonly Fault[] = [
     name: 'data damaged',
     losesDataOn: ANYWHERE,
     inject: async ({ world, random, host, say }) => {
-      // A leader sends its data to a joining member: undetected damage could spread to a majority.
-      const named = world.record()?.intent === null ? world.damage(host) : null;
-      if (named === null) return;
+      // Skip this during a membership change, when the leader could spread corruption to a majority via the new member.
+      const memberId = world.record()?.intent === null ? world.damage(host) : null;
+      if (memberId === null) return;
       say(`the data of ${host} is damaged`);
       if (random.chance(0.3)) world.killEtcd(host);
-      void retry(world, async (client) => await client.raiseAlarm(named, 'CORRUPT', never()));
+      void retry(world, async (client) => await client.raiseAlarm(memberId, 'CORRUPT', never()));
     },
   },
 ];
@@ -61,7 +61,7 @@ export async function fillWithHistory({ world, say }: Pick<Injection, 'world' | 
   );
 }
 
-/** In a cluster with one member, only an operator may interrupt its service (S9). */
+/** Forces a pending defragmentation in a single-member cluster, where only an operator may cause downtime (S9). */
 export function forceDefragmentation(world: World): void {
   const record = world.record();
   const round = record?.space?.round ?? null;
@@ -72,7 +72,7 @@ export function forceDefragmentation(world: World): void {
 const VALUE = 'x'.repeat(1024 * 1024);
 const WRITES_MAX = 24;
 const TRIES_MAX = 600;
-const PAUSE_MS = 500;
+const RETRY_DELAY_MS = 500;
 const STEP_MS = 100;
 
 const never = (): AbortSignal => new AbortController().signal;
@@ -95,12 +95,12 @@ async function fill(world: World, keyOf: (count: number) => string): Promise<voi
     if (code === 'done') count += 1;
     else {
       failures += 1;
-      await world.clock.sleep(PAUSE_MS);
+      await world.clock.sleep(RETRY_DELAY_MS);
     }
   }
 }
 
-/** Retries in the background until it succeeds: the cluster may have no quorum because of other faults. */
+/** Deletes the keys and compacts the history. Retries, because other faults may have cost the cluster its quorum. */
 async function clear(world: World, keys: readonly string[]): Promise<void> {
   for (const key of keys) await retry(world, async (client) => await client.delete(key, never()));
   await retry(world, async (client) => {
@@ -113,11 +113,11 @@ async function retry(world: World, work: (client: ModelEtcdClient) => Promise<vo
   for (let tries = 0; tries < TRIES_MAX && !world.ended; tries += 1) {
     const code = await attempt(world, work);
     if (code === 'done' || code === 'compacted') return;
-    await world.clock.sleep(PAUSE_MS);
+    await world.clock.sleep(RETRY_DELAY_MS);
   }
 }
 
-/** Returns `done`, or the code of the error. */
+/** Returns `done` or the error code. */
 async function attempt(world: World, work: (client: ModelEtcdClient) => Promise<void>): Promise<string> {
   const client = world.client();
   if (client === null) return 'no-member';

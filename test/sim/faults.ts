@@ -13,7 +13,7 @@ import { SPACE_FAULTS } from './faults-of-space.ts';
 import type { SimStorage } from './sim-config.ts';
 import type { World } from './world.ts';
 
-/** All faults that a scenario may choose. Add a new fault to the list of its kind, and a new kind here. */
+/** All faults that a scenario can choose from. Define new faults in `faults-of-*.ts`, and add new groups here. */
 export const FAULTS: readonly Fault[] = [
   ...HOST_FAULTS,
   ...NETWORK_FAULTS,

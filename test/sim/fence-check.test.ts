@@ -17,13 +17,13 @@ const order = (id: string, generation: number): SignedOrder => ({
   signature: '',
 });
 
-test('reports an order of an earlier scheduler after one of a later scheduler, but not a repeated answer', () => {
+test('reports an executed order from a stale generation, but ignores a repeated response', () => {
   const check = createFenceCheck();
   expect(check.done('t', order('a', 1))).toBeNull();
   expect(check.done('t', order('b', 2))).toBeNull();
   expect(check.done('t', order('a', 1))).toBeNull();
   expect(check.done('another', order('c', 1))).toBeNull();
   expect(check.done('t', order('d', 1))).toBe(
-    'fence violated: t has carried out the order fence of generation 1.1 after one of generation 1.2',
+    'fence violated: t executed a fence order from generation 1.1 after an order from generation 1.2',
   );
 });

@@ -1,16 +1,16 @@
 import type { Fence } from '../../src/member/volume.ts';
 import { orderSchema, type SignedOrder } from '../../src/protocol/orders.ts';
 
-/** Once a supervisor has carried out an order of a scheduler, it must not carry out orders of earlier ones. */
+/** Checks that a supervisor never executes an order from an older generation than one it has already obeyed. */
 export interface FenceCheck {
-  /** Call it when a task has carried out an order. Returns what is wrong about that; `null` if nothing is. */
+  /** Called when a task has executed an order. Returns the violation, or `null` if there is none. */
   done(task: string, signed: SignedOrder): string | null;
 }
 
 export function createFenceCheck(): FenceCheck {
-  /** Task → the highest epoch and generation of an order that it has carried out. */
+  /** Task → the highest epoch and generation among the orders that the task has executed. */
   const highest = new Map<string, Fence>();
-  /** A supervisor repeats its answer to an order, even if another scheduler leads by then. */
+  /** The IDs of executed orders. A supervisor repeats its response to a duplicate order, even after a takeover. */
   const answered = new Set<string>();
   return {
     done(task, signed) {
@@ -26,7 +26,7 @@ export function createFenceCheck(): FenceCheck {
         return null;
       }
       const [was, now] = [before, { epoch, generation }].map((fence) => `${fence.epoch}.${fence.generation}`);
-      return `fence violated: ${task} has carried out the order ${kind} of generation ${now} after one of generation ${was}`;
+      return `fence violated: ${task} executed a ${kind} order from generation ${now} after an order from generation ${was}`;
     },
   };
 }

@@ -6,40 +6,40 @@ import { missingFunctions } from './planting.ts';
 import type { RunSpec, SeedReport } from './report.ts';
 import { createSeedRunner, HANGS, type SeedRunner, SeedRunnerError } from './seed-runner.ts';
 
-/** The result of the search for a seed that shows a planted bug. */
+/** The result of searching for a seed that exposes a planted bug. */
 export interface Hunt {
   readonly mutant: Mutant;
-  /** The run that showed it; `null`: none did. */
+  /** The run that detected the bug, or `null` if no run did. */
   readonly seen: SeedReport | null;
   /** The number of seeds that were tried. */
   readonly tried: number;
-  /** Why it was not seen; `null`: it was. */
+  /** The reason why the bug was not detected, or `null` if it was detected. */
   readonly problem: string | null;
 }
 
 /** A bug must be detected within this number of seeds. */
-const SEEDS_TO_SHOW = 500;
+const DETECTION_SEEDS_MAX = 500;
 
-/** These errors do not show that the bug was detected: its code does not fit the sources. */
+/** These errors mean that the planted bug no longer matches the source code, so they do not count as a detection. */
 const IS_BROKEN = /^(Type|Reference)Error:/;
 
-/** A seed for each bug, which is tried first. `--save-seeds` writes it. */
+/** The file that lists the seed to try first for each bug. Written by `--save-seeds`. */
 const SEEDS_FILE = path.join(import.meta.dirname, 'mutant-seeds.json');
 
 export interface Hunter {
   /**
-   * Plants the bug and tries seeds until one fails that passes without the bug: first the saved one, then 1, 2, and so
-   * on.
-   * @param seedsMax Default {@link SEEDS_TO_SHOW}.
+   * Searches for a seed that fails with the bug planted and passes without it. Tries the saved seed first, then 1, 2,
+   * and so on.
+   * @param seedsMax the maximum number of seeds to try. Default: {@link DETECTION_SEEDS_MAX}.
    */
   hunt(mutant: Mutant, seedsMax?: number): Promise<Hunt>;
-  /** Ends all runs: searches that are in progress find nothing. */
+  /** Kills all runs. Any search in progress reports its bug as missed. */
   end(): void;
 }
 
 export function createHunter(): Hunter {
   const runners = new Set<SeedRunner>();
-  /** Runs without a bug, by seed: the same seed may show several bugs. */
+  /** Control runs without a planted bug, cached by seed because one seed may expose several bugs. */
   const controls = new Map<number, Promise<SeedReport>>();
   const withRunner = async <T>(mutant: string | null, use: (runner: SeedRunner) => Promise<T>) => {
     const runner = createSeedRunner(mutant);
@@ -60,9 +60,9 @@ export function createHunter(): Hunter {
   };
 
   return {
-    hunt: async (mutant, seedsMax = SEEDS_TO_SHOW) => {
+    hunt: async (mutant, seedsMax = DETECTION_SEEDS_MAX) => {
       const problems = missingFunctions(mutant);
-      if (problems.length > 0) return missed(mutant, 0, `it cannot be planted: ${problems.join('; ')}`);
+      if (problems.length > 0) return missed(mutant, 0, `the bug cannot be planted: ${problems.join('; ')}`);
       return await withRunner(mutant.name, async (runner) => {
         let tried = 0;
         let unclear = '';
@@ -75,9 +75,9 @@ export function createHunter(): Hunter {
             return missed(mutant, tried, `seed ${seed}: ${report.failure}`);
           const control = await withoutBug(seed);
           if (control.failure === null) return { mutant, tried, seen: report, problem: null };
-          unclear = `; seed ${seed} fails without it too: ${control.failure}`;
+          unclear = `; seed ${seed} also fails without the bug: ${control.failure}`;
         }
-        return missed(mutant, tried, `not seen in ${tried} seeds${unclear}`);
+        return missed(mutant, tried, `not detected in ${tried} seeds${unclear}`);
       });
     },
     end: () => {
@@ -86,10 +86,10 @@ export function createHunter(): Hunter {
   };
 }
 
-/** The report; or why the process ended without one. */
-async function reportOrProblem(runner: SeedRunner, order: RunSpec): Promise<SeedReport | string> {
+/** Returns the report, or an error message if the process exited without sending a report. */
+async function reportOrProblem(runner: SeedRunner, spec: RunSpec): Promise<SeedReport | string> {
   try {
-    return await runner.run(order);
+    return await runner.run(spec);
   } catch (error) {
     if (error instanceof SeedRunnerError) return error.message;
     throw error;

@@ -5,16 +5,17 @@ import { createWorld, type World } from './world.ts';
 const WITHIN_MS = 15 * 60_000;
 const SIZES = [1, 3, 5];
 /**
- * Seeds from 200 on have found bugs: a voter was removed while its successor was down, an intent could not be stored,
- * there was one voter too many.
+ * The seeds above 200 are regression tests for these bugs: removing a voter while its successor is down, failing to
+ * store an intent, and ending up with one voter too many.
  */
 const SEEDS = [1, 2, 3, 5, 10, 11, 202, 209, 228, 232];
 
 /**
- * A member moves away from an agent that has maintenance scheduled. Meanwhile the framework is removed, which ends all
- * tasks, and the record may be lost. One of the two seats may also be lost for good if a quorum remains.
+ * Moves a member off an agent that has maintenance scheduled. During the move the framework is torn down, which kills
+ * all tasks, and the cluster record may be lost. The old or the new seat may also be lost permanently, provided that a
+ * quorum remains.
  */
-async function interrupt(size: number, seed: number, isForgotten: boolean): Promise<readonly string[]> {
+async function interrupt(size: number, seed: number, losesRecord: boolean): Promise<readonly string[]> {
   const random = createChance(seed).stream('interrupted move');
   const world = createWorld({
     seed,
@@ -34,10 +35,10 @@ async function interrupt(size: number, seed: number, isForgotten: boolean): Prom
     await world.run(random.between(0, 12_000));
     const losable = hostsOfMove(world).filter((host) => size > 1 && world.canLose(host));
     const lostHost = losable.length > 0 && random.chance(0.5) ? random.pick(losable) : undefined;
-    if (isForgotten) world.killScheduler('together with its record', 10_000);
+    if (losesRecord) world.killScheduler('together with its record', 10_000);
     await world.tearDown();
-    if (isForgotten) {
-      // Orders that are in transit are carried out before the record is lost.
+    if (losesRecord) {
+      // Let in-flight orders complete before the record is deleted.
       await world.run(5_000);
       await world.wipeRecord();
     }

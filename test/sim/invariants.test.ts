@@ -8,7 +8,7 @@ import { createModelEtcd, type EtcdProcess, type ModelEtcd } from './model-etcd.
 import { createChance } from './prng.ts';
 import { createVirtualClock, type VirtualClock } from './virtual-clock.ts';
 
-/** Each test breaks one rule by hand in the model and expects the checker to notice. */
+/** Each test deliberately breaks one invariant in the etcd model and expects the checker to report it. */
 
 const never = new AbortController().signal;
 let clock: VirtualClock;
@@ -78,7 +78,7 @@ async function start(position: number, members: readonly number[], state: string
   return await clock.during(processes.start({ command: 'etcd', args, cwd: '/', env: {} }));
 }
 
-async function pass(durationMs: number): Promise<void> {
+async function advance(durationMs: number): Promise<void> {
   const untilMs = clock.monotonicMs() + durationMs;
   while (clock.monotonicMs() < untilMs) {
     await clock.advance(50);
@@ -89,18 +89,18 @@ async function pass(durationMs: number): Promise<void> {
 async function formed(members: readonly number[]): Promise<RunningProcess[]> {
   const processes = [];
   for (const member of members) processes.push(await start(member, members, 'new'));
-  await pass(10_000);
+  await advance(10_000);
   record = recordOf({ clusterId: processAt(members[0] ?? 1).data.clusterId });
   return processes;
 }
 
-/** Founds a second cluster beside one that has acknowledged a write. */
-async function foundSecond(): Promise<void> {
+/** Bootstraps a second cluster alongside a cluster that has acknowledged a write. */
+async function bootstrapSecondCluster(): Promise<void> {
   await formed([1, 2, 3]);
   acknowledged.set('key-1', { clusterId: processAt(1).data.clusterId, atMs: 0 });
   record = recordOf({ token: 'two', phase: 'go' });
   await start(4, [4], 'new', 'two');
-  await pass(200);
+  await advance(200);
 }
 
 function processAt(position: number): EtcdProcess {
@@ -110,21 +110,21 @@ function processAt(position: number): EtcdProcess {
 }
 const clientAt = (position: number) => etcd.connect(hostOf(position), 'http://127.0.0.1:2379');
 
-describe('the checkers of the invariants', () => {
+describe('the invariant checkers', () => {
   test('accept a correct replacement', async () => {
     const processes = await formed([1, 2, 3]);
     const dead = processAt(3).data.memberId;
     processes[2]?.signal('SIGKILL');
-    await pass(10_000);
+    await advance(10_000);
     record = recordOf(record.epoch, { remove: { memberId: dead }, add: { seat: 's', peerUrl: peerOf(4) } });
     await clock.during(clientAt(1).memberRemove(dead, never));
     const { memberId } = await clock.during(clientAt(1).memberAddLearner(peerOf(4), never));
     await start(4, [1, 2, 4], 'existing');
-    await pass(15_000);
+    await advance(15_000);
     record = recordOf(record.epoch, { remove: null, add: { seat: 's', peerUrl: peerOf(4), memberId } });
     await clock.during(clientAt(1).memberPromote(memberId, never));
-    await pass(1_000);
-    // The only violation: no supervisor runs for the successor in this test.
+    await advance(1_000);
+    // S1 is reported only because this test runs no supervisor for the successor.
     expect(violated()).toEqual(['S1']);
     expect(invariants.violations[0]?.text).toContain('before its successor');
     record = recordOf(record.epoch);
@@ -134,10 +134,10 @@ describe('the checkers of the invariants', () => {
   test('S1: a voter is removed while another is dead', async () => {
     const processes = await formed([1, 2, 3]);
     processes[2]?.signal('SIGKILL');
-    await pass(10_000);
+    await advance(10_000);
     const alive = processAt(2);
     record = recordOf(record.epoch, { remove: { memberId: alive.data.memberId }, add: null });
-    // etcd itself would reject this removal, so the test reports it to the checker without etcd.
+    // etcd would reject this removal, so the test bypasses etcd and notifies the checker directly.
     const { node } = processAt(1);
     if (node === null || alive.node === null) throw new Error('no raft');
     invariants.observer.committed(node, {
@@ -155,7 +155,7 @@ describe('the checkers of the invariants', () => {
     expect(violated()).toEqual(['S2']);
   });
 
-  test('S2: a change that a lost record had ordered is accepted', async () => {
+  test('S2: a change that was ordered before the record was lost is accepted', async () => {
     await formed([1, 2, 3]);
     record = recordOf(record.epoch, { remove: null, add: { seat: 's', peerUrl: peerOf(4) } });
     invariants.recordGone();
@@ -167,13 +167,13 @@ describe('the checkers of the invariants', () => {
   test('S3 and target: a learner that has not caught up is promoted and becomes a fourth voter', async () => {
     await formed([1, 2, 3]);
     for (let write = 0; write < 50; write += 1) await clock.during(clientAt(1).put(`k${write}`, 'v', never));
-    await pass(10_000);
+    await advance(10_000);
     record = recordOf(record.epoch, { remove: null, add: { seat: 's', peerUrl: peerOf(4) } });
     const { memberId } = await clock.during(clientAt(1).memberAddLearner(peerOf(4), never));
     await start(4, [1, 2, 3, 4], 'existing');
     record = recordOf(record.epoch, { remove: null, add: { seat: 's', peerUrl: peerOf(4), memberId } });
     for (let promoted = false; !promoted; ) {
-      await pass(10);
+      await advance(10);
       promoted = await clock.during(
         clientAt(1)
           .memberPromote(memberId, never)
@@ -194,7 +194,7 @@ describe('the checkers of the invariants', () => {
     await clock.during(processes[2]?.exit ?? Promise.reject(new Error('no process')));
     expect(violated()).toEqual([]);
     await start(3, [1, 2, 3], 'existing');
-    await pass(200);
+    await advance(200);
     expect(violated()).toContain('S4');
   });
 
@@ -202,66 +202,66 @@ describe('the checkers of the invariants', () => {
     const processes = await formed([1, 2, 3]);
     const third = processAt(3).data.memberId;
     processes[2]?.signal('SIGKILL');
-    await pass(10_000);
+    await advance(10_000);
     record = recordOf(record.epoch, { remove: { memberId: third }, add: null });
     await clock.during(clientAt(1).memberRemove(third, never));
-    await pass(11_000);
+    await advance(11_000);
     await start(3, [3], 'existing');
-    await pass(200);
+    await advance(200);
     expect(violated()).toEqual(['S4']);
   });
 
   test('S5: a founding member is prepared and started a second time', async () => {
     const processes = await formed([1, 2, 3]);
     record = recordOf({ phase: 'go' });
-    // etcd itself would reject this if it could reach the others.
+    // Kill all members first, because etcd rejects a second bootstrap if it can reach its peers.
     for (const process of processes) process.signal('SIGKILL');
-    await pass(1_000);
+    await advance(1_000);
     etcd.erase(hostOf(3), '/volume');
     await start(3, [1, 2, 3], 'new');
-    await pass(200);
+    await advance(200);
     expect(violated()).toEqual(['S5']);
   });
 
   test('S4: a member starts with a log that ends before the position that it has reported', async () => {
     const processes = await formed([1, 2, 3]);
-    const putBack = etcd.copyOf(hostOf(3), '/volume');
+    const oldCopy = etcd.copyOf(hostOf(3), '/volume');
     for (let write = 0; write < 20; write += 1) await clock.during(clientAt(1).put(`k${write}`, 'v', never));
-    await pass(1_000);
+    await advance(1_000);
     const { clusterId, memberId, log } = processAt(3).data;
     const floor = { term: '2', index: String(log.length) };
     invariants.reported({ identity: { clusterId, memberId }, floor } as unknown as MemberStatus);
     processes[2]?.signal('SIGKILL');
-    await pass(1_000);
-    etcd.restore(putBack);
+    await advance(1_000);
+    etcd.restore(oldCopy);
     await start(3, [1, 2, 3], 'existing');
-    await pass(200);
+    await advance(200);
     expect(violated()).toEqual(['S4']);
   });
 
   test('one cluster: a second cluster serves beside the recorded one', async () => {
-    await foundSecond();
+    await bootstrapSecondCluster();
     record = recordOf({ token: 'two', phase: 'formed', clusterId: processAt(4).data.clusterId });
-    await pass(5_000);
+    await advance(5_000);
     expect(violated()).toContain('one cluster');
   });
 
-  test('S5: founding members are started before the phase go is stored', async () => {
+  test('S5: founding members are started before the `go` phase is stored', async () => {
     record = recordOf({ phase: 'preparing' });
     await start(1, [1], 'new');
-    await pass(200);
+    await advance(200);
     expect(violated()).toEqual(['S5']);
   });
 
   test('S5: a second cluster is founded beside one that has acknowledged writes', async () => {
-    await foundSecond();
+    await bootstrapSecondCluster();
     expect(violated()).toEqual(['S5']);
   });
 
   test('S8: the volume of a member is destroyed', async () => {
     const processes = await formed([1, 2, 3]);
     processes[2]?.signal('SIGKILL');
-    await pass(1_000);
+    await advance(1_000);
     invariants.removingVolume(hostOf(3), '/volume');
     expect(violated()).toEqual(['S8']);
   });
@@ -270,7 +270,7 @@ describe('the checkers of the invariants', () => {
     const processes = await formed([1, 2, 3]);
     const third = processAt(3).data.memberId;
     processes[2]?.signal('SIGKILL');
-    await pass(10_000);
+    await advance(10_000);
     record = recordOf(record.epoch, { remove: { memberId: third }, add: null });
     await clock.during(clientAt(1).memberRemove(third, never));
     invariants.removingVolume(hostOf(3), '/volume');
@@ -283,13 +283,13 @@ describe('the checkers of the invariants', () => {
     record = recordOf(record.epoch, { remove: { memberId: third }, add: null });
     await clock.during(clientAt(1).memberRemove(third, never));
     await clock.during(processes[2]?.exit ?? Promise.reject(new Error('no process')));
-    const lost = { cause: 'surplus', message: 'etcd-3 is beyond the size, 3' };
+    const lost = { cause: 'surplus', message: 'etcd-3 is not needed at size 3' };
     const seat = { host: hostOf(3), volumeId: 'volume', data: { started: true }, lost };
     record = { ...record, leaving: [{ seat }] } as unknown as ClusterRecord;
     invariants.removingVolume(hostOf(3), '/volume');
     expect(violated()).toEqual([]);
     processes[1]?.signal('SIGKILL');
-    await pass(10_000);
+    await advance(10_000);
     invariants.removingVolume(hostOf(3), '/volume');
     expect(violated()).toEqual(['S8']);
   });
@@ -299,38 +299,38 @@ describe('the checkers of the invariants', () => {
     invariants.stopping(processAt(2), 'all are healthy');
     expect(violated()).toEqual([]);
     processes[2]?.signal('SIGKILL');
-    await pass(10_000);
+    await advance(10_000);
     invariants.stopping(processAt(2), 'a test');
     expect(violated()).toEqual(['S9']);
   });
 
-  test('timeout: a seat is given up too soon after it was reachable', async () => {
+  test('timeout: a seat is abandoned too soon after it was last reachable', async () => {
     const lost = { id: 'seat-1', lost: { cause: 'unreachable' } };
-    const givesUp = { ...record, seats: [lost] } as unknown as ClusterRecord;
-    const keeps = { ...record, seats: [{ ...lost, lost: null }] } as unknown as ClusterRecord;
-    invariants.recordStored(keeps);
+    const withAbandonedSeat = { ...record, seats: [lost] } as unknown as ClusterRecord;
+    const withActiveSeat = { ...record, seats: [{ ...lost, lost: null }] } as unknown as ClusterRecord;
+    invariants.recordStored(withActiveSeat);
     reachableSeats = ['seat-1'];
-    await pass(10_000);
+    await advance(10_000);
     reachableSeats = [];
-    await pass(20_000);
-    invariants.recordStored(givesUp);
+    await advance(20_000);
+    invariants.recordStored(withAbandonedSeat);
     expect(violated()).toEqual([]);
-    invariants.recordStored(keeps);
+    invariants.recordStored(withActiveSeat);
     reachableSeats = ['seat-1'];
-    await pass(10_000);
+    await advance(10_000);
     reachableSeats = [];
-    await pass(19_000);
-    invariants.recordStored(givesUp);
+    await advance(19_000);
+    invariants.recordStored(withAbandonedSeat);
     expect(violated()).toEqual(['timeout']);
   });
 
-  test('timeout: a restored record may contain seats that were given up before', async () => {
+  test('timeout: a restored record may contain seats that were abandoned earlier', async () => {
     const lost = { id: 'seat-1', lost: { cause: 'unreachable' } };
-    const givesUp = { ...record, seats: [lost] } as unknown as ClusterRecord;
+    const withAbandonedSeat = { ...record, seats: [lost] } as unknown as ClusterRecord;
     reachableSeats = ['seat-1'];
-    await pass(10_000);
-    invariants.recordRestored(givesUp);
-    invariants.recordStored(givesUp);
+    await advance(10_000);
+    invariants.recordRestored(withAbandonedSeat);
+    invariants.recordStored(withAbandonedSeat);
     expect(violated()).toEqual([]);
   });
 

@@ -16,37 +16,36 @@ import {
 } from './model-raft.ts';
 
 /**
- * Rules that must always hold (docs/contributing/spec/invariants.md), checked from outside: by what the model's members
- * do, what agents do to disks, and which record is stored at that time. Nothing here uses the code that it checks.
+ * Black-box checks of the invariants in docs/contributing/spec/invariants.md. The checks observe the simulated members,
+ * the agents' disk operations and the stored cluster record. They do not use the code under test.
  */
 export interface Invariants {
-  /** Connected to the model of etcd. */
+  /** Receives the events of the etcd model. */
   readonly observer: EtcdObserver;
-  /** Call it after every step of the world. */
+  /** Must be called after every simulation step. */
   step(): void;
-  /** An agent is about to delete a directory. */
+  /** Called just before an agent deletes a directory. */
   removingVolume(host: string, path: string): void;
-  /** A new record was stored. */
   recordStored(record: ClusterRecord): void;
   /**
-   * The record is about to be lost or replaced by an older one. Changes that its intent has ordered may still be
-   * committed.
+   * Called just before the cluster record is lost or rolled back. Membership changes that were already ordered may
+   * still be committed afterwards.
    */
   recordGone(): void;
-  /** An older record was restored. Its decisions were made earlier. */
+  /** Called when an older cluster record is restored, so that its decisions are not checked as if they were new. */
   recordRestored(record: ClusterRecord): void;
-  /** A supervisor or the scheduler is about to stop this etcd. */
+  /** Called just before a supervisor or the scheduler stops this etcd process. */
   stopping(process: EtcdProcess, why: string): void;
-  /** A scheduler has received this status. */
+  /** Called when a scheduler receives a member status. */
   reported(status: MemberStatus): void;
   /**
-   * A scheduler was killed. Log positions that it has received and not stored are lost; only the members' volumes still
-   * have them. If a disk is then restored from an old copy, the next scheduler cannot notice that.
+   * Called when a scheduler is killed. Log positions that the scheduler had not stored now exist only on the members'
+   * volumes, so the next scheduler may be unable to detect that a disk was restored from an old copy.
    */
   schedulerGone(): void;
   /** Whether a quorum would remain if this host were lost now. */
   canLose(host: string): boolean;
-  /** Returns what is not healthy or not finished; empty if all is well. */
+  /** Lists all health problems and unfinished work. The list is empty once the cluster has settled. */
   atRest(): readonly string[];
   readonly violations: readonly Violation[];
 }
@@ -59,7 +58,7 @@ export interface Violation {
 export interface InvariantsOptions {
   readonly clock: Clock;
   readonly etcd: () => ModelEtcd;
-  /** The number of voters that was requested last. */
+  /** The most recently requested number of voters. */
   readonly size: () => number;
   /** Returns the stored record. */
   readonly record: () => ClusterRecord | null;
@@ -69,23 +68,23 @@ export interface InvariantsOptions {
   readonly names: () => Iterable<{ readonly task: string; readonly host: string; readonly port: number }>;
   /** Whether a supervisor runs for this seat. */
   readonly supervised: (seatId: string) => boolean;
-  /** Whether the scheduler must know the state of this host's etcd, because a supervisor has run there for a while. */
+  /** Whether the host's supervisor has been reachable long enough that the scheduler must know its etcd's state. */
   readonly watched: (host: string) => boolean;
   /** Seats whose supervisor runs on an agent that the master can reach. */
   readonly reachableSeats: () => Iterable<string>;
-  /** How long a member may be unreachable before it is given up. */
+  /** How long a member may be unreachable before its seat is abandoned. */
   readonly unreachableTimeoutMs: number;
 }
 
 /**
- * The scheduler acts on what it saw a moment ago. A condition that held within this time counts as fulfilled: if a host
- * fails between observation and action, the scheduler has made no mistake.
+ * A condition counts as met if it held at any point within this window. The scheduler acts on slightly stale
+ * observations, so it is not at fault if a host fails between the observation and the action.
  */
 const RECENT_MS = 5_000;
 
-/** After this time the master, and everyone who asks it, knows that an agent is reachable. */
+/** The time allowed for the master and its clients to learn that an agent is reachable. */
 const SETTLED_MS = 5_000;
-/** After this time everyone who can ask a quorum knows of a removal. */
+/** The time allowed for a scheduler that can reach a quorum to learn that a member was removed. */
 const REMOVAL_KNOWN_MS = 10_000;
 
 /** Maximum time for which a client DNS name may point to a host without etcd, even if no scheduler runs. */
@@ -107,28 +106,28 @@ export function createInvariants(options: InvariantsOptions): Invariants {
   const clusters = new Map<string, DataDirectory>();
   /** Cluster ID → the token with which its first members were started. */
   const tokens = new Map<string, string>();
-  /** Cluster/member → its health, and since when it has not changed. */
+  /** Cluster/member → the member's health and the time of its last change. */
   const health = new Map<string, Health>();
   /** Cluster/member → the highest log index that it has reported to a scheduler. */
   const positions = new Map<string, number>();
   /** Name task → the last time at which etcd ran on its port. */
   const etcdSeenAtMs = new Map<string, number>();
-  /** Cluster/member of those whose etcd has ended because they were removed. */
+  /** The cluster/member keys of members whose etcd exited because they were removed. */
   const retired = new Set<string>();
-  /** Cluster/member → the directory with which it was founded. */
-  const foundations = new Map<string, DataDirectory>();
+  /** Cluster/member → the data directory that the member was bootstrapped with. */
+  const bootstrapDirectories = new Map<string, DataDirectory>();
   /** Cluster/member → its slot. */
   const slots = new Map<string, string>();
   const removals = new Map<string, number>();
-  /** Seat → since when it has been reachable without interruption. */
+  /** Seat → the time since which the seat has been continuously reachable. */
   const reachableSince = new Map<string, number>();
   const lastReachable = new Map<string, number>();
-  /** Seat → when it was first in a stored record. */
+  /** Seat → the time at which the seat first appeared in a stored record. */
   const recordedSince = new Map<string, number>();
-  /** Seats that the stored record gives up because they are unreachable. */
-  let givenUp: ReadonlySet<string> = new Set();
-  /** Learner → how many entries it lacked when its promotion was granted, of those that the leader had applied. */
-  const floors = new Map<DataDirectory, number>();
+  /** The seats that the stored record marks as abandoned because they are unreachable. */
+  let abandoned: ReadonlySet<string> = new Set();
+  /** Learner → how many entries it was behind the leader's applied index when its promotion was granted. */
+  const promotionLags = new Map<DataDirectory, number>();
 
   const violate = (invariant: string, text: string) => {
     violations.push({ invariant, text, atMs: clock.monotonicMs() });
@@ -184,17 +183,17 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     }
   };
 
-  /** A member must get the full timeout before it is given up, however the wall clocks jump. */
+  /** Checks that no seat is abandoned before the full timeout has elapsed, even if the wall clocks jump. */
   const recordStored = (record: ClusterRecord) => {
     const nowMs = clock.monotonicMs();
     for (const { id } of record.seats) recordedSince.set(id, recordedSince.get(id) ?? nowMs);
     const absent = absentIn(record);
-    for (const seat of absent.filter((id) => !givenUp.has(id))) {
-      const awayMs = nowMs - Math.max(lastReachable.get(seat) ?? 0, recordedSince.get(seat) ?? 0);
-      require(awayMs >= options.unreachableTimeoutMs - SAMPLE_MS, 'timeout', () =>
-        `seat ${seat} is given up ${Math.round(awayMs)} ms after it was reachable`);
+    for (const seat of absent.filter((id) => !abandoned.has(id))) {
+      const unreachableMs = nowMs - Math.max(lastReachable.get(seat) ?? 0, recordedSince.get(seat) ?? 0);
+      require(unreachableMs >= options.unreachableTimeoutMs - SAMPLE_MS, 'timeout', () =>
+        `seat ${seat} is abandoned only ${Math.round(unreachableMs)} ms after it was last reachable`);
     }
-    givenUp = new Set(absent);
+    abandoned = new Set(absent);
   };
 
   const recordGone = () => {
@@ -203,12 +202,12 @@ export function createInvariants(options: InvariantsOptions): Invariants {
   };
 
   const recordRestored = (record: ClusterRecord) => {
-    givenUp = new Set(absentIn(record));
-    // Later reports are only known to the members' volumes.
+    abandoned = new Set(absentIn(record));
+    // Log positions reported after this record was stored now exist only on the members' volumes.
     schedulerGone();
   };
 
-  /** Only one cluster may serve: the one in the record, or one that has acknowledged a write. */
+  /** Checks that at most one cluster serves. Ignores clusters that are unrecorded and never acknowledged a write. */
   const checkOneCluster = () => {
     const serving = new Set<string>();
     for (const { data, node, serving: serves } of options.etcd().running) {
@@ -251,7 +250,10 @@ export function createInvariants(options: InvariantsOptions): Invariants {
       `${nameOf(process)} starts with a log of ${data.log.length} entries, but has reported entry ${positions.get(key)}`);
   };
 
-  /** Without a reachable quorum nobody can know of the removal. Then raft prevents harm by a removed member. */
+  /**
+   * Checks that a removed member is not started. This is tolerated while no quorum is reachable, because the scheduler
+   * cannot learn of the removal, and raft keeps the member from doing harm.
+   */
   const checkListed = (process: EtcdProcess, key: string) => {
     const { clusterId, memberId } = process.data;
     const state = clusters.get(clusterId);
@@ -265,19 +267,22 @@ export function createInvariants(options: InvariantsOptions): Invariants {
 
   const checkBootstrap = (process: EtcdProcess) => {
     const key = `${process.data.clusterId}/${process.data.memberId}`;
-    const founded = foundations.get(key) ?? process.data;
-    foundations.set(key, founded);
+    const founded = bootstrapDirectories.get(key) ?? process.data;
+    bootstrapDirectories.set(key, founded);
     require(founded === process.data, 'S5', () =>
-      `${nameOf(process)} was already started in this attempt, but is founded again with an empty directory`);
+      `${nameOf(process)} was already started in this attempt, but is bootstrapped again with an empty directory`);
     const record = options.record();
     const { token } = process.commandLine;
     require(record !== null && record.epoch.token === token && record.epoch.phase !== 'preparing', 'S5', () =>
       `${nameOf(process)} starts with the token ${token}, but the stored record has ${epochText(record)}`);
     require(record?.epoch.phase !== 'formed' || sharesToken(process), 'S5', () =>
-      `${nameOf(process)} founds a cluster, but the record has one that has formed`);
+      `${nameOf(process)} bootstraps a cluster, but the recorded cluster has already formed`);
     for (const [key, { clusterId }] of options.acknowledged()) {
       if (clusterId === process.data.clusterId) break;
-      violate('S5', `${nameOf(process)} founds a second cluster, but ${clusterId} has acknowledged ${key}`);
+      violate(
+        'S5',
+        `${nameOf(process)} bootstraps a second cluster, but ${clusterId} has acknowledged ${key}`,
+      );
       break;
     }
   };
@@ -301,7 +306,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     if (payload.kind === 'remove' && member?.isLearner === false) checkSuccessor(payload.memberId);
   };
 
-  /** The sizes in the stored record within the last few seconds, the newest last. */
+  /** The cluster sizes that the stored record specified during the last few seconds, oldest first. */
   let sizes: readonly { readonly size: number; readonly untilMs: number }[] = [];
   const noteSize = (nowMs: number) => {
     const size = options.record()?.size;
@@ -309,10 +314,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const older = sizes.filter((one) => one.size !== size && nowMs - one.untilMs < RECENT_MS);
     sizes = [...older, { size, untilMs: nowMs }];
   };
-  /**
-   * The highest size that the record has now or had a moment ago, plus the voters beyond the size that have not left
-   * yet.
-   */
+  /** The voter limit: the largest recent cluster size, plus any surplus voters that have not been removed yet. */
   const votersMax = (clusterId: string, voters: readonly string[]): number => {
     noteSize(clock.monotonicMs());
     const record = options.record();
@@ -342,7 +344,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
       `${after.length} voters after ${change.kind} ${change.memberId}, but at most ${votersAllowed} are allowed`);
   };
 
-  /** Whether, as far as the scheduler could see, the replaced voter had to stay until its successor votes. */
+  /** Whether, from the scheduler's view, the quorum needed the old voter until its successor was promoted. */
   const mustOverlap = (clusterId: string, before: readonly string[]): boolean => {
     const leaving = options.record()?.intent?.remove?.memberId;
     const without = before.filter((id) => id !== leaving);
@@ -350,7 +352,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
       without.length < before.length && seenHealthyAmong(clusterId, without).length < quorumOf(without.length)
     );
   };
-  /** The voters that the scheduler must have seen healthy. */
+  /** Returns the voters that have been healthy and reachable long enough for the scheduler to have noticed. */
   const seenHealthyAmong = (clusterId: string, voters: readonly string[]) =>
     voters.filter((id) => {
       const known = health.get(`${clusterId}/${id}`);
@@ -365,7 +367,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     return null;
   };
 
-  /** Intents of lost records. An old log may contain changes that they ordered, which a new leader commits. */
+  /** The intents of lost records. Their changes may still be in a raft log, and a new leader may commit them. */
   const lostIntents: Intent[] = [];
   const checkIntent = (change: ConfigurationChange, peerUrl: string | null) => {
     const intent = options.record()?.intent ?? null;
@@ -381,15 +383,16 @@ export function createInvariants(options: InvariantsOptions): Invariants {
   };
 
   /**
-   * The leader may have applied more entries since the scheduler looked at it. What counts is what it had applied then.
+   * Checks that a promoted learner had caught up. Entries that the leader applied in the last few seconds are ignored,
+   * because the scheduler may not have seen them.
    */
   const checkPromotion = (leader: RaftNode, memberId: string) => {
     const learner = [...options.etcd().running].find(
       (process) => process.data.memberId === memberId && process.data.clusterId === leader.data.clusterId,
     );
     if (learner === undefined) return;
-    const floor = floors.get(learner.data) ?? 0;
-    floors.delete(learner.data);
+    const floor = promotionLags.get(learner.data) ?? 0;
+    promotionLags.delete(learner.data);
     require(floor <= 0, 'S3', () =>
       `${nameOf(learner)} is promoted, but lacks ${floor} entries that the leader had applied`);
   };
@@ -409,7 +412,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const sinceMs = clock.monotonicMs() - RECENT_MS;
     let index = leader.data.applied;
     while (index > 0 && (leader.data.log[index - 1]?.committedAtMs ?? 0) > sinceMs) index -= 1;
-    floors.set(learner.data, index - learner.data.applied);
+    promotionLags.set(learner.data, index - learner.data.applied);
   };
 
   const checkSuccessor = (memberId: string) => {
@@ -432,10 +435,10 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     }
   };
 
-  /** An operator has confirmed that all data may be destroyed, so the data and the service are no longer protected. */
+  /** Once an operator has confirmed the uninstall, the scheduler may stop members and destroy their data. */
   const isUninstallConfirmed = () => options.record()?.uninstall?.confirmed === true;
 
-  /** Whether it is the recorded cluster, or one that has acknowledged a write. */
+  /** Whether the cluster is the one in the cluster record, or has acknowledged a write. */
   const isProtected = (clusterId: string): boolean =>
     options.record()?.epoch.clusterId === clusterId ||
     [...options.acknowledged().values()].some((one) => one.clusterId === clusterId);
@@ -454,18 +457,18 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const voters = votersOf(state);
     const { size, leaving } = options.record() ?? { size: 0, leaving: [] };
     const healthy = voters.filter((id) => wasHealthy(data.clusterId, id)).length;
-    // A MOUNT disk is emptied under a path without the volume ID.
-    const given = leaving.find(
+    // Also match by member ID, because the path of a MOUNT disk does not contain the volume ID.
+    const leavingSeat = leaving.find(
       ({ seat }) =>
         seat.host === host && (path.endsWith(seat.volumeId) || seat.data?.memberId === data.memberId),
     )?.seat;
-    const isSurplus = given?.lost?.cause === 'surplus' && given.data?.started === true;
+    const isSurplus = leavingSeat?.lost?.cause === 'surplus' && leavingSeat.data?.started === true;
     require(!isSurplus || healthy === voters.length, 'S8', () =>
       `the volume of the surplus member ${data.memberId} is destroyed while only ${healthy} of ${voters.length} voters serve`);
     const slot = slots.get(`${data.clusterId}/${data.memberId}`);
-    // If a surplus slot is needed again in the meantime, it gets a new member on another seat.
+    // A surplus member needs no replacement. If its slot is needed again, a new member is created on another seat.
     if (isSurplus || slot === undefined || Number(slot.split('-').at(-1)) >= size) return;
-    // The replacement need not be healthy now: S3 checks that it had caught up.
+    // The replacement need not be healthy now, because invariant S3 already checked that it had caught up.
     const replaced = voters.some((id) => slots.get(`${data.clusterId}/${id}`) === slot);
     require(replaced, 'S8', () =>
       `the volume of ${data.memberId} is destroyed, but ${slot} has no other voter`);
@@ -509,8 +512,9 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const voters = votersOf(state);
     const left = voters.filter((id) => !there.has(id) && isHealthy(clusterId, id));
     // Another voter may be leaving at this moment because the size was reduced.
-    const isFewSoon = options.record()?.scaling !== null && left.length - 1 < quorumOf(voters.length - 1);
-    return left.length >= quorumOf(voters.length) && !isFewSoon;
+    const mayLoseQuorumSoon =
+      options.record()?.scaling !== null && left.length - 1 < quorumOf(voters.length - 1);
+    return left.length >= quorumOf(voters.length) && !mayLoseQuorumSoon;
   };
 
   const atRest = (): readonly string[] => {
@@ -519,33 +523,33 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     if (record === null || clusterId === null) return ['no cluster has formed'];
     const state = clusters.get(clusterId);
     if (state === undefined) return [`the recorded cluster ${clusterId} does not exist`];
-    const wrong: string[] = [];
+    const problems: string[] = [];
     const voters = votersOf(state);
     const learners = state.members.size - voters.length;
     const size = options.size();
-    if (record.size !== size) wrong.push(`the record has size ${record.size}, but ${size} was requested`);
-    if (voters.length !== size) wrong.push(`${voters.length} of ${size} voters`);
-    if (learners > 0) wrong.push(`${learners} members are still learners`);
+    if (record.size !== size) problems.push(`the record has size ${record.size}, but ${size} was requested`);
+    if (voters.length !== size) problems.push(`${voters.length} of ${size} voters`);
+    if (learners > 0) problems.push(`${learners} members are still learners`);
     const unhealthy = voters.filter((id) => !isHealthy(clusterId, id));
-    if (unhealthy.length > 0) wrong.push(`voters ${unhealthy.join(', ')} are not healthy`);
-    for (const alarm of state.store.alarms) wrong.push(`the alarm ${alarm} is raised`);
-    if (record.space !== null) wrong.push('maintenance of the database is not finished');
+    if (unhealthy.length > 0) problems.push(`voters ${unhealthy.join(', ')} are not healthy`);
+    for (const alarm of state.store.alarms) problems.push(`the alarm ${alarm} is raised`);
+    if (record.space !== null) problems.push('maintenance of the database is not finished');
     if (record.disruption !== null)
-      wrong.push(`a ${record.disruption.kind} of ${record.disruption.slot} is not finished`);
-    if (record.intent !== null) wrong.push(`a membership change is not finished: ${record.intent.reason}`);
-    // S8: a volume with data of another owner is kept until an operator confirms its removal.
+      problems.push(`a ${record.disruption.kind} of ${record.disruption.slot} is not finished`);
+    if (record.intent !== null) problems.push(`a membership change is not finished: ${record.intent.reason}`);
+    // Invariant S8 keeps a volume with another owner's data until an operator confirms its removal.
     const leaving = record.leaving.filter(({ seat }) => seat.lost?.cause !== 'foreign-data');
-    if (leaving.length > 0) wrong.push(`${leaving.length} seats are not released yet`);
-    if (record.seats.length !== size) wrong.push(`${record.seats.length} of ${size} seats`);
-    if (record.scaling !== null) wrong.push(`scaling from ${record.scaling.from} members is not finished`);
+    if (leaving.length > 0) problems.push(`${leaving.length} seats are not released yet`);
+    if (record.seats.length !== size) problems.push(`${record.seats.length} of ${size} seats`);
+    if (record.scaling !== null) problems.push(`scaling from ${record.scaling.from} members is not finished`);
     for (const process of options.etcd().running) {
       if (process.data.clusterId !== clusterId || !state.members.has(process.data.memberId)) {
-        wrong.push(`${nameOf(process)} runs, but is not a member of the recorded cluster`);
+        problems.push(`${nameOf(process)} runs, but is not a member of the recorded cluster`);
       }
-      if (process.data.store.damage !== null) wrong.push(`${nameOf(process)} has damaged data`);
-      wrong.push(...missingWrites(process));
+      if (process.data.store.damage !== null) problems.push(`${nameOf(process)} has damaged data`);
+      problems.push(...missingWrites(process));
     }
-    return wrong;
+    return problems;
   };
 
   const missingWrites = (process: EtcdProcess): readonly string[] => {
@@ -590,7 +594,7 @@ function nameOf(process: EtcdProcess): string {
 
 const indexOf = (slot: string): number => Number(slot.slice('etcd-'.length));
 
-/** Seats that the record gives up because they are unreachable. */
+/** Returns the seats that the record marks as abandoned because they are unreachable. */
 function absentIn({ seats }: ClusterRecord): string[] {
   return seats.filter(({ lost }) => lost?.cause === 'unreachable').map(({ id }) => id);
 }

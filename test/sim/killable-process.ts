@@ -1,14 +1,12 @@
 /**
- * A simulated process that can be killed and paused. Everything that it does goes through ports. After the process is
- * killed, calls have no effect and never return, so its code stops where it is.
+ * A simulated process that can be killed and paused. All its I/O goes through injected interfaces (ports). After the
+ * process is killed, calls to a port have no effect and never return, so the calling code makes no more progress.
  */
 export interface KillableProcess {
   readonly alive: boolean;
-  /** SIGKILL. */
+  /** Simulates SIGKILL. */
   kill(): void;
-  /**
-   * SIGSTOP and SIGCONT. While the process is paused, the results that it waits for are held back until it is resumed.
-   */
+  /** Simulates SIGSTOP. The results of pending calls are withheld until the process is resumed. */
   pause(): void;
   resume(): void;
   readonly paused: boolean;
@@ -18,7 +16,7 @@ export interface KillableProcess {
   readonly killed: AbortSignal;
   /** Wraps a stream from which the process reads. */
   stream<T>(source: AsyncIterable<T>): AsyncGenerator<T, void, undefined>;
-  /** Wraps a port for this process. Methods in `passive` only return values and keep working. */
+  /** Wraps a port for this process. The methods in `passive` have no side effects and keep working after a kill. */
   port<T extends object>(port: T, passive?: readonly (keyof T)[]): T;
 }
 

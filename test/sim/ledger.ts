@@ -2,7 +2,7 @@ import type { Clock } from '../../src/base/ports.ts';
 import type { ModelEtcd } from './model-etcd.ts';
 import type { RandomStream } from './prng.ts';
 
-/** A client that writes all the time and records which writes were acknowledged. */
+/** A client that writes continuously and records which writes were acknowledged. */
 export interface Ledger {
   /** Key → its acknowledgement. */
   readonly acknowledged: ReadonlyMap<string, Acknowledgement>;
@@ -13,7 +13,7 @@ export interface Ledger {
 
 export interface Acknowledgement {
   readonly clusterId: string;
-  /** Monotonic. */
+  /** A monotonic timestamp. */
   readonly atMs: number;
 }
 
@@ -47,7 +47,7 @@ export function startLedger(options: LedgerOptions): Ledger {
       if (lastMs !== null) longestPauseMs = Math.max(longestPauseMs, nowMs - lastMs);
       lastMs = nowMs;
     } catch {
-      // The write may have succeeded or not, so it is not recorded.
+      // The outcome of the write is unknown, so it is not recorded.
     } finally {
       client.close();
     }

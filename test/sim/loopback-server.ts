@@ -5,14 +5,14 @@ import type { MemoryHandler } from './memory-transport.ts';
 
 /** An HTTP server on the loopback address that passes requests to a handler. */
 export interface LoopbackServer {
-  /** Such as `http://127.0.0.1:40321`. */
+  /** The base URL, such as `http://127.0.0.1:40321`. */
   readonly base: string;
   /** Closes the server and all open connections. */
   close(): Promise<void>;
 }
 
 export async function serveOnLoopback(handler: MemoryHandler): Promise<LoopbackServer> {
-  const server = createServer((request, response) => void answer(handler, request, response));
+  const server = createServer((request, response) => void respond(handler, request, response));
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
   return {
     base: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
@@ -24,7 +24,7 @@ export async function serveOnLoopback(handler: MemoryHandler): Promise<LoopbackS
   };
 }
 
-async function answer(
+async function respond(
   handler: MemoryHandler,
   request: IncomingMessage,
   response: ServerResponse,
@@ -39,16 +39,16 @@ async function answer(
     Object.entries(request.headers).map(([name, value]) => [name, String(value)]),
   );
   try {
-    const answered = await handler({
+    const result = await handler({
       method: request.method as HttpRequest['method'],
       url: `http://${request.headers.host}${request.url}`,
       headers,
       body: Buffer.concat(chunks).toString(),
       gone: gone.signal,
     });
-    response.writeHead(answered.status, answered.headers ?? {});
+    response.writeHead(result.status, result.headers ?? {});
     response.flushHeaders();
-    const { body } = answered;
+    const { body } = result;
     if (body === undefined || typeof body === 'string' || body instanceof Uint8Array) {
       response.end(body ?? '');
       return;

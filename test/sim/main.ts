@@ -7,8 +7,8 @@ import { FAILURES_KEPT, runSeeds, type Tally } from './run-seeds.ts';
 import { STORY_HEADER } from './story.ts';
 
 /*
- * The command `npm run sim`; see USAGE. It exits with 0 if everything passed, with 1 if a seed failed or a planted bug
- * was not detected, with 2 for wrong arguments, and with 130 or 143 if it was interrupted.
+ * The entry point of `npm run sim` (see USAGE). Exits with 0 if everything passed, 1 if a seed failed or a planted bug
+ * was not detected, 2 for invalid arguments, and 130 or 143 when interrupted.
  */
 
 const print = (line: string) => process.stdout.write(`${line}\n`);
@@ -124,7 +124,7 @@ function printTally(tally: Tally, tookS: number): void {
   print(`${runs} seeds in ${seconds(tookS)} (${(runs / tookS).toFixed(1)} per second), ${failed} failed`);
 }
 
-/** Each name with the number of runs in which it occurred. */
+/** Formats each name with the number of runs in which it occurred. */
 function counts(occurrences: ReadonlyMap<string, number>): string {
   return [...occurrences]
     .toSorted(([left], [right]) => (left < right ? -1 : 1))

@@ -8,12 +8,12 @@ import {
   throwIfAborted,
 } from '../../src/backup/store/store-port.ts';
 
-/** An archive store in memory. Tests can read and change its objects. */
+/** An in-memory archive store whose objects tests can read and modify. */
 export interface MemoryArchiveStore extends ArchiveStore {
   readonly objects: Map<string, Buffer>;
 }
 
-/** @param grows whether objects can be appended to, as in a directory, or only be written at once, as in S3. */
+/** @param grows whether objects support appending. This is true of a directory, but not of S3. */
 export function createMemoryArchiveStore({ grows = true } = {}): MemoryArchiveStore {
   const objects = new Map<string, Buffer>();
   const add = (key: string, bytes: Buffer, ifAbsent: boolean): void => {

@@ -1,12 +1,12 @@
 import type { Leadership, LeadershipTerm } from '../../src/base/ports.ts';
 
-/** An election in memory. The first candidate leads until its term ends, then the next one. */
+/** An in-memory leader election. Candidates become the leader in the order in which they joined. */
 export interface MemoryElection {
-  /** The election from the view of one process. */
+  /** Returns one process's handle on the election. */
   candidate(url: string): Leadership;
   /** The URL of the leader. */
   readonly leader: string | null;
-  /** Ends the leader's term, as the end of its session would. */
+  /** Ends the leader's term as if its session had expired. */
   endSession(): void;
 }
 

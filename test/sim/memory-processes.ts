@@ -6,7 +6,7 @@ import {
   type ProcessSpec,
 } from '../../src/base/ports.ts';
 
-/** A program of a simulated host. */
+/** A program that runs on a simulated host. */
 export type Program = (context: ProgramContext) => Promise<number>;
 export interface ProgramContext {
   readonly args: readonly string[];
@@ -16,30 +16,26 @@ export interface ProgramContext {
   print(line: string): void;
   /** Writes a line to stdout. */
   say(line: string): void;
-  /** Aborts when the process ends, whatever ends it. */
+  /** Aborts when the process terminates for any reason. */
   readonly ended: AbortSignal;
-  /** Sets a handler for SIGTERM, which otherwise ends the process. */
+  /** Installs a SIGTERM handler. Without a handler, SIGTERM terminates the process. */
   onTerminate(handler: () => void): void;
 }
 
 export interface MemoryProcesses extends Processes {
   /** Every process ever started, in order. */
   readonly started: readonly MemoryProcess[];
-  /** Those that have not ended. */
   running(): readonly MemoryProcess[];
 }
 export interface MemoryProcess {
   readonly pid: number;
   readonly spec: ProcessSpec;
-  /** `null` while it runs. */
+  /** `null` while the process is running. */
   readonly result: ProcessExit | null;
   kill(signal: 'SIGTERM' | 'SIGKILL' | 'SIGQUIT'): void;
 }
 
-/**
- * Processes that are functions, chosen by the name of their command. Lines and exits arrive in the order in which they
- * occur.
- */
+/** Simulates processes with functions, looked up by command name. Output and exits are delivered in order. */
 export function createMemoryProcesses(options: {
   readonly clock: Clock;
   readonly programs: Readonly<Record<string, Program>>;

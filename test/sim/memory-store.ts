@@ -7,15 +7,15 @@ import {
 } from '../../src/base/ports.ts';
 import { RECORD_BYTES_MAX } from '../../src/protocol/record/stored-record.ts';
 
-/** A state store in memory. It survives the schedulers that use it, and can be made to fail. */
+/** An in-memory state store that outlives the schedulers using it and supports failure injection. */
 export interface MemoryStore extends StateStore {
   /** Every record that was ever saved, oldest first. */
   readonly history: readonly Uint8Array[];
-  /** Returns what is stored now. */
+  /** Returns the currently stored record. */
   stored(): Uint8Array | null;
-  /** Makes the next save fail: before it takes effect, or after that, so that the writer cannot know whether it did. */
+  /** Makes the next save fail before or after it takes effect. The caller cannot tell the two cases apart. */
   failNext(how: 'before' | 'after'): void;
-  /** Restores what was stored this many saves ago, or the oldest version. Returns `false` if there is none. */
+  /** Rolls back by `saves` versions, stopping at the oldest version. Returns `false` if the store is empty. */
   rollBack(saves: number): boolean;
   /** The listener is called before every save takes effect. */
   onSave(listener: (bytes: Uint8Array) => void): void;
@@ -55,10 +55,10 @@ export function createMemoryStore(): MemoryStore {
       failure = null;
       if (how === 'before') return Promise.reject(unavailable());
       if (bytes.byteLength > RECORD_BYTES_MAX) {
-        return Promise.reject(new StateStoreError('too-large', `${bytes.byteLength} bytes are too many`));
+        return Promise.reject(new StateStoreError('too-large', `${bytes.byteLength} bytes is too large`));
       }
       if (expectedVersion !== version()) {
-        const message = `version ${version()} is stored, expected was ${expectedVersion}`;
+        const message = `version ${version()} is stored, but ${expectedVersion} was expected`;
         return Promise.reject(new StateStoreError('conflict', message));
       }
       listener(bytes);
@@ -68,7 +68,7 @@ export function createMemoryStore(): MemoryStore {
     append: (kind, entry) => {
       const sizeBytes = Buffer.byteLength(JSON.stringify(entry));
       if (sizeBytes > LOG_ENTRY_BYTES_MAX) {
-        return Promise.reject(new StateStoreError('too-large', `${sizeBytes} bytes are too many`));
+        return Promise.reject(new StateStoreError('too-large', `${sizeBytes} bytes is too large`));
       }
       logs.set(kind, [...(logs.get(kind) ?? []), entry].slice(-LOG_ENTRIES_MAX));
       return Promise.resolve();

@@ -1,14 +1,14 @@
 import type { HttpRequest, HttpResponse, HttpTransport } from '../../src/base/ports.ts';
 import { HttpTransportError } from '../../src/base/ports.ts';
 
-/** A request as a server in memory sees it. */
+/** A request as received by an in-memory server. */
 export interface MemoryRequest extends Omit<HttpRequest, 'signal'> {
   /** Aborts when the client has closed the connection, whether before the response or during its body. */
   readonly gone: AbortSignal;
 }
 export interface MemoryResponse {
   readonly status: number;
-  /** Lower-case names. */
+  /** Header names must be lowercase. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array | AsyncIterable<Uint8Array>;
 }
@@ -72,7 +72,7 @@ export function createByteStream(): ByteStream {
     },
     end: () => finish(null),
     fail: (error = new HttpTransportError('connection-lost', 'the connection was reset')) => finish(error),
-    // Not a generator: one that awaits would notice only after the next chunk that its reader has stopped.
+    // A generator would not work here. While awaiting a chunk, it cannot notice that the reader has stopped.
     [Symbol.asyncIterator]: () => ({
       async next() {
         for (;;) {

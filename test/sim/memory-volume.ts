@@ -7,7 +7,7 @@ import {
 } from '../../src/member/volume.ts';
 import type { LogPosition } from '../../src/protocol/member-status.ts';
 
-/** A disk in memory that survives supervisors. {@link connect} opens it again. */
+/** An in-memory disk that survives supervisor restarts. Each supervisor opens it with {@link connect}. */
 export interface MemoryDisk {
   connect(): MemberVolume;
   /** Makes the volume disappear, as if its disk were not mounted. */
@@ -16,11 +16,11 @@ export interface MemoryDisk {
   copy(): DiskCopy;
   /** Restores an old copy, like a disk that is restored from a backup. */
   restore(copy: DiskCopy): void;
-  /** Makes writes fail because there is no space, or ends that. */
+  /** Sets whether writes fail because the disk is full. */
   setFull(full: boolean): void;
-  /** Makes every access fail, or ends that. */
+  /** Sets whether every access fails with an I/O error. */
   setUnreadable(unreadable: boolean): void;
-  /** Makes checks report etcd's data as damaged, or ends that. The data itself stays intact. */
+  /** Sets whether checks report etcd's data as corrupt. The data itself stays intact. */
   setSuspect(suspect: boolean): void;
   /** Sets the state of etcd's data directory. */
   setData(epoch: number, state: 'empty' | 'present'): void;
@@ -37,7 +37,7 @@ interface Contents {
   readonly data: Map<number, 'empty' | 'present'>;
 }
 
-/** @param options.dataPresent tells whether a directory contains a log, for example according to a model of etcd. */
+/** @param options.dataPresent reports whether a directory contains a raft log, e.g. by asking the etcd model. */
 export function createMemoryDisk(
   options: { readonly path?: string; readonly dataPresent?: (directory: string) => boolean } = {},
 ): MemoryDisk {

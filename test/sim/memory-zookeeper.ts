@@ -16,19 +16,19 @@ import {
 } from '../../src/zookeeper/port.ts';
 import { createWatches, type Watches } from '../../src/zookeeper/watches.ts';
 
-/** A ZooKeeper in memory: a tree of nodes, sessions that expire, and clients that can be disconnected. */
+/** An in-memory ZooKeeper with a node tree, expiring sessions, and clients that can be disconnected. */
 export interface MemoryZooKeeper {
   client(options: {
     readonly timeoutMs: number;
     readonly credentials?: DigestCredentials | null;
     /** The clock of the client's process. Default: the clock of the servers. */
     readonly clock?: Clock;
-    /** Latency of each request and each answer. Default: none. */
+    /** The latency of each request and each response. Default: none. */
     readonly latencyMs?: () => number;
   }): MemoryClient;
   /** Removes all nodes and sessions. */
   wipe(): void;
-  /** The content of a node; `null` if it does not exist. */
+  /** Returns a node's content, or `null` if the node does not exist. */
   contentOf(path: string): Uint8Array | null;
   /** Returns a copy of all nodes for {@link restore}. */
   copy(): TreeCopy;
@@ -41,9 +41,9 @@ export interface MemoryClient {
   /** Disconnects the client from the servers. */
   cut(): void;
   heal(): void;
-  /** Ends the session on the servers. The client does not know that yet. */
+  /** Expires the session on the servers without notifying the client. */
   expire(): void;
-  /** Pauses or kills the process of the client: it receives nothing any more. */
+  /** Simulates a paused or killed client process, which receives no more events. */
   freeze(): void;
   /** Resumes the process. */
   thaw(): void;
@@ -72,7 +72,7 @@ const CREATE = 4;
 const DELETE = 8;
 const ADMIN = 16;
 /** Number of heartbeats within a session timeout. */
-const HEARTBEAT_PART = 8;
+const HEARTBEATS_PER_TIMEOUT = 8;
 
 export function createMemoryZooKeeper(clock: Clock): MemoryZooKeeper {
   const server = createServer(clock);
@@ -82,7 +82,7 @@ export function createMemoryZooKeeper(clock: Clock): MemoryZooKeeper {
     copy: () => ({ 'tree of nodes': new Map(server.tree) }),
     restore: (copy) => {
       const old = new Map(copy['tree of nodes'] as Tree);
-      // Ephemeral nodes: their sessions ended long ago.
+      // Drop the ephemeral nodes, because their sessions have expired.
       for (const [path, node] of [...old]) if (node.owner !== null) old.delete(path);
       server.reset(old);
     },
@@ -99,7 +99,7 @@ interface Server {
   /** Extends a session. Returns whether it still exists. */
   touch(id: string): boolean;
   end(id: string): void;
-  /** Makes all of the changes or none. Returns the path of the last node. */
+  /** Applies the changes atomically. Returns the path of the last node. */
   commit(changes: readonly ServerChange[], identity: Identity): string;
   /** Replaces all nodes and ends all sessions. */
   reset(tree: Tree): void;
@@ -109,7 +109,7 @@ type ServerChange =
   | ({ readonly kind: 'create'; readonly path: string; readonly data: Uint8Array } & CreateOptions);
 interface Identity {
   readonly session: string;
-  /** The digest of its credentials; `null` if it has none. */
+  /** The digest of the client's credentials, or `null` if the client has none. */
   readonly digest: string | null;
 }
 
@@ -131,7 +131,7 @@ function createServer(clock: Clock): Server {
     }
     fire(events);
   };
-  const watchSilence = async (session: ServerSession): Promise<void> => {
+  const expireWhenIdle = async (session: ServerSession): Promise<void> => {
     while (sessions.has(session.id)) {
       const leftMs = session.touchedMs + session.timeoutMs - clock.monotonicMs();
       if (leftMs <= 0) end(session.id);
@@ -145,7 +145,7 @@ function createServer(clock: Clock): Server {
     open: (timeoutMs) => {
       const session = { id: `5e55${fresh()}`, timeoutMs, touchedMs: clock.monotonicMs() };
       sessions.set(session.id, session);
-      void watchSilence(session);
+      void expireWhenIdle(session);
       return session.id;
     },
     touch: (id) => {
@@ -192,12 +192,12 @@ function add(
   created: string,
 ): string {
   const parent = parentPath(change.path) ?? '/';
-  const above = nodeAt(tree, parent);
-  allow(above, CREATE, identity, parent);
+  const parentNode = nodeAt(tree, parent);
+  allow(parentNode, CREATE, identity, parent);
   const path =
-    change.sequential === true ? change.path + String(above.sequence).padStart(10, '0') : change.path;
+    change.sequential === true ? change.path + String(parentNode.sequence).padStart(10, '0') : change.path;
   if (tree.has(path)) throw new ZooKeeperError('node-exists', `${path}: the node already exists`);
-  tree.set(parent, { ...above, sequence: above.sequence + 1 });
+  tree.set(parent, { ...parentNode, sequence: parentNode.sequence + 1 });
   tree.set(path, {
     data: Uint8Array.from(change.data),
     version: 0,
@@ -365,7 +365,7 @@ function createClient(options: ClientOptions): MemoryClient {
 interface ClientSession {
   readonly view: ZooKeeperSession;
   readonly watches: Watches;
-  /** The server has answered. */
+  /** Records that the server has just confirmed the session. */
   prove(): void;
   end(): void;
 }
@@ -387,9 +387,9 @@ function createClientSession({
   const ended = new AbortController();
   const watches = createWatches();
   server.watchers.add(watches);
-  let provenMs = clock.monotonicMs();
+  let confirmedAtMs = clock.monotonicMs();
   const prove = (): void => {
-    provenMs = clock.monotonicMs();
+    confirmedAtMs = clock.monotonicMs();
   };
   const end = (): void => {
     server.watchers.delete(watches);
@@ -398,13 +398,13 @@ function createClientSession({
   };
   const beat = async (): Promise<void> => {
     while (!ended.signal.aborted) {
-      await clock.sleep(timeoutMs / HEARTBEAT_PART, ended.signal);
+      await clock.sleep(timeoutMs / HEARTBEATS_PER_TIMEOUT, ended.signal);
       if (isCut() || ended.signal.aborted) continue;
       if (server.touch(id)) prove();
       else end();
     }
   };
-  /** If the connection breaks, messages in transit are lost, and nobody knows whether a change was made. */
+  /** Simulates network latency. If the connection breaks meanwhile, the request's outcome is unknown to the client. */
   const travel = async (): Promise<void> => {
     if (latencyMs === null) return;
     await clock.sleep(latencyMs());
@@ -421,10 +421,10 @@ function createClientSession({
       end();
       throw new ZooKeeperError('session-ended', 'the ZooKeeper session has ended');
     }
-    const answer = work();
+    const response = work();
     await travel();
-    provenMs = Math.max(provenMs, sentMs);
-    return answer;
+    confirmedAtMs = Math.max(confirmedAtMs, sentMs);
+    return response;
   };
   const read = (path: string): Node => {
     const node = nodeAt(server.tree, path);
@@ -449,7 +449,7 @@ function createClientSession({
     id,
     timeoutMs,
     ended: ended.signal,
-    certainUntilMs: () => provenMs + timeoutMs,
+    certainUntilMs: () => confirmedAtMs + timeoutMs,
     get: (path) => request(() => content(path)),
     watch: (path) => request(() => ({ ...content(path), changed: watches.data(path) })),
     stat: (path) => request(() => stat(path)),

@@ -72,7 +72,7 @@ async function bootstrap(members: readonly number[]): Promise<RunningProcess[]> 
   return processes;
 }
 
-describe('the model of etcd', () => {
+describe('the etcd model', () => {
   test('forms one cluster of three members, which accepts writes through each of them', async () => {
     await bootstrap([1, 2, 3]);
     await clock.during(clientOf(1).put('a', '1', never));
@@ -86,7 +86,7 @@ describe('the model of etcd', () => {
     for (const process of etcd.running) expect(process.data.store.values.get('a')).toBe('1');
   });
 
-  test('replaces a killed leader by another one with every acknowledged write, and starts the killed one on its data', async () => {
+  test('keeps every acknowledged write when the leader is killed and later restarted on its data', async () => {
     const processes = await bootstrap([1, 2, 3]);
     const leader = [...etcd.running].findIndex((process) => process.node?.role === 'leader');
     const survivor = leader === 0 ? 2 : 1;
@@ -101,7 +101,7 @@ describe('the model of etcd', () => {
     expect(values).toEqual([21, 21, 21]);
   });
 
-  test('answers no linearizable request without a quorum, and members that start do not answer at all', async () => {
+  test('serves no linearizable requests without a quorum, and a restarted member serves no requests at all', async () => {
     const processes = await bootstrap([1, 2, 3]);
     processes[1]?.signal('SIGKILL');
     processes[2]?.signal('SIGKILL');
@@ -163,7 +163,7 @@ describe('the model of etcd', () => {
     expect([...etcd.running].map((process) => process.data.store.values.size)).toEqual([20, 20, 20]);
   });
 
-  test('ends a removed member with code 0, also when it is started again on its data', async () => {
+  test('makes a removed member exit with code 0, even after a restart on its old data', async () => {
     const processes = await bootstrap([1, 2, 3]);
     await clock.advance(10_000);
     const third = (await clock.during(clientOf(1).members(never))).find((member) => member.name === 'etcd-3');
@@ -184,7 +184,7 @@ describe('the model of etcd', () => {
     expect(lines.at(-1)).toContain('member count is unequal');
   });
 
-  test('founds another cluster in an empty directory with the state new and another token', async () => {
+  test('bootstraps a separate cluster given an empty directory, the state `new` and a different token', async () => {
     await bootstrap([1]);
     await start(2, argumentsOf(2, [2], 'new', 'two'));
     await clock.advance(5_000);

@@ -32,14 +32,14 @@ import { createModelVersions, versionOfProgram } from './model-versions.ts';
 import type { RandomStream } from './prng.ts';
 
 /**
- * All etcds of a simulated world: processes that are started with etcd's real command line, data directories that
- * testSeed them, and clients that get the answers of etcd's API. Hosts are named by their address. The model follows the
- * strictest supported release (3.5.29): a member is added only if every voter has been connected for five seconds,
- * promotion only depends on the log, and a joining member may not answer for seven seconds.
+ * Simulates all etcd instances of a run: processes that take etcd's real command line, data directories that outlive
+ * the processes, and clients of etcd's API. Hosts are identified by address. The model follows the strictest supported
+ * release (3.5.29). A member can be added only if every voter has been connected for five seconds. Promotion depends
+ * only on the log. A joining member can be unresponsive for seven seconds.
  */
 export interface ModelEtcd {
   processes(host: string): Processes;
-  /** A client on `fromHost`; `127.0.0.1` and `localhost` in the URL mean that host. */
+  /** Creates a client on `fromHost`. In the URL, `127.0.0.1` and `localhost` refer to that host. */
   connect(fromHost: string, url: string): ModelEtcdClient;
   /** Whether this directory contains a member's data. */
   hasData(host: string, path: string): boolean;
@@ -47,29 +47,29 @@ export interface ModelEtcd {
   erase(host: string, path: string): void;
   /** Copies every data directory at or under this path. */
   copyOf(host: string, path: string): DataCopy;
-  /** Replaces the data directories by those of the copy. */
+  /** Overwrites the data directories with their copies. */
   restore(copy: DataCopy): void;
   /** The members' data at or under this path. */
   dataUnder(host: string, path: string): readonly DataDirectory[];
   /**
-   * Turns etcd's authentication on or off. Clients over loopback, such as supervisors, then lack a user name; all
-   * others have one.
+   * Turns etcd authentication on or off. Loopback clients, such as supervisors, are treated as anonymous. All other
+   * clients are treated as authenticated.
    */
   requireUser(when: RequiresUser): void;
-  /** Call it when the connections between hosts have changed. */
+  /** Must be called whenever the connectivity between hosts changes. */
   networkChanged(): void;
-  /** All running etcds, in the order of their starts. */
+  /** All running etcd processes, in start order. */
   readonly running: ReadonlySet<EtcdProcess>;
-  /** The leader with the highest term; `null` if there is none. */
+  /** Returns the leader with the highest term, or `null` if there is no leader. */
   leaderOf(clusterId: string): RaftNode | null;
 }
 
-/** etcd's client, with calls that only users of the store make. */
+/** The etcd client, extended with calls that etcd-mesos itself never makes. */
 export interface ModelEtcdClient extends EtcdClient {
-  /** Resolves when the write is committed and applied. If it rejects, the write may have succeeded or not. */
+  /** Resolves when the write is committed and applied. If the promise rejects, the outcome is unknown. */
   put(key: string, value: string, signal: AbortSignal): Promise<void>;
   delete(key: string, signal: AbortSignal): Promise<void>;
-  /** What a member does if its data differs from another member's. */
+  /** Raises an alarm, as a member does when its data differs from another member's. */
   raiseAlarm(memberId: string, alarm: AlarmName, signal: AbortSignal): Promise<void>;
 }
 
@@ -79,7 +79,7 @@ export type RequiresUser = 'no' | 'for-changes' | 'always';
 /** Directory → its data. */
 export type DataCopy = ReadonlyMap<string, DataDirectory>;
 
-/** A running etcd as the checkers see it. */
+/** A running etcd process, as exposed to the checkers. */
 export interface EtcdProcess {
   readonly host: string;
   readonly pid: number;
@@ -87,15 +87,15 @@ export interface EtcdProcess {
   readonly version: string;
   readonly mode: 'bootstrap' | 'join' | 'resume';
   readonly data: DataDirectory;
-  /** `null` until its raft has started. */
+  /** `null` until the raft node has started. */
   node: RaftNode | null;
-  /** Whether its client port answers. */
+  /** Whether the process accepts client requests. */
   serving: boolean;
   kill(signal: 'SIGTERM' | 'SIGKILL' | 'SIGQUIT'): void;
   readonly exit: Promise<ProcessExit>;
-  /** Called when it exits. */
+  /** Listeners that are called when the process exits. */
   readonly onExit: Set<() => void>;
-  /** Called when its store may have a new revision. */
+  /** Listeners that are called when the key-value store may have a new revision. */
   readonly onApplied: Set<() => void>;
 }
 
@@ -105,20 +105,20 @@ export interface ModelEtcdOptions {
   readonly reachable: (fromHost: string, toHost: string) => boolean;
   readonly latencyMs: (fromHost: string, toHost: string) => number;
   readonly observer: EtcdObserver;
-  /** Additional duration of a write to this host's disk. Default 0. */
+  /** The extra write latency of this host's disk. Default: 0. */
   readonly diskMs?: (host: string) => number;
 }
 
 export interface EtcdObserver {
   started(process: EtcdProcess): void;
   exited(process: EtcdProcess, exit: ProcessExit): void;
-  /** The member was removed: its process is about to exit with code 0, and its data is useless. */
+  /** Called just before a removed member exits with code 0. The member's data can no longer be used. */
   removed(process: EtcdProcess): void;
   committed(leader: RaftNode, entry: Entry): void;
   elected(leader: RaftNode): void;
   /** etcd has accepted a promotion, but has not appended it to the log yet. */
   promotionGranted(leader: RaftNode, learner: RaftNode): void;
-  /** The member is about to defragment its database. It answers no request until that is done. */
+  /** Called just before a member defragments its database, which blocks all its requests. */
   defragmenting(node: RaftNode): void;
 }
 
@@ -133,9 +133,9 @@ export const silentObserver: EtcdObserver = {
   defragmenting: () => {},
 };
 
-/** A call is aborted after this time, like the calls of the real client. */
+/** The default call timeout, as in the real client. */
 const CALL_DEADLINE_MS = 2_000;
-/** The deadline of calls that take long. */
+/** The timeout for long-running calls. */
 const LONG_CALL_MS = 600_000;
 const ELECTION_TIMEOUT_MS = 1_000;
 /** etcd's HealthInterval. */
@@ -145,14 +145,14 @@ const CONNECTED_MS_MIN = 5_000;
  */
 const PUBLISH_RETRY_MS = 7_000;
 const LEARNER_READY_RATIO = 0.9;
-/** The reason for cancelling timers. Without one, `abort()` creates an error each time, which is slow. */
+/** The abort reason for timers. Without a reason, every `abort()` creates an Error, which is slow. */
 const DONE = 'done';
 
 export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   const { clock, random, observer } = options;
   const directories = new Map<string, DataDirectory>();
   const versions = createModelVersions();
-  /** Cluster ID → the entries with which the logs of all its first members start. */
+  /** Cluster ID → the initial log entries shared by all founding members. */
   const bootstraps = new Map<string, readonly Entry[]>();
   const running = new Set<EtcdProcess>();
   /** Data of members that are being defragmented. */
@@ -231,9 +231,9 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       }
       await clock.sleep(random.between(10, 60));
       if (ending) return;
-      const claim = claimPlace(host, commandLine);
-      if (claim !== null) {
-        fail(claim);
+      const conflict = findConflict(host, commandLine);
+      if (conflict !== null) {
+        fail(conflict);
         return;
       }
       const opened = open(host, version, commandLine);
@@ -268,8 +268,8 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     return { pid, exit, signal: kill };
   };
 
-  /** Returns why etcd cannot start at all: another process uses its ports or its directory. */
-  const claimPlace = (host: string, commandLine: EtcdCommandLine): string | null => {
+  /** Returns etcd's startup error if another process is using its ports or data directory, otherwise `null`. */
+  const findConflict = (host: string, commandLine: EtcdCommandLine): string | null => {
     const ports = portsOf(commandLine);
     for (const other of running) {
       if (other.host !== host) continue;
@@ -305,7 +305,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     return { data: opened, mode: commandLine.isNew ? 'bootstrap' : 'join' };
   };
 
-  /** The check before serving, which compares HashKV with every reachable peer. */
+  /** Models etcd's initial corruption check, which compares HashKV results with every reachable peer. */
   const differsFromPeers = (host: string, { clusterId, memberId, members, store }: DataDirectory): boolean =>
     [...members.keys()].some((id) => {
       const peer = id === memberId ? null : raft.nodeOf(clusterId, id);
@@ -354,7 +354,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     return createDataDirectory(peer.data.clusterId, own.id);
   };
 
-  /** The running members of the initial cluster, without this one. */
+  /** Returns the other members of the initial cluster that are running and reachable. */
   const peersOf = (host: string, commandLine: EtcdCommandLine): RaftNode[] =>
     commandLine.initialCluster.flatMap(({ peerUrl }) => {
       if (peerUrl === commandLine.peerUrl) return [];
@@ -447,7 +447,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       throw new EtcdError('unavailable', `${url}: connection refused`);
     };
 
-    /** One timer and one listener for each signal, because there are many calls. */
+    /** This is a hot path, so each call uses just one timer, plus one listener per signal. */
     const call = <T>(
       signal: AbortSignal,
       work: (node: RaftNode, caller: Caller) => Promise<T>,
@@ -457,33 +457,33 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       const { promise, resolve, reject } = Promise.withResolvers<T>();
       const timer = new AbortController();
       let process: EtcdProcess | null = null;
-      const giveUp = () => reject(new EtcdError('aborted', `${url}: the call was aborted`));
-      const breakOff = () => reject(new EtcdError('unavailable', `${url}: the connection broke`));
-      const answer = async (): Promise<T> => {
+      const onAbort = () => reject(new EtcdError('aborted', `${url}: the call was aborted`));
+      const onDisconnect = () => reject(new EtcdError('unavailable', `${url}: the connection broke`));
+      const respond = async (): Promise<T> => {
         await clock.sleep(loopback ? random.between(0.1, 0.5) : 2 * options.latencyMs(fromHost, host));
         process = serverOf();
-        process.onExit.add(breakOff);
+        process.onExit.add(onDisconnect);
         assert(process.node !== null, 'a member that serves runs raft');
         while (rewriting.has(process.node.data)) await clock.sleep(10);
         return await work(process.node, caller);
       };
       if (signal.aborted || closed.signal.aborted) {
-        giveUp();
+        onAbort();
         return promise;
       }
-      signal.addEventListener('abort', giveUp);
-      closed.signal.addEventListener('abort', giveUp);
+      signal.addEventListener('abort', onAbort);
+      closed.signal.addEventListener('abort', onAbort);
       void clock.sleep(callMs, timer.signal).then(() => {
         if (timer.signal.aborted) return;
         reject(new EtcdError('timeout', `${url}: no response within ${callMs} ms`));
       });
-      answer().then(resolve, reject);
+      respond().then(resolve, reject);
       return promise.finally(() => {
         caller.hasLeft = true;
         timer.abort(DONE);
-        signal.removeEventListener('abort', giveUp);
-        closed.signal.removeEventListener('abort', giveUp);
-        process?.onExit.delete(breakOff);
+        signal.removeEventListener('abort', onAbort);
+        closed.signal.removeEventListener('abort', onAbort);
+        process?.onExit.delete(onDisconnect);
       });
     };
 
@@ -604,7 +604,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     if (rejection !== null) throw new EtcdError(rejection, `etcdserver: ${rejection}`);
   };
 
-  /** Rewrites the database. Meanwhile the member answers no request, but raft continues. */
+  /** Rewrites the database. Client requests block in the meantime, but raft keeps running. */
   const defragment = async (node: RaftNode): Promise<void> => {
     const { data } = node;
     observer.defragmenting(node);
@@ -615,7 +615,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     if (!node.stopped) data.store.fileBytes = inUseOf(data.store);
   };
 
-  /** The member that gets the request checks the size of its own file, and raises the alarm for the cluster. */
+  /** The member that receives a write checks its own database size against the quota and raises the alarm. */
   const rejectWithoutSpace = (node: RaftNode, key: string, value: string): void => {
     const process = [...running].find((process) => process.node === node);
     if (process === undefined || !exceedsQuota(node.data.store, key, value, process.commandLine.quotaBytes))
@@ -654,7 +654,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     return node;
   };
 
-  /** Retries until the caller has given up. */
+  /** Confirms the quorum with a ReadIndex request, retrying for as long as the caller is waiting. */
   const confirm = async (node: RaftNode, caller: Caller): Promise<void> => {
     while (!caller.hasLeft) {
       const index = await raft.readIndex(node);
@@ -756,7 +756,7 @@ interface StartedProgram {
 
 const DOWNGRADE = 'invalid downgrade; server version is lower than determined cluster version';
 
-/** Whether the client has given up waiting for an answer. */
+/** Tracks whether the client has stopped waiting for the response. */
 interface Caller {
   hasLeft: boolean;
 }
@@ -789,8 +789,8 @@ function rejected(rejection: Rejection): EtcdError {
 }
 
 /**
- * Computes the ID as etcd does: the first eight bytes of SHA-1 of the peer URL and the token, or of the time at which
- * the member is added.
+ * Computes a member ID as etcd does, from the first eight bytes of SHA-1(peer URL + salt). The salt is the cluster
+ * token for a founding member, and the current time for a member that is added later.
  */
 function memberIdOf(peerUrl: string, salt: string): string {
   return idOf(createHash('sha1').update(peerUrl).update(salt).digest());

@@ -5,9 +5,9 @@ import { applyToStore, createKeyStore, type KeyStore, type StorePayload } from '
 import type { RandomStream } from './prng.ts';
 
 /**
- * A model of etcd's raft group: logs with terms, separate commit and apply indexes, elections that the most complete
- * log wins, membership changes that take effect when they are applied, and learners. It sends no heartbeats: call
- * {@link RaftGroup.review} when members or connections change.
+ * A model of etcd's raft group, with terms, separate commit and apply indexes, and learners. The most complete log wins
+ * an election, and membership changes take effect when they are applied. The model sends no heartbeats, so call
+ * {@link RaftGroup.review} whenever members or connections change.
  */
 
 export type Payload =
@@ -25,12 +25,12 @@ export type ConfigurationChange =
   | { readonly kind: 'promote'; readonly memberId: string }
   | { readonly kind: 'remove'; readonly memberId: string };
 
-/** All logs share the entry object: two logs agree at an index if they contain the same object there. */
+/** Entry objects are shared between logs, so two logs agree at an index if they hold the same object there. */
 export interface Entry {
   readonly index: number;
   readonly term: number;
   readonly payload: Payload;
-  /** When a leader first knew that it is committed; `null` before. */
+  /** The time at which a leader first committed the entry, or `null` if the entry is uncommitted. */
   committedAtMs: number | null;
 }
 
@@ -59,7 +59,7 @@ export interface DataDirectory {
 export interface RaftNode {
   readonly data: DataDirectory;
   readonly host: string;
-  /** The URL on which it listens for peers. */
+  /** The URL on which the member listens for peers. */
   readonly peerUrl: string;
   readonly startedAtMs: number;
   /** Duration of the first apply after the start. A joining member has to load a snapshot. */
@@ -71,12 +71,12 @@ export interface RaftNode {
   hasApplied: boolean;
   electionArmed: boolean;
   leaderDoubted: boolean;
-  /** Only for a leader: what it knows about the log of each other member. */
+  /** The replication progress of every other member. Used only on the leader. */
   readonly progress: Map<string, Progress>;
-  /** Only for a leader: the index of a membership change that is not applied yet; 0 if there is none. */
+  /** The index of the pending membership change, or 0 if there is none. Used only on the leader. */
   pendingChange: number;
   readonly proposals: Map<Payload, Proposal>;
-  /** Called when the cluster has removed the member, which ends its process. */
+  /** Called when the member has been removed from the cluster. Terminates the member's process. */
   readonly onRemoved: () => void;
   readonly onApplied: (entry: Entry) => void;
 }
@@ -99,11 +99,11 @@ export interface RaftOptions {
   readonly reachable: (fromHost: string, toHost: string) => boolean;
   readonly latencyMs: (fromHost: string, toHost: string) => number;
   readonly observer: RaftObserver;
-  /** Additional duration of a write to this host's disk. */
+  /** The extra write latency of this host's disk. */
   readonly diskMs: (host: string) => number;
 }
 export interface RaftObserver {
-  /** Called once for each entry, when its leader counts a majority. */
+  /** Called once per entry, when the leader has replicated the entry to a majority. */
   committed(leader: RaftNode, entry: Entry): void;
   elected(leader: RaftNode): void;
 }
@@ -111,16 +111,16 @@ export interface RaftObserver {
 export interface RaftGroup {
   start(node: StartedNode): RaftNode;
   stop(node: RaftNode): void;
-  /** Call it when members have started or stopped, or when connections between hosts have changed. */
+  /** Must be called whenever a member starts or stops, or the connectivity between hosts changes. */
   review(): void;
   /**
-   * Resolves when this node has applied the payload: `null` if it succeeded, otherwise the reason of the rejection. It
-   * may never resolve.
+   * Resolves once this node has applied the payload, with `null` on success or with the reason for the rejection. The
+   * promise may never resolve.
    */
   propose(node: RaftNode, payload: Payload): Promise<Rejection | null>;
-  /** ReadIndex: the index that a read has to wait for; `null` if no quorum has confirmed the leader. */
+  /** Returns the index that a read must wait for, or `null` if no quorum has confirmed the leader. */
   readIndex(node: RaftNode): Promise<number | null>;
-  /** Since when the two have been connected without interruption; `null` if they are not. */
+  /** Returns the time at which the two members last connected, or `null` if they are disconnected. */
   connectedSinceMs(left: RaftNode, memberId: string): number | null;
   transferLeadership(from: RaftNode, memberId: string): boolean;
   nodeOf(clusterId: string, memberId: string): RaftNode | null;
@@ -137,7 +137,7 @@ const APPEND_MS_PER_ENTRY = 0.02;
 export function createRaftGroup(options: RaftOptions): RaftGroup {
   const { clock, random, observer } = options;
   const nodes = new Set<RaftNode>();
-  /** `left|right` → since when, for connected pairs. */
+  /** `left|right` → the time at which the two members connected. Contains only connected pairs. */
   const connected = new Map<string, number>();
 
   const after = (durationMs: number, work: () => void) => {
@@ -178,7 +178,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     return null;
   };
 
-  /** Whether both run, belong to the same cluster, and at least one of them knows where the other listens. */
+  /** Whether both nodes are running in the same cluster, and at least one knows the other's peer URL. */
   const linked = (left: RaftNode, right: RaftNode): boolean =>
     !left.stopped &&
     !right.stopped &&
@@ -227,8 +227,8 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
   };
 
   /**
-   * A follower gives its leader up after an election timeout without a connection, and a leader steps down after one
-   * without a quorum.
+   * Waits for an election timeout. A follower that is still disconnected then forgets its leader, and a leader that
+   * still has no quorum steps down.
    */
   const doubtLeader = (node: RaftNode) => {
     if (node.leaderDoubted) return;
@@ -331,7 +331,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
   const append = (leader: RaftNode, payload: Payload) => {
     const { data } = leader;
     const change = isChange(payload);
-    // Raft allows one configuration change in flight; etcd appends an empty entry in place of the second.
+    // Raft allows only one pending configuration change. etcd replaces any further change with an empty entry.
     const isRejected = change && leader.pendingChange > data.applied;
     const entry: Entry = {
       index: data.log.length + 1,
@@ -364,7 +364,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     for (const memberId of leader.progress.keys()) pump(leader, memberId);
   };
 
-  /** Sends the member what it lacks, one message at a time. */
+  /** Sends the member its missing entries, one message at a time. */
   const pump = (leader: RaftNode, memberId: string) => {
     const progress = leader.progress.get(memberId);
     const follower = nodeOf(leader.data.clusterId, memberId);
@@ -378,12 +378,12 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     const first = progress.next;
     const entries = leader.data.log.slice(first - 1, first - 1 + BATCH_ENTRIES);
     const { term, commit } = leader.data;
-    const still = () =>
+    const isStillLeader = () =>
       leader.role === 'leader' && leader.data.term === term && leader.progress.get(memberId) === progress;
     const writeMs = entries.length * APPEND_MS_PER_ENTRY + options.diskMs(follower.host);
     const sendMs = options.latencyMs(leader.host, follower.host) + writeMs;
     after(sendMs, () => {
-      if (!still() || !linked(leader, follower)) {
+      if (!isStillLeader() || !linked(leader, follower)) {
         progress.sending = false;
         return;
       }
@@ -394,7 +394,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
       const match = receive(follower, leader, first, entries, commit);
       after(options.latencyMs(follower.host, leader.host), () => {
         progress.sending = false;
-        if (!still()) return;
+        if (!isStillLeader()) return;
         if (match === null) progress.next = commonLength(leader.data, follower.data) + 1;
         else {
           progress.match = Math.max(progress.match, match);
@@ -564,7 +564,7 @@ export function createDataDirectory(clusterId: string, memberId: string): DataDi
   };
 }
 
-/** The entries stay the same objects, because logs are compared by them. */
+/** Copies a data directory. Log entries are not cloned, because they are compared by identity. */
 export function copyOfData(data: DataDirectory): DataDirectory {
   return {
     ...data,
@@ -576,7 +576,7 @@ export function copyOfData(data: DataDirectory): DataDirectory {
 }
 
 /**
- * Writes the first entries of a new cluster's log: its members, committed in term 1. Every first member does this
+ * Writes the initial log entries of a new cluster, one per member, committed in term 1. Every founding member does this
  * before it starts.
  */
 export function bootstrapLog(data: DataDirectory, entries: readonly Entry[]): void {

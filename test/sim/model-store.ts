@@ -10,15 +10,15 @@ export interface KeyStore {
   readonly values: Map<string, string>;
   /** Old versions that are not compacted yet, ordered by revision. */
   readonly history: { readonly revision: number; readonly bytes: number }[];
-  /** The changes that a watch can still get: one for each revision since the last compaction. */
+  /** The changes still available to watches, one per revision since the last compaction. */
   readonly changes: Change[];
-  /** Size of the keys and their history, without the size of an empty database. */
+  /** The size of the keys and their history, excluding the fixed overhead of an empty database. */
   usedBytes: number;
-  /** `memberId NAME` */
+  /** The active alarms, each formatted as `memberId NAME`. */
   readonly alarms: Set<string>;
   /** Size of this member's database file. Free pages stay in it until it is defragmented. */
   fileBytes: number;
-  /** Identifies the damage by which this member's data differs from the others'; `null` if there is none. */
+  /** A tag that identifies the corruption in this member's data, or `null` if the data is intact. */
   damage: string | null;
 }
 
@@ -26,7 +26,7 @@ export interface KeyStore {
 export interface Change {
   readonly revision: number;
   readonly key: string;
-  /** The beginning of the value; `null` if the key was deleted. */
+  /** A prefix of the value, or `null` if the key was deleted. */
   readonly value: string | null;
 }
 
@@ -44,9 +44,9 @@ export type StoreRejection = 'no-space' | 'corrupt-cluster' | 'compacted' | 'fut
 
 const EMPTY_BYTES = 16_384;
 const VERSION_BYTES = 64;
-/** What etcd adds to the size of a write when it checks the quota. */
+/** The overhead that etcd adds to the size of a write when it checks the quota. */
 const COST_BYTES = 512;
-/** Number of characters of a value that a watch returns. */
+/** Values in watch events are truncated to this many characters. */
 const VALUE_SHOWN = 64;
 
 export function createKeyStore(): KeyStore {
@@ -121,7 +121,7 @@ export function alarmsOf(store: KeyStore): { readonly memberId: string; readonly
   });
 }
 
-/** Like HashKV: equal for members with equal data that were compacted at the same revision. */
+/** Models HashKV. Members get the same hash if they have the same data and the same compaction revision. */
 export function hashOf(store: KeyStore, revision: number): number {
   let hash = 0x811c9dc5;
   for (const character of `${revision} ${store.compactRevision} ${store.damage ?? ''}`) {

@@ -10,9 +10,9 @@ import type { EtcdProcess, ModelEtcd } from './model-etcd.ts';
 import type { Change } from './model-store.ts';
 import type { Network } from './network.ts';
 
-/** What an archiver reads from the etcds of a simulated world: snapshots and all changes. */
+/** The snapshot and watch streams that an archiver reads from the simulated etcd members. */
 export interface ModelStreams {
-  /** A client on `fromHost` of the member that listens at `url`. */
+  /** Creates a client on `fromHost` that connects to the member at `url`. */
   connect(fromHost: string, url: string): StreamClient;
 }
 
@@ -20,19 +20,19 @@ export interface ModelStreamsOptions {
   readonly clock: Clock;
   readonly network: Pick<Network, 'reachable' | 'latencyMs' | 'onChange'>;
   readonly etcd: Pick<ModelEtcd, 'connect' | 'running'>;
-  /** Returns what happens to the snapshot that is requested now. */
+  /** Returns the behavior of the snapshot that is being requested. */
   readonly nextSnapshot: () => SnapshotBehavior;
 }
 
 export interface SnapshotBehavior {
-  /** How long the member takes to send it. */
+  /** How long the member takes to send the snapshot. */
   readonly durationMs: number;
   /** `broken`: the connection breaks in the middle. `altered`: the data does not match its hash. */
   readonly failure: 'broken' | 'altered' | null;
 }
 
-/** Maximum number of revisions in one answer to a watch. */
-const ANSWER_REVISIONS = 50;
+/** The maximum number of revisions in one watch response. */
+const RESPONSE_REVISIONS_MAX = 50;
 /** Number of parts in which a snapshot is sent. */
 const SNAPSHOT_PARTS = 4;
 /** The authentication revision of a member that never had authentication enabled. */
@@ -83,18 +83,18 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
       const process = server();
       const { store } = process.data;
       let next = start === 0n ? store.revision + 1 : Number(start);
-      yield answerOf(process, [], { created: true });
+      yield responseOf(process, [], { created: true });
       for (;;) {
         assertOpen(process, signal);
         if (process.node?.leader === null) throw new EtcdError('no-leader', `${url}: no leader`);
         if (next < store.compactRevision) {
           const compactRevision = BigInt(store.compactRevision);
-          yield answerOf(process, [], { cancelled: true, compactRevision });
+          yield responseOf(process, [], { cancelled: true, compactRevision });
           return;
         }
         const [oldest] = store.changes;
         const from = next - (oldest?.revision ?? next);
-        const changes = store.changes.slice(from, from + ANSWER_REVISIONS);
+        const changes = store.changes.slice(from, from + RESPONSE_REVISIONS_MAX);
         if (changes.length === 0) {
           await changed(process, signal);
           continue;
@@ -102,7 +102,7 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
         next += changes.length;
         await clock.sleep(network.latencyMs(host, fromHost));
         assertOpen(process, signal);
-        yield answerOf(
+        yield responseOf(
           process,
           changes.flatMap((change) => eventsOf(change).events),
         );
@@ -168,7 +168,7 @@ export function eventsOf({ revision, key, value }: Change): RevisionEvents {
   return { revision: BigInt(revision), events: [encodeFields([...kind, [2, keyValue]])] };
 }
 
-function answerOf(
+function responseOf(
   { data }: EtcdProcess,
   events: readonly Uint8Array[],
   more: Partial<WatchResponse> = {},

@@ -3,23 +3,23 @@ import type { DataDirectory } from './model-raft.ts';
 
 /** The etcd version of each member, and the resulting version of each cluster. */
 export interface ModelVersions {
-  /** A member has started with this data. */
+  /** Records the etcd version that a member was started with. */
   started(data: DataDirectory, version: string): void;
   ofMember(data: DataDirectory): string;
   /** The lowest minor version of all members, such as `3.5.0`. It only decreases if a downgrade is enabled. */
   ofCluster(data: DataDirectory): string;
   /**
-   * Prepares the cluster for a downgrade to the previous minor version, such as `3.5`; `null` cancels that.
-   * @returns why that is rejected; `null` if it succeeded.
+   * Enables a downgrade to the previous minor version, such as `3.5`. Pass `null` to cancel the downgrade.
+   * @returns the error code, or `null` on success.
    */
   downgrade(data: DataDirectory, to: string | null): 'downgrade-enabled' | 'no-downgrade' | 'other' | null;
   /** The version for which a downgrade is enabled, such as `3.5.0`. */
   downgradeOf(data: DataDirectory): string | null;
-  /** Whether a member with this version may join: it must not be older than the cluster's version. */
+  /** Whether a member may run this version. Versions older than the cluster version are rejected. */
   serves(data: DataDirectory, version: string): boolean;
 }
 
-/** The version of a program whose path contains none. */
+/** The default etcd version, used when the binary's path contains no version. */
 export const USUAL_VERSION = '3.5.29';
 
 /** In the simulation, the path of an etcd program contains its version. */
@@ -40,7 +40,7 @@ export function createModelVersions(): ModelVersions {
     const minors = [...listed.keys()].map((id) => minorOf(ofMember(clusterId, id)));
     const target = downgrades.get(clusterId);
     if (target !== undefined) {
-      // etcd itself ends the downgrade.
+      // etcd ends the downgrade automatically once every member runs the target version.
       if (minors.every((minor) => minor === target)) downgrades.delete(clusterId);
       clusters.set(clusterId, target);
       return target;

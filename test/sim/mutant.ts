@@ -5,23 +5,23 @@ import type { Draft, DraftSeat, Pass } from '../../src/reconcile/pass.ts';
 /** A bug that can be planted in src. */
 export interface Mutant {
   readonly name: string;
-  /** What goes wrong. */
+  /** A description of the faulty behavior. */
   readonly about: string;
-  /** The functions that get the bug, by module and name. */
+  /** The functions to replace, by module and name. */
   readonly replace: { readonly [Path in keyof Modules]?: Replacements<Modules[Path]> };
-  /** `./scripts/check` plants it too, not only `npm run sim -- --mutants`. */
+  /** If set, `./scripts/check` also tests this bug. Otherwise only `npm run sim -- --mutants` does. */
   readonly isQuick?: true;
 }
 
-/** Each gets the original function and returns the one that replaces it. */
+/** Each entry takes the original function and returns its replacement. */
 type Replacements<Module> = {
   readonly [Name in keyof Module]?: (original: Module[Name]) => Module[Name];
 };
 
 /**
- * The modules in which bugs are planted, by their path from the project's root. Functions that a module does not export
- * are declared here, with the parameters that the bugs use. This type is exported because editors otherwise do not
- * rename a function here when it is renamed in its module.
+ * The modules in which bugs are planted, keyed by path from the project root. Non-exported functions are declared here
+ * with just the parameters that the bugs use. This type is exported so that an editor's rename refactoring also updates
+ * the function names in the planted bugs.
  */
 export interface Modules {
   'src/backup/archiver/archiver.ts': typeof import('../../src/backup/archiver/archiver.ts');

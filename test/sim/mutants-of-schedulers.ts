@@ -36,8 +36,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'go-not-stored',
-    about:
-      'the founding members are started, while the stored record still says that they are being prepared',
+    about: 'the founding members are started while the stored record still says that they are being prepared',
     isQuick: true,
     replace: {
       'src/protocol/record/stored-record.ts': {
@@ -51,7 +50,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'bootstrap-over-running-cluster',
-    about: 'without a record a new cluster starts, even if the master shows one',
+    about: 'a scheduler without a record bootstraps a new cluster even if the master reports an existing one',
     replace: {
       'src/framework/adoption/first-start.ts': {
         firstStart: (original) => (input, signal) =>
@@ -75,13 +74,13 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'assumed-end-trusted',
-    about: 'a task counts as ended when the master only assumes it',
+    about: 'a task is treated as terminated although the master only presumes that it is gone',
     replace: {
       'src/framework/mesos/task-states.ts': {
         rowOf: (original) => (state, source, reason) => {
           const row = original(state, source, reason);
-          const isHearsay = row?.standing === 'asserted' || row?.standing === 'unreachable';
-          return isHearsay ? { ...row, standing: 'ended' } : row;
+          const isUnconfirmed = row?.standing === 'asserted' || row?.standing === 'unreachable';
+          return isUnconfirmed ? { ...row, standing: 'ended' } : row;
         },
       },
     },

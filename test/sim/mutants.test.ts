@@ -2,7 +2,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { createHunter } from './hunt.ts';
 import { MUTANTS } from './mutants.ts';
 
-/** Only those that are found quickly: `npm run sim -- --mutants` plants them all. */
+/** Tests only the bugs that are detected quickly. `npm run sim -- --mutants` tests all of them. */
 describe.concurrent('a planted bug is detected', () => {
   const hunter = createHunter();
   afterAll(hunter.end);

@@ -4,8 +4,8 @@ import { ARCHIVE_MUTANTS } from './mutants-of-archives.ts';
 import { SCHEDULER_MUTANTS } from './mutants-of-schedulers.ts';
 
 /*
- * Bugs that somebody could write. The simulation has to detect each of them, which shows that it would detect others.
- * Import only types from src here: a module that is loaded before the bug is planted does not get it.
+ * Realistic bugs that the simulation must detect, as evidence that it would also detect real ones. Import only types
+ * from src here, because a bug cannot be planted in a module that is already loaded.
  */
 
 const unknownReservationsKept: Mutant['replace'] = {
@@ -39,7 +39,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'remove-before-successor',
-    about: 'a lost voter is removed as soon as its successor has a seat, before that is prepared',
+    about: 'a lost voter is removed as soon as its successor has a seat, before the seat is prepared',
     isQuick: true,
     replace: {
       'src/reconcile/cluster/next-intent.ts': {
@@ -66,7 +66,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'promotion-forgotten',
-    about: 'the promotion of a learner is reported as done, and was not requested',
+    about: 'the promotion of a learner is reported as done without being sent to etcd',
     replace: { 'src/member/cluster-orders.ts': { promote: () => async () => {} } },
   },
   {
@@ -133,7 +133,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'running-member-replaced',
-    about: 'a member is given up at once while its task runs',
+    about: 'a member is abandoned immediately although its task is running',
     isQuick: true,
     replace: {
       'src/reconcile/members/find-loss.ts': {
@@ -162,7 +162,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'orphans-left',
-    about: 'a supervisor does not stop the etcd that an earlier supervisor has left',
+    about: 'a supervisor does not stop the etcd left behind by an earlier supervisor',
     replace: {
       'src/member/supervisor.ts': {
         createSupervisor: (original) => (options) =>
@@ -177,7 +177,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leaving-forgotten',
-    about: 'a seat that is to be released is forgotten as soon as its task has ended',
+    about: 'a seat that is awaiting release is forgotten as soon as its task has ended',
     replace: {
       ...unknownReservationsKept,
       'src/reconcile/cluster/running-members.ts': {
@@ -262,7 +262,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'sound-data-given-up',
-    about: 'without a quorum, a member is given up for good because of what its supervisor reports',
+    about: 'without a quorum, a member is permanently abandoned based on a report from its supervisor',
     replace: {
       'src/reconcile/members/evidence.ts': {
         mayBeGivenUp: () => (pass) => pass.record.epoch.phase !== 'adopting',
@@ -279,7 +279,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leaderless-given-up',
-    about: 'without a quorum, a member that knows no leader is given up as unreachable',
+    about: 'without a quorum, a member that has no leader is abandoned as unreachable',
     replace: {
       'src/reconcile/members/evidence.ts': {
         mayBeGivenUp: () => (pass) => pass.record.epoch.phase !== 'adopting',
@@ -295,12 +295,12 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'floor-ignored',
-    about: 'a member is started on data that is older than what it has reported',
+    about: 'a member is started on data that is older than its last reported log position',
     replace: {
       'src/member/member-decisions.ts': {
         workFor: (original) => (view, order) =>
           original(view, order.kind === 'start' ? { ...order, args: { ...order.args, floor: null } } : order),
-        judgeLook: (original) => (view, look) => original({ ...view, floor: null }, look),
+        judgeLook: (original) => (view, observation) => original({ ...view, floor: null }, observation),
       },
     },
   },
@@ -352,10 +352,10 @@ export const MUTANTS: readonly Mutant[] = [
 
 const NO_DETAILS = { source: '', reason: '', message: '' };
 
-/** Releases the seats of lost members for which `mayGo` returns `true`. */
-function releaseLost({ record, seen }: Pass, mayGo: (seat: DraftSeat) => boolean): void {
+/** Releases the seats of lost members for which `shouldRelease` returns `true`. */
+function releaseLost({ record, seen }: Pass, shouldRelease: (seat: DraftSeat) => boolean): void {
   const gone = record.seats.filter(
-    (seat) => seat.lost !== null && seat.data?.started === true && mayGo(seat),
+    (seat) => seat.lost !== null && seat.data?.started === true && shouldRelease(seat),
   );
   record.seats = record.seats.filter((seat) => !gone.includes(seat));
   for (const seat of gone) record.leaving.push({ seat, reason: 'lost', sinceMs: seen.wallMs });

@@ -1,18 +1,15 @@
 import type { Clock } from '../../src/base/ports.ts';
 import type { RandomStream } from './prng.ts';
 
-/** How hosts can reach each other, and what happens to messages. Hosts are named by their address. */
+/** Simulates the connectivity and message delivery between hosts. Hosts are identified by address. */
 export interface Network {
   /** Whether messages from the first host arrive at the second. */
   reachable(from: string, to: string): boolean;
-  /**
-   * Whether the connections between the two hosts have broken so that both ends know. This is not the case if messages
-   * are only lost silently.
-   */
+  /** Whether the connection between the hosts is visibly broken. Silent message loss does not count. */
   severed(left: string, right: string): boolean;
   /** Latency in one direction, random for each message. */
   latencyMs(from: string, to: string): number;
-  /** The times in milliseconds after which a message arrives: several if it is duplicated, none if it is lost. */
+  /** Returns a message's delivery delays in milliseconds. A duplicated message has two, and a lost one has none. */
   arrivalsOf(from: string, to: string): readonly number[];
   /** Cuts the host off from all others. */
   isolate(host: string): void;
@@ -22,21 +19,18 @@ export interface Network {
   cutOneWay(from: string, to: string): void;
   /** Undoes all failures of the host and of its connections. */
   heal(host: string): void;
-  /** Undoes all failures, including those of messages. */
+  /** Undoes all network failures, including message faults. */
   healAll(): void;
-  /** Sets how messages fail from now on; `null`: they all arrive in time. */
+  /** Sets the message faults from now on. Pass `null` to deliver every message on time. */
   setMessageFaults(messageFaults: MessageFaults | null): void;
-  /** Whether messages fail. */
   readonly hasMessageFaults: boolean;
-  /**
-   * A connection between two hosts. It keeps the order of messages, and holds those that cannot arrive until they can.
-   */
+  /** Opens a connection that delivers messages in order and buffers them while the receiver is unreachable. */
   channel(from: string, to: string): Channel;
-  /** The listener is called after every change of the connections. */
+  /** Registers a listener that is called after every connectivity change. */
   onChange(listener: () => void): void;
 }
 
-/** The probabilities that these failures happen to a message. */
+/** The probabilities that a message is lost, duplicated or delayed. */
 export interface MessageFaults {
   readonly lost: number;
   readonly twice: number;
@@ -46,9 +40,7 @@ export interface MessageFaults {
 }
 
 export interface Channel {
-  /**
-   * Calls `deliver` after `inMs` (default: the latency) and after all earlier messages. It never does after `close`.
-   */
+  /** Calls `deliver` after `inMs` (default: the latency) and after all earlier messages, unless closed by then. */
   send(deliver: () => void, inMs?: number): void;
   close(): void;
 }
@@ -56,14 +48,14 @@ export interface Channel {
 export interface NetworkOptions {
   readonly clock: Clock;
   readonly random: RandomStream;
-  /** The latency is between this and three times this, and sometimes ten times as long. */
+  /** The base latency. A message takes one to three times this long, with an occasional tenfold spike. */
   readonly latencyMs: number;
 }
 
 export function createNetwork({ clock, random, latencyMs: base }: NetworkOptions): Network {
   const isolated = new Set<string>();
   const pairs = new Set<string>();
-  /** `from>to`. */
+  /** The directions in which messages are silently dropped, formatted as `from>to`. */
   const mute = new Set<string>();
   const listeners = new Set<() => void>();
   let messageFaults: MessageFaults | null = null;

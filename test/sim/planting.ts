@@ -7,7 +7,7 @@ import { MUTANTS } from './mutants.ts';
 
 const ROOT = path.resolve(import.meta.dirname, '../..');
 
-/** Functions that the bug replaces and that do not exist. */
+/** Returns an error message for each function that the bug should replace but that does not exist. */
 export function missingFunctions({ replace }: Mutant): readonly string[] {
   return Object.entries(replace).flatMap(([file, functions]) => {
     const source = readFileSync(path.join(ROOT, file), 'utf8');
@@ -19,7 +19,10 @@ export function missingFunctions({ replace }: Mutant): readonly string[] {
   });
 }
 
-/** The scheduler refuses most wrong decisions. It does not while a bug is planted: the simulation has to detect them. */
+/**
+ * Disables the scheduler's own decision checks, which would reject most bad decisions. The simulation must detect a
+ * planted bug without their help.
+ */
 const NO_GUARD: Mutant['replace'] = {
   'src/reconcile/decision-checks.ts': { violationOf: () => () => null },
 };
@@ -28,9 +31,9 @@ const NO_GUARD: Mutant['replace'] = {
 export let planted: Mutant['replace'] = {};
 
 /**
- * Plants a bug in the modules that this process loads from now on, so call it before they are imported. A line at the
- * end of a module replaces each function, for its importers too. Throws if a function does not exist.
- * @returns a function that returns the files in which the bug is to be planted and that were not loaded.
+ * Plants a bug in this process. Must be called before the affected modules are imported. Each function is reassigned by
+ * a line appended to its module, so importers also see the replacement. Throws if a function does not exist.
+ * @returns a function that lists the affected files that have not been loaded yet.
  */
 export function plant(mutant: Mutant): () => readonly string[] {
   const problems = missingFunctions(mutant);

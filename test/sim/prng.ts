@@ -1,13 +1,13 @@
 import type { Ids, Random } from '../../src/base/ports.ts';
 
 /**
- * All random numbers of a simulated world, from one seed. Every consumer has its own stream, which only depends on the
- * seed and the consumer's name. So a new consumer, or an additional draw, does not change what the others get.
+ * The source of all randomness in a simulation. Every consumer has its own stream, which depends only on the seed and
+ * the consumer's name. Adding a consumer or a draw therefore does not affect the other streams.
  */
 export interface Chance {
-  /** The stream with this name. A second call returns the same stream and continues it. */
+  /** Returns the stream with this name. Later calls return the same stream without resetting it. */
   stream(name: string): RandomStream;
-  /** IDs that are unique within a world, from the stream with this name. */
+  /** Returns a generator of IDs that are unique within a run, backed by the stream with this name. */
   ids(name: string): Ids;
 }
 

@@ -4,7 +4,7 @@ import type { ArchiveAccess } from '../../src/framework/archiving/archive-access
 import type { CrashPoint } from './crash-point.ts';
 import type { KillableProcess } from './killable-process.ts';
 
-/** The archive as one scheduler process has it: calls end with the process, and it can be killed at each of them. */
+/** Wraps archive access for one scheduler process. Writes become crash points, and calls stop once it is killed. */
 export function archiveOf(
   access: ArchiveAccess,
   killable: KillableProcess,

@@ -1,16 +1,16 @@
 import type { SimStorage } from './sim-config.ts';
 import { STORY_HEADER } from './story.ts';
 
-/** The result of a run: plain data, small enough to keep many of them. */
+/** The result of a run as plain data. Reports are small, so that many can be kept in memory. */
 export interface SeedReport {
   readonly seed: number;
-  /** The command that repeats the run and prints its story. */
+  /** The command that replays the run and prints its event log. */
   readonly replay: string;
   readonly hash: string;
   readonly plan: readonly string[];
   /** `null` if everything passed. */
   readonly failure: string | null;
-  /** The last lines of the story if the run failed, otherwise none. */
+  /** The last lines of the event log. Empty if the run passed. */
   readonly tail: readonly string[];
   readonly virtualMs: number;
   readonly steps: number;
@@ -19,7 +19,6 @@ export interface SeedReport {
   readonly faults: readonly string[];
 }
 
-/** Describes a run. */
 export interface RunSpec {
   readonly seed: number;
   readonly storage: SimStorage;
@@ -38,9 +37,9 @@ export function replayOf({ seed, storage, mutant }: RunSpec): string {
 }
 
 /** The report of a run whose process had to be killed. */
-export function reportOfEnd(order: RunSpec, failure: string): SeedReport {
+export function reportOfEnd(spec: RunSpec, failure: string): SeedReport {
   const nothing = { hash: '', plan: [], tail: [], virtualMs: 0, steps: 0, calls: [], kills: [], faults: [] };
-  return { seed: order.seed, replay: replayOf(order), failure, ...nothing };
+  return { seed: spec.seed, replay: replayOf(spec), failure, ...nothing };
 }
 
 /** Describes a failure: what happened in the run, how it ended, and how to repeat it. */

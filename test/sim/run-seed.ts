@@ -5,15 +5,15 @@ const TAIL_LINES = 60;
 
 /** Runs a seed in this process. To run it with a planted bug, plant the bug before this module is loaded. */
 export async function runSeed(
-  order: RunSpec,
+  spec: RunSpec,
   output: { readonly debug?: boolean; readonly onLine?: (line: string) => void } = {},
 ): Promise<SeedReport> {
-  const { seed, storage } = order;
+  const { seed, storage } = spec;
   const outcome = await runScenario({ seed, storage, ...output });
   const { hash, plan, failure, virtualMs, steps } = outcome;
   return {
     seed,
-    replay: replayOf(order),
+    replay: replayOf(spec),
     hash,
     plan,
     failure,

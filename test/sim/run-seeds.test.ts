@@ -30,7 +30,7 @@ describe('a run of many seeds', () => {
     );
   });
 
-  test('ends when it is interrupted, with the results so far', async () => {
+  test('stops when interrupted and returns the results so far', async () => {
     const interrupted = new AbortController();
     const runs: number[] = [];
     const onReport = ({ seed }: SeedReport) => {
@@ -44,20 +44,20 @@ describe('a run of many seeds', () => {
 });
 
 describe('a process that runs seeds', () => {
-  const order = { seed: 1, storage: 'persistent', mutant: null } as const;
+  const spec = { seed: 1, storage: 'persistent', mutant: null } as const;
 
   test('is killed if a run takes too long', async () => {
     const runner = createSeedRunner(null, 20);
-    const report = await runner.run(order);
+    const report = await runner.run(spec);
     expect(report.failure).toContain(HANGS);
     expect(report.replay).toBe('npm run sim -- --seed 1 --story');
   });
 
-  test('has the requested bug', async () => {
+  test('plants the requested bug', async () => {
     const mutant = MUTANTS.find(({ name }) => name === 'go-not-stored');
     const runner = createSeedRunner(mutant?.name ?? '');
     try {
-      const report = await runner.run({ ...order, mutant: mutant?.name ?? '' });
+      const report = await runner.run({ ...spec, mutant: mutant?.name ?? '' });
       expect(report.failure).toContain('S5 violated');
       expect(report.tail.length).toBeGreaterThan(0);
       expect(report.replay).toBe('npm run sim -- --seed 1 --mutant go-not-stored --story');
@@ -68,6 +68,6 @@ describe('a process that runs seeds', () => {
 
   test('reports why it cannot run', async () => {
     const runner = createSeedRunner('no-such-bug');
-    await expect(runner.run(order)).rejects.toThrow('there is no planted bug no-such-bug');
+    await expect(runner.run(spec)).rejects.toThrow('there is no planted bug no-such-bug');
   });
 });

@@ -10,17 +10,17 @@ export interface SeedRange {
   readonly jobs: number;
   /** Stops at the first seed that fails. */
   readonly untilFailure: boolean;
-  /** When it is aborted, the runs are ended, and the results so far are returned. */
+  /** Aborting this signal kills the runs in progress. The results so far are still returned. */
   readonly signal: AbortSignal;
   /** Called once for each seed, in order. */
   readonly onReport: (report: SeedReport) => void;
 }
 
-/** The results of many runs. Its size does not grow with their number. */
+/** A summary of many runs. Its size is bounded regardless of the number of runs. */
 export interface Tally {
   readonly runs: number;
   readonly failed: number;
-  /** The first {@link FAILURES_KEPT} of them. */
+  /** The reports of the first {@link FAILURES_KEPT} failed runs. */
   readonly failures: readonly SeedReport[];
   /** Kind of call → number of runs in which it was made. */
   readonly calls: ReadonlyMap<string, number>;
@@ -29,10 +29,10 @@ export interface Tally {
 }
 
 export const FAILURES_KEPT = 50;
-/** How many seeds the other processes may be ahead of one that takes long. */
+/** The maximum number of seeds by which the workers may run ahead of the oldest unfinished seed. */
 const AHEAD_MAX = 64;
 
-/** Runs consecutive seeds. Rejects if a process ends unexpectedly. */
+/** Runs consecutive seeds. Rejects if a worker process exits unexpectedly. */
 export async function runSeeds(range: SeedRange): Promise<Tally> {
   const { from, seeds, storage, signal } = range;
   const tally = createTally();

@@ -10,14 +10,14 @@ import type { SimStorage } from './sim-config.ts';
 import { createWorld, type World, type WorldOptions } from './world.ts';
 
 /**
- * One run, chosen by a seed: a cluster forms, faults are injected, they end, and the cluster must become healthy again.
- * Until it is healthy in between, only a minority of the voters loses its data for good.
+ * The result of one seeded run. A cluster forms, faults are injected and undone, and the cluster must recover. At most
+ * a minority of the voters permanently lose their data between two healthy states.
  */
 export interface Outcome {
   readonly seed: number;
   /** Hash of everything that happened. */
   readonly hash: string;
-  /** Descriptions of what was done. */
+  /** Descriptions of the scenario's actions. */
   readonly plan: readonly string[];
   /** Names of the injected faults. */
   readonly faults: readonly string[];
@@ -27,43 +27,41 @@ export interface Outcome {
   /** Virtual time that has passed. */
   readonly virtualMs: number;
   readonly steps: number;
-  /** Kinds of calls that the scheduler made, and those at which it was killed. */
+  /** The kinds of calls that the scheduler made. */
   readonly calls: ReadonlySet<string>;
   readonly crashes: readonly string[];
 }
 
 export interface ScenarioOptions {
   readonly seed: number;
-  /**
-   * Default `persistent`. In a sandbox, the data is lost when the task ends, so more faults count as losses of data.
-   */
+  /** Default: `persistent`. With `sandbox`, data does not outlive its task, so more faults count as data loss. */
   readonly storage?: SimStorage;
   /**
-   * Half of the faults are chosen from those whose name starts with this. Default: the archive's faults if there is an
-   * archive, otherwise none.
+   * A fault name prefix. Half of the injected faults are chosen from the matching ones. Defaults to the archive faults
+   * if the run has an archive.
    */
   readonly theme?: string;
   readonly debug?: boolean;
   readonly onLine?: (line: string) => void;
-  /** Replaces parts of the world by faulty ones. */
+  /** Replaces components of the simulation with faulty ones. */
   readonly faultyParts?: WorldOptions['faultyParts'];
 }
 
-/** The part of the runs that have two schedulers. */
-const ELECTED_PART = 0.3;
-/** The part of the runs that have an archive. */
-const ARCHIVED_PART = 0.3;
-/** The part of those in which the archive is unreachable or not empty at the start. */
-const UNUSABLE_ARCHIVE_PART = 0.3;
-/** The part of the runs in which masters may fail. */
-const MASTERS_FAIL_PART = 0.25;
-/** The part of the runs in which wall clocks jump. */
-const JUMPING_PART = 0.2;
-/** The part of the runs at whose end a majority is lost. */
-const MAJORITY_LOST_PART = 0.06;
+/** The fraction of runs that have two schedulers. */
+const ELECTED_FRACTION = 0.3;
+/** The fraction of runs that have an archive. */
+const ARCHIVED_FRACTION = 0.3;
+/** Among runs with an archive, the fraction that start with an unreachable or non-empty archive. */
+const UNUSABLE_ARCHIVE_FRACTION = 0.3;
+/** The fraction of runs in which masters may fail. */
+const MASTERS_FAIL_FRACTION = 0.25;
+/** The fraction of runs in which wall clocks jump. */
+const CLOCK_JUMP_FRACTION = 0.2;
+/** The fraction of runs that end by destroying a majority of the members. */
+const MAJORITY_LOST_FRACTION = 0.06;
 const FIRST_MESSAGE_FAULTS_MS = 60_000;
 const HEALTHY_WITHIN_MS = 15 * 60_000;
-const CALM_MS = 15_000;
+const IDLE_MS = 15_000;
 const HOUR_MS = 3_600_000;
 /** Maximum number of scheduler passes in a virtual minute without faults, with a client that writes steadily. */
 const PASSES_PER_MINUTE_MAX = 150;
@@ -77,9 +75,9 @@ export async function runScenario(options: ScenarioOptions): Promise<Outcome> {
     size,
     hosts: size + random.integer(1, 3),
     latencyMs: random.pick([0.3, 1, 5]),
-    mastersFail: chance.stream('masters').chance(MASTERS_FAIL_PART),
-    isElected: chance.stream('schedulers').chance(ELECTED_PART),
-    isArchived: options.storage !== 'sandbox' && chance.stream('archived').chance(ARCHIVED_PART),
+    mastersFail: chance.stream('masters').chance(MASTERS_FAIL_FRACTION),
+    isElected: chance.stream('schedulers').chance(ELECTED_FRACTION),
+    isArchived: options.storage !== 'sandbox' && chance.stream('archived').chance(ARCHIVED_FRACTION),
     ...(options.storage === undefined ? {} : { storage: options.storage }),
     debug: options.debug === true,
     ...(options.onLine === undefined ? {} : { onLine: options.onLine }),
@@ -89,7 +87,7 @@ export async function runScenario(options: ScenarioOptions): Promise<Outcome> {
   const faults: string[] = [];
   let failure: string | null = null;
   const { stackTraceLimit } = Error;
-  // Thousands of errors are created and handled. Stack traces are slow, and only needed when a run is repeated.
+  // A run creates thousands of errors. Capturing their stack traces is slow and only useful in a replay.
   if (options.onLine === undefined) Error.stackTraceLimit = 0;
   try {
     const say = (text: string) => {
@@ -149,12 +147,12 @@ async function runPhases(run: Run): Promise<void> {
   say(`${world.size} members on ${world.hosts.length} hosts${elected}${hasArchive}`);
   if (random.chance(0.5)) planCrash(world, random, say);
   const faultsEnded = new AbortController();
-  if (jumps.chance(JUMPING_PART)) void jumpWallClocks(run, faultsEnded.signal);
+  if (jumps.chance(CLOCK_JUMP_FRACTION)) void jumpWallClocks(run, faultsEnded.signal);
   if (random.chance(0.1)) {
     startMessageFaults(run);
     void world.clock.sleep(FIRST_MESSAGE_FAULTS_MS).then(() => world.network.setMessageFaults(null));
   }
-  if (world.archive !== null && archived.chance(UNUSABLE_ARCHIVE_PART))
+  if (world.archive !== null && archived.chance(UNUSABLE_ARCHIVE_FRACTION))
     await startWithUnusableArchive(world, archived, say);
   world.startScheduler();
   await world.runUntil('the cluster has formed and is healthy', () => isHealthy(world), HEALTHY_WITHIN_MS);
@@ -173,7 +171,7 @@ async function runPhases(run: Run): Promise<void> {
   let resumedAtMs = world.clock.monotonicMs();
   const isHealthyAgain = () => {
     // Commands may have been lost, so the operator repeats them.
-    if (world.clock.monotonicMs() - resumedAtMs > RESUME_AGAIN_MS && isHeld(world)) {
+    if (world.clock.monotonicMs() - resumedAtMs > RESUME_AGAIN_MS && isAnythingPaused(world)) {
       resumedAtMs = world.clock.monotonicMs();
       resumeAll(world);
     }
@@ -184,15 +182,16 @@ async function runPhases(run: Run): Promise<void> {
   };
   if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain);
   await world.runUntil('the cluster is healthy again', isHealthyAgain, HEALTHY_WITHIN_MS);
-  await checkCalm(world);
+  await checkIdle(world);
   const problems = await world.archiveProblems();
-  if (problems.length > 0) throw new Error(`the archive is wrong: ${problems.join('; ')}`);
-  if (storage !== 'sandbox' && endings.chance(MAJORITY_LOST_PART)) await loseMajority(world, endings, say);
+  if (problems.length > 0) throw new Error(`the archive is invalid: ${problems.join('; ')}`);
+  if (storage !== 'sandbox' && endings.chance(MAJORITY_LOST_FRACTION))
+    await loseMajority(world, endings, say);
 }
 
 /**
- * A scheduler with an old copy of the record may only notice that the copy is old and do nothing. Then an operator
- * removes the framework and the record, and the next scheduler adopts the cluster.
+ * A scheduler may detect that its cluster record is stale and refuse to act. If the cluster does not recover, the
+ * operator removes the framework and the record, so that the next scheduler adopts the cluster.
  */
 async function deleteRecord({ world, say }: Run, isHealthyAgain: () => boolean): Promise<void> {
   const untilMs = world.clock.monotonicMs() + OPERATOR_WAITS_MS;
@@ -228,8 +227,8 @@ async function jumpWallClocks({ world, jumps, say }: Run, signal: AbortSignal): 
 
 const RESUME_AGAIN_MS = 20_000;
 
-/** Whether something is paused. */
-function isHeld(world: World): boolean {
+/** Whether any plan or pod is paused. */
+function isAnythingPaused(world: World): boolean {
   const record = world.record();
   return (
     record !== null && (record.plans.paused.length > 0 || record.seats.some((seat) => seat.paused !== null))
@@ -242,23 +241,23 @@ function isHealthy(world: World): boolean {
 }
 
 /** The cluster must stay healthy, and the scheduler must have nothing to do. */
-async function checkCalm(world: World): Promise<void> {
+async function checkIdle(world: World): Promise<void> {
   const before = world.passes();
   const requestsBefore = world.masterRequests();
-  await world.run(CALM_MS);
+  await world.run(IDLE_MS);
   const problems = world.problems();
   if (problems.length > 0) throw new Error(`the cluster did not stay healthy: ${problems.join('; ')}`);
   const requests = world.masterRequests() - requestsBefore;
-  if (requests > CALM_REQUESTS_MAX) throw new Error(`${requests} calls to the master without anything to do`);
-  const passes = ((world.passes() - before) * 60_000) / CALM_MS;
-  // Each member reports a write at a different time, which causes a pass each.
+  if (requests > IDLE_REQUESTS_MAX) throw new Error(`${requests} calls to the master while idle`);
+  const passes = ((world.passes() - before) * 60_000) / IDLE_MS;
+  // The limit scales with the cluster size, because each member's report of a write triggers a separate pass.
   if (passes > PASSES_PER_MINUTE_MAX * (1 + world.size)) {
-    throw new Error(`the scheduler spins: ${Math.round(passes)} passes per minute without anything to do`);
+    throw new Error(`the scheduler spins: ${Math.round(passes)} passes per minute while idle`);
   }
 }
 
-/** Maximum number of calls to the master during this check, including those of a new subscription. */
-const CALM_REQUESTS_MAX = 60;
+/** The maximum number of calls to the master during {@link checkIdle}. Allows for a resubscription. */
+const IDLE_REQUESTS_MAX = 60;
 
 /** Undoes all faults that can be undone. */
 async function heal(world: World): Promise<void> {
@@ -276,9 +275,7 @@ async function heal(world: World): Promise<void> {
   await world.run(1);
 }
 
-/**
- * Repeats a request for another size that got no answer. If there are too few hosts for it, requests a size that fits.
- */
+/** Retries an unanswered resize request. If there are too few hosts for that size, requests a size that fits. */
 function requestFittingSize(world: World): void {
   const hosts = world.hosts.filter((host) => !world.isGone(host)).length;
   const fits = world.requestedSize <= hosts ? undefined : ([5, 3, 1].find((size) => size <= hosts) ?? 1);

@@ -3,21 +3,21 @@ import { once } from 'node:events';
 import path from 'node:path';
 import { type RunSpec, reportOfEnd, type SeedReport } from './report.ts';
 
-/** Runs seeds in a process of its own, which is started when it is first needed. */
+/** Runs seeds in a child process that is started on first use. */
 export interface SeedRunner {
   /**
    * Runs one seed at a time. A run that takes too long is killed and reported as failed. Rejects if the process cannot
    * run seeds, for example because its bug cannot be planted.
    */
-  run(order: RunSpec): Promise<SeedReport>;
+  run(spec: RunSpec): Promise<SeedReport>;
   /** Kills the process. */
   end(): void;
 }
 
 const WORKER = path.join(import.meta.dirname, 'seed-worker.ts');
 /**
- * A run takes a second or two. The simulation itself notices most endless runs, but not a loop that never yields, so
- * the process is killed after this time.
+ * The timeout after which the process is killed. A normal run takes a second or two. The simulation detects most
+ * endless runs by itself, but it cannot detect a loop that never yields.
  */
 const RUN_MS_MAX = 300_000;
 /** The process is replaced after this many runs, to free its memory. */
@@ -38,7 +38,7 @@ export function createSeedRunner(mutant: string | null, runMsMax = RUN_MS_MAX): 
     worker = null;
   };
 
-  const run = async (order: RunSpec): Promise<SeedReport> => {
+  const run = async (spec: RunSpec): Promise<SeedReport> => {
     if (runs >= RUNS_PER_PROCESS) end();
     if (worker === null) runs = 0;
     worker ??= startWorker(mutant);
@@ -48,14 +48,14 @@ export function createSeedRunner(mutant: string | null, runMsMax = RUN_MS_MAX): 
     child.once('message', (report) => resolve(report as SeedReport));
     void ended.then((lastError) => {
       if (worker?.child === child) worker = null;
-      reject(new SeedRunnerError(`the process exited during seed ${order.seed}: ${lastError}`));
+      reject(new SeedRunnerError(`the process exited during seed ${spec.seed}: ${lastError}`));
     });
     const timer = setTimeout(() => {
-      resolve(reportOfEnd(order, `killed after ${runMsMax / 1000} s: ${HANGS}`));
+      resolve(reportOfEnd(spec, `killed after ${runMsMax / 1000} s: ${HANGS}`));
       end();
     }, runMsMax);
-    // If the message does not arrive, there is no report, or the process exits.
-    child.send(order, () => {});
+    // Send errors are ignored, because they surface as a timeout or as a process exit.
+    child.send(spec, () => {});
     return await promise.finally(() => clearTimeout(timer));
   };
   return { run, end };
@@ -63,7 +63,7 @@ export function createSeedRunner(mutant: string | null, runMsMax = RUN_MS_MAX): 
 
 interface Worker {
   readonly child: ChildProcess;
-  /** Resolves with its last error. */
+  /** Resolves with the process's last error message when the process exits. */
   readonly ended: Promise<string>;
 }
 
@@ -80,7 +80,7 @@ function startWorker(mutant: string | null): Worker {
   return { child, ended };
 }
 
-/** Part of the failure of a run that had to be killed. */
+/** The text that appears in the failure message of a run that timed out. */
 export const HANGS = 'the run hangs';
 
 /** Finds the line with the message of an uncaught error. */

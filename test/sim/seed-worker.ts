@@ -2,8 +2,8 @@ import { mutantNamed, plant } from './planting.ts';
 import type { RunSpec } from './report.ts';
 
 /*
- * A process that runs the seeds that it receives, one at a time, and sends a report for each. It exits with its parent
- * process. If its argument is the name of a bug, it plants that bug first.
+ * A worker process that runs the seeds it receives, one at a time, and sends back a report for each. The worker exits
+ * when its parent does. The optional argument is the name of a bug to plant first.
  */
 
 const [name] = process.argv.slice(2);
@@ -12,7 +12,7 @@ const { runSeed } = await import('./run-seed.ts');
 const [missing] = notLoaded();
 if (missing !== undefined) throw new Error(`${name} does not apply: ${missing} is not loaded`);
 
-process.on('message', (order: RunSpec) => {
-  void runSeed(order).then((report) => process.send?.(report));
+process.on('message', (spec: RunSpec) => {
+  void runSeed(spec).then((report) => process.send?.(report));
 });
 process.on('disconnect', () => process.exit());

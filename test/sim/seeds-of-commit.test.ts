@@ -25,7 +25,7 @@ test('a commit always has the same seeds, and another commit has different ones'
   expect(new Set(commitSeeds('a', 40).seeds).size).toBe(40);
 });
 
-test('there are seeds without a repository too', () => {
+test('seeds can also be derived outside a git repository', () => {
   expect(commitOf('/')).toBe(NO_COMMIT);
   expect(commitSeeds(NO_COMMIT, 3).seeds).toHaveLength(3);
 });

@@ -14,9 +14,9 @@ export async function testSeed(seed: number, storage: SimStorage = 'persistent')
   expect(report.failure, explain(report)).toBeNull();
 }
 
-/** The first seed that is not run by every test run. */
+/** The exclusive upper bound of the fixed seeds that the test suite runs. */
 const SEEDS_END = 41;
-/** Number of seeds per test. The output of a failed test names the seed. */
+/** The number of seeds per test. A failing test prints the seed that failed. */
 export const SEEDS_PER_TEST = 20;
 export const batches = (): number[] =>
   Array.from(

@@ -16,28 +16,28 @@ import { createModelStreams, type SnapshotBehavior } from './model-stream.ts';
 import type { Network } from './network.ts';
 import type { RandomStream } from './prng.ts';
 
-/** The archive's storage in a simulated world, and the access to it for each scheduler's real archiver. */
+/** The simulated archive storage, which each scheduler accesses with the real archiver. */
 export interface SimArchive {
   /** The storage's address in the network. */
   readonly host: string;
-  /** What a scheduler process on this host gets. */
+  /** Returns the archive access for a scheduler process on this host. */
   access(user: { readonly host: string; readonly clock: Clock }): ArchiveAccess;
-  /** The storage that is used now. */
+  /** The storage currently in use. */
   readonly storage: MemoryArchiveStore;
-  /** Fills the storage up, or makes space again. */
+  /** Sets whether writes fail because the storage is full. */
   fillUp(isFull: boolean): void;
-  /** Sets how the next snapshots behave; `null`: as usual. */
+  /** Sets how subsequent snapshots behave. Pass `null` to restore the default. */
   setSnapshots(snapshots: SnapshotBehavior | null): void;
-  /** Makes the disk damage the next full backup. */
+  /** Corrupts the next full backup after it is written. */
   damageNextBackup(): void;
   /**
-   * Replaces the storage by an empty one, or by one with another archive of the same owner. Objects that are already
+   * Swaps in a storage that is either empty or holds a different archive with the same owner. Objects that are already
    * open are not affected.
    */
   replace(by: 'another' | 'nothing'): void;
   /** Undoes {@link replace}. */
   putBack(): void;
-  /** Ends all failures. */
+  /** Undoes all injected failures. */
   heal(): void;
 }
 
@@ -50,20 +50,20 @@ export interface SimArchiveOptions {
 }
 
 export interface ArchiveObserver {
-  /** The object is being sent to the storage, which has not stored it yet. */
+  /** Called when an upload starts, before the object is stored. */
   sending(key: string): void;
-  /** The object is stored. The writer does not know that yet. */
+  /** Called when an object has been stored, before the writer receives the response. */
   written(storage: MemoryArchiveStore, key: string): void;
-  /** The object was read completely. */
+  /** Called when an entire object has been read. */
   read(key: string): void;
-  /** The disk has damaged the object. */
+  /** Called when an object has been corrupted on disk. */
   damaged(key: string): void;
 }
 
 export const ARCHIVE_HOST = '10.0.5.1';
-/** The longest that a full backup takes by default. */
+/** The default maximum duration of a full backup. */
 const FULL_MS_MAX = 2_000;
-/** The longest time after which a connection attempt fails. */
+/** The maximum time that a connection attempt takes to fail. */
 const TIMEOUT_MS_MAX = 5_000;
 const RETENTION = { keepFulls: 2, keepMs: 30_000 };
 
@@ -105,7 +105,7 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     observer.written(target, key);
   };
 
-  /** The storage as the processes on this host reach it. */
+  /** Returns a store that accesses the archive from this host over the simulated network. */
   const storeFrom = (host: string): ArchiveStore => {
     const arrive = async (from: string, to: string): Promise<void> => {
       await clock.sleep(network.latencyMs(from, to));
@@ -115,24 +115,24 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     };
     const request = async <T>(work: () => Promise<T>): Promise<T> => {
       await arrive(host, ARCHIVE_HOST);
-      const answer = await work();
+      const response = await work();
       await arrive(ARCHIVE_HOST, host);
-      return answer;
+      return response;
     };
-    const unlessFull = (): void => {
+    const throwIfFull = (): void => {
       if (isFull) throw new ArchiveStoreError('full', 'the archive has no space');
     };
     async function* sent(content: ObjectContent): AsyncGenerator<Uint8Array> {
       for await (const part of partsOf(content)) {
         if (!network.reachable(host, ARCHIVE_HOST)) await arrive(host, ARCHIVE_HOST);
-        unlessFull();
+        throwIfFull();
         yield part;
       }
     }
     const growing = (target: MemoryArchiveStore, key: string, object: GrowingObject): GrowingObject => ({
       append: async (bytes) =>
         await request(async () => {
-          unlessFull();
+          throwIfFull();
           await object.append(bytes);
           written(target, key);
         }),
@@ -166,11 +166,11 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
         : {
             create: async (key, first, signal) =>
               await request(async () => {
-                unlessFull();
+                throwIfFull();
                 const target = storage;
                 const object = await target.growing?.create(key, first, signal);
                 if (object === undefined)
-                  throw new Error('objects can be appended to in every storage or in none');
+                  throw new Error('the replacement storage must also support appending');
                 written(target, key);
                 return growing(target, key, object);
               }),

@@ -16,7 +16,7 @@ import { workDirectoryOf } from './sim-mesos.ts';
  * role.
  */
 export type SimStorage = 'persistent' | 'sandbox' | 'mount';
-const ROLE_ABOVE = 'public';
+const PARENT_ROLE = 'public';
 
 export const UNREACHABLE_TIMEOUT_MS = 20_000;
 
@@ -36,7 +36,7 @@ export function describeAgent(host: string, index: number, storage: SimStorage):
     { name: 'disk', type: 'SCALAR', scalar: { value: 20_000 } },
     { name: 'ports', type: 'RANGES', ranges: { range: [{ begin: 31_000, end: 31_099 }] } },
   ];
-  const reservations = [{ type: 'STATIC', role: ROLE_ABOVE }] as const;
+  const reservations = [{ type: 'STATIC', role: PARENT_ROLE }] as const;
   return {
     hostname: `agent-${index + 1}.example`,
     ip: host,
@@ -58,10 +58,7 @@ export function simEtcdOptions(changes: Partial<EtcdOptions> = {}): EtcdOptions 
   return etcdOptions.parse({ quotaBytes: 16 * 1024 * 1024, ...changes });
 }
 
-/**
- * The artifact that members run, by its number. Artifacts differ in their build of the supervisor, and contain the same
- * etcd unless another is given.
- */
+/** Returns a simulated member artifact. Each `number` stands for a different supervisor build. */
 export function simArtifact(number: number, etcd = USUAL_VERSION): string {
   const etcdBinary = etcd === USUAL_VERSION ? '/usr/bin/etcd' : `/opt/etcd-${etcd}/etcd`;
   return writePin({
@@ -74,7 +71,7 @@ export function simArtifact(number: number, etcd = USUAL_VERSION): string {
 /** The programs that an agent runs for this artifact. */
 function programsOf(artifact: string): SchedulerConfig['artifact'] {
   const { source } = readPin(artifact);
-  assert(source?.from === 'checkout', 'members of the simulation run checkouts');
+  assert(source?.from === 'checkout', 'simulated members must run from a checkout');
   const { node, entry, etcdBinary } = source;
   return { kind: 'checkout', node, entry, etcdBinary };
 }
@@ -90,8 +87,8 @@ export function configOf(options: {
     framework: {
       name: 'etcd',
       user: 'root',
-      role: onMount ? `${ROLE_ABOVE}/etcd` : 'etcd',
-      preReservedRole: onMount ? ROLE_ABOVE : null,
+      role: onMount ? `${PARENT_ROLE}/etcd` : 'etcd',
+      preReservedRole: onMount ? PARENT_ROLE : null,
       principal: 'etcd',
       failoverTimeoutMs: 28 * 86_400_000,
     },

@@ -9,15 +9,15 @@ import { createTaskKill, type TaskKill } from '../../src/local/containers/task-k
 import type { RandomStream } from './prng.ts';
 
 /**
- * The containers of one host. Their executors testSeed the agent. Each has one task, whose process comes from
- * `startTask`. Reports the same events as Mesos's executor, with the delays of real processes.
+ * The containers of one host. Their executors outlive the agent process. Each container runs one task, started by
+ * `startTask`. The containers report the same events as the Mesos executor, with realistic delays.
  */
 export interface SimContainers extends ContainerRuntime {
-  /** The host loses its power: all containers are gone, and no event is sent. */
+  /** Simulates a power failure. All containers disappear without sending an event. */
   loseAll(): void;
   /** The agent loses its state, but the containers keep running. */
   abandon(): void;
-  /** Returns the containers whose end could not be reported, so that the next agent process can report it. */
+  /** Returns the containers that terminated unreported, so that the next agent process can report them. */
   lost(): readonly string[];
   readonly tasks: readonly RunningTask[];
 }
@@ -50,16 +50,16 @@ const LINK_MS = 1;
 
 interface Container {
   readonly spec: ContainerSpec;
-  /** `preparing`: there is no executor yet. `over`: the task has ended, and that is or will be reported. */
+  /** In `preparing`, no executor exists yet. In `over`, the task has terminated, but may not be reported yet. */
   stage: 'preparing' | 'starting' | 'running' | 'over';
   process: TaskProcess | null;
   killed: boolean;
-  /** The grace period of a kill that came before the task had started. */
+  /** The grace period of a kill request that arrived before the task started. */
   killGraceMs: number | null;
   readonly killing: TaskKill;
   /** Stops the health check. */
   readonly checking: AbortController;
-  /** When it is aborted, nothing more is reported. */
+  /** Once this controller is aborted, the container reports no more events. */
   readonly over: AbortController;
 }
 
@@ -78,7 +78,7 @@ export function createSimContainers(options: SimContainersOptions): SimContainer
     forget(container);
   };
 
-  /** The event comes later, not during the call that caused it. */
+  /** Terminates the container. The event is delivered asynchronously, after the current call has returned. */
   const cancel = (container: Container, event: ContainerEvent) => {
     container.stage = 'over';
     void clock.sleep(LINK_MS).then(() => end(container, event));
@@ -144,7 +144,7 @@ export function createSimContainers(options: SimContainersOptions): SimContainer
     });
   };
 
-  /** Does what the executor does, if there is one. */
+  /** Kills a running task the way the Mesos executor does. */
   const kill = (container: Container, graceMs: number, becauseUnhealthy: boolean) => {
     container.checking.abort();
     if (!container.killed) report(container, { kind: 'killing', becauseUnhealthy });

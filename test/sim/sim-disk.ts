@@ -9,17 +9,15 @@ export interface SimDisk {
   /** Destroys every volume at or under this path, with its content. */
   remove(host: string, path: string): void;
   /**
-   * Copies everything at or under this path. Call the returned function to restore it. Nothing may use the volumes at
-   * either time.
+   * Copies everything at or under this path, and returns a function that restores the copy. The volumes must not be in
+   * use while they are copied or restored.
    */
   copyOf(host: string, path: string): () => void;
   /** Deletes etcd's data directories at or under this path. The supervisors' files remain. */
   loseData(host: string, path: string): void;
-  /**
-   * Makes supervisors consider the data at or under this path damaged, or ends that; see {@link MemoryDisk.setSuspect}.
-   */
+  /** Sets whether the data under this path appears corrupt to supervisors. See {@link MemoryDisk.setSuspect}. */
   setSuspect(host: string, path: string, suspect: boolean): void;
-  /** Opens a volume for a process that starts. If there is none at this path, it is reported as missing. */
+  /** Opens a volume for a new process. If no volume exists at this path, accesses fail with `missing`. */
   open(host: string, path: string): MemberVolume;
 }
 

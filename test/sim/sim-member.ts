@@ -15,20 +15,20 @@ import type { SimDisk } from './sim-disk.ts';
 import { workDirectoryOf } from './sim-mesos.ts';
 import { createSimOrphans } from './sim-orphans.ts';
 
-/** A member's supervisor as a process of a simulated host. */
+/** A member's supervisor process on a simulated host. */
 export interface SimMember extends TaskProcess {
   readonly host: string;
   readonly launch: Launch;
-  /** Monotonic. */
+  /** A monotonic timestamp. */
   readonly startedAtMs: number;
   readonly alive: boolean;
-  /** Whether it answers on its port. */
+  /** Whether the supervisor accepts requests on its port. */
   readonly listening: boolean;
   status(wait: { after: number; waitMs: number } | null, signal: AbortSignal): Promise<MemberStatus>;
   order(order: SignedOrder): Promise<Receipt>;
-  /** Kills the supervisor with SIGKILL. Its etcd ends too, except with `orphan`. */
+  /** Kills the supervisor with SIGKILL. Also kills its etcd unless `orphan` is set. */
   kill(options: { readonly orphan: boolean }): void;
-  /** Called when it exits. */
+  /** Listeners that are called when the supervisor exits. */
   readonly onExit: Set<() => void>;
 }
 
@@ -42,13 +42,13 @@ export interface SimMemberOptions {
   readonly log: Logger;
   /** The supervisors of all hosts. */
   readonly members: ReadonlySet<SimMember>;
-  /** Replaces the supervisor's processes by faulty ones. */
+  /** Wraps the supervisor's process launcher to inject faults. */
   readonly wrapProcesses?: (processes: Processes) => Processes;
-  /** The supervisor or the scheduler is about to stop this etcd. */
+  /** Called just before the supervisor or the scheduler stops this etcd process. */
   readonly stopping: (process: EtcdProcess, why: string) => void;
 }
 
-/** The path of the volume. With the storage `sandbox`, a directory is created instead. */
+/** Returns the volume path. With `sandbox` storage, creates a sandbox directory and returns its path instead. */
 function volumePathOf({ host, spec, disk }: SimMemberOptions, launch: Launch): string {
   if (launch.storage !== 'sandbox') return spec.volumes[0]?.hostPath ?? `${host}/no-volume`;
   const path = `${workDirectoryOf(host)}/sandboxes/${launch.task}`;
@@ -56,7 +56,7 @@ function volumePathOf({ host, spec, disk }: SimMemberOptions, launch: Launch): s
   return path;
 }
 
-/** Starts the real supervisor on simulated ports, as `run-member` does with real ones. */
+/** Starts the real supervisor as `run-member` does, but with simulated dependencies. */
 export function startSimMember(options: SimMemberOptions): SimMember {
   const { host, spec, clock, etcd } = options;
   const launch = launchOf(spec);
@@ -148,7 +148,7 @@ export function startSimMember(options: SimMemberOptions): SimMember {
     if (killable.alive) end({ code, signal: null });
   };
 
-  const answering = (): Supervisor => {
+  const startedSupervisor = (): Supervisor => {
     if (supervisor === null) throw new Error('the supervisor has not started yet');
     return supervisor;
   };
@@ -166,8 +166,10 @@ export function startSimMember(options: SimMemberOptions): SimMember {
       return listening;
     },
     status: async (wait, signal) =>
-      wait === null ? answering().status() : await answering().waitStatus(wait.after, wait.waitMs, signal),
-    order: async (order) => await answering().order(order),
+      wait === null
+        ? startedSupervisor().status()
+        : await startedSupervisor().waitStatus(wait.after, wait.waitMs, signal),
+    order: async (order) => await startedSupervisor().order(order),
     kill,
     signalTree: (name) => {
       if (name === 'SIGKILL') {

@@ -15,24 +15,24 @@ export interface SimMembersOptions {
   readonly fromHost: string;
   /** Called for every order that was carried out. */
   readonly onDone?: (task: string, order: SignedOrder) => void;
-  /** The newest version of the protocol that the client can read. Default: the version of this build. */
+  /** The newest protocol version that the client supports. Default: this build's version. */
   readonly understood?: number;
 }
 
-/** How long the real transport waits for a connection to a host that does not answer. */
+/** The connect timeout of the real transport. */
 const CONNECT_MS = 5_000;
 
 /**
- * Access to the supervisors of a simulated world over its network. A request that was sent arrives even if the sender
- * has given up. When messages fail, requests and answers may be duplicated, late or lost.
+ * Creates a supervisor client on the simulated network. Once sent, a request arrives even if the sender aborts it.
+ * While message faults are enabled, requests and responses may be duplicated, delayed or lost.
  */
 export function createSimMembers(options: SimMembersOptions): Members {
   const { clock, network, members, fromHost, understood = PROTOCOL_VERSION } = options;
   const memberAt = (url: string): SimMember => {
     const { hostname, port } = new URL(url);
     for (const member of members) {
-      const there = member.host === hostname && String(member.launch.ports.supervisor) === port;
-      if (there && member.listening) return member;
+      const matchesUrl = member.host === hostname && String(member.launch.ports.supervisor) === port;
+      if (matchesUrl && member.listening) return member;
     }
     throw new MembersError('unreachable', `${url}: connection refused`);
   };
@@ -46,8 +46,8 @@ export function createSimMembers(options: SimMembersOptions): Members {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const connected = new Set<SimMember>();
     let isOver = false;
-    const giveUp = () => reject(new MembersError('aborted', `${url}: the request was aborted`));
-    const breakOff = () => reject(new MembersError('unreachable', `${url}: the connection broke`));
+    const onAbort = () => reject(new MembersError('aborted', `${url}: the request was aborted`));
+    const onDisconnect = () => reject(new MembersError('unreachable', `${url}: the connection broke`));
 
     const exchange = async (arrivesInMs: number): Promise<void> => {
       await clock.sleep(arrivesInMs);
@@ -58,7 +58,7 @@ export function createSimMembers(options: SimMembersOptions): Members {
       const member = memberAt(url);
       if (!isOver) {
         connected.add(member);
-        member.onExit.add(breakOff);
+        member.onExit.add(onDisconnect);
       }
       const value = await call(member);
       const [answeredInMs] = network.arrivalsOf(member.host, fromHost);
@@ -66,16 +66,16 @@ export function createSimMembers(options: SimMembersOptions): Members {
       await clock.sleep(answeredInMs);
       if (network.reachable(member.host, fromHost)) resolve(value);
     };
-    signal.addEventListener('abort', giveUp);
-    if (signal.aborted) giveUp();
+    signal.addEventListener('abort', onAbort);
+    if (signal.aborted) onAbort();
     else
       for (const arrivesInMs of network.arrivalsOf(fromHost, hostname)) exchange(arrivesInMs).catch(reject);
     try {
       return await promise;
     } finally {
       isOver = true;
-      signal.removeEventListener('abort', giveUp);
-      for (const member of connected) member.onExit.delete(breakOff);
+      signal.removeEventListener('abort', onAbort);
+      for (const member of connected) member.onExit.delete(onDisconnect);
     }
   };
 
@@ -83,11 +83,11 @@ export function createSimMembers(options: SimMembersOptions): Members {
     status: async (url, wait, signal) => {
       const { after, waitMs } = wait ?? { after: 0, waitMs: 0 };
       if (!(Number.isInteger(after) && waitMs >= 0 && waitMs <= STATUS_WAIT_MS_MAX)) {
-        throw new MembersError('malformed', `${url} does not wait ${waitMs} ms for a change of ${after}`);
+        throw new MembersError('malformed', `${url}: invalid long poll (waitMs=${waitMs}, after=${after})`);
       }
       return await request(url, signal, async (member) => {
         const status = await member.status(wait, signal);
-        // Parse the status again only if fields must be left out, because this is called very often.
+        // This is a hot path, so re-parse the status only when it must be converted to an older protocol version.
         return understood < PROTOCOL_VERSION
           ? memberStatusSchema.parse(toProtocolVersion(status, understood))
           : status;

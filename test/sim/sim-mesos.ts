@@ -23,25 +23,25 @@ import type { Channel, Network } from './network.ts';
 import type { VirtualClock } from './virtual-clock.ts';
 
 /**
- * The local Mesos in memory: its master and agents, the connections between them, and a transport to the master.
- * `runtimeOf` creates the agents' containers.
+ * Runs the local Mesos implementation in memory: the master, the agents, the connections between them, and a transport
+ * to the master. `runtimeOf` supplies each agent's container runtime.
  */
 export interface SimMesos {
-  /** The connection of one scheduler process on this host. Call `end` to close everything that it has open. */
+  /** Creates the transport for one scheduler process on this host. `end` closes all its connections. */
   transport(fromHost: string): { readonly transport: HttpTransport; readonly end: () => void };
-  /** Number of requests that have arrived. */
+  /** The number of requests that the master has received. */
   requests(): number;
   readonly agents: readonly SimAgent[];
   agentAt(host: string): SimAgent;
-  /** Whether the agent runs, and it and a leading master can reach each other. */
+  /** Whether the agent is running and has two-way connectivity with a leading master. */
   canReach(host: string): boolean;
-  /** The master fails. The next one is elected after `downMs`, with the state of the registry. */
+  /** Kills the master. A new master is elected after `downMs` and recovers its state from the registry. */
   failOver(downMs: number): void;
   /** Breaks the connection between master and agent. Messages in transit are lost. */
   resetLink(host: string): void;
-  /** Sets which actions are denied to everybody, by the names of Mesos's ACLs. */
+  /** Denies these actions to all principals. Actions are specified by their Mesos ACL names. */
   deny(actions: readonly string[]): void;
-  /** Breaks the connections between this host and the master. New ones can be made at once. */
+  /** Resets the connections between this host and the master. The host can reconnect immediately. */
   resetConnections(fromHost: string): void;
   /** Sends an operator's call to the master. Returns the status code. */
   operator(body: unknown): Promise<number>;
@@ -58,9 +58,9 @@ export interface SimAgent {
   start(): void;
   /** Kills the agent's process. Its containers keep running. */
   stop(): void;
-  /** Deletes the work directory, so that the next start is that of a new agent. */
+  /** Deletes the work directory, so that the agent registers with a new ID on its next start. */
   wipe(): void;
-  /** Call it for events of the container runtime. While the process is down, they are kept for later. */
+  /** Delivers a container runtime event to the agent. Events are queued while the agent process is down. */
   containerEvent(containerId: string, event: ContainerEvent): void;
 }
 
@@ -72,7 +72,7 @@ export interface SimMesosOptions {
   readonly runtimeOf: (host: string) => ContainerRuntime;
   readonly disk: SimMesosDisk;
   readonly story: (actor: string, text: string) => void;
-  /** Whether masters may fail. Then each stores its state for the next one. */
+  /** Whether masters may fail. If so, each master persists its registry for its successor. */
   readonly mastersFail: boolean;
 }
 /** The volumes of all hosts. */
@@ -86,7 +86,7 @@ export const MASTER_URL = `http://${MASTER_HOST}:5050`;
 const AGENT_PING_TIMEOUT_MS = 2_000;
 const AGENT_REREGISTER_TIMEOUT_MS = 30_000;
 /** An agent that has lost its connection reconnects after this time. */
-const LINK_AGAIN_MS = 200;
+const RECONNECT_DELAY_MS = 200;
 
 export function createSimMesos(options: SimMesosOptions): SimMesos {
   const { clock, network } = options;
@@ -123,11 +123,11 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
     () => passToMaster({ kind: 'tick' }),
   );
 
-  /** Sends an answer, which may be late. If it is lost, the connection breaks. */
-  const answer = (name: string, exchange: Exchange, response: MemoryResponse) => {
+  /** Sends a response, possibly with a delay. If the response is lost, the connection is reset. */
+  const respond = (name: string, exchange: Exchange, response: MemoryResponse) => {
     const [inMs] = network.arrivalsOf(MASTER_HOST, exchange.fromHost);
     if (inMs === undefined) {
-      breakOff(name);
+      resetExchange(name);
       return;
     }
     exchange.channel.send(() => {
@@ -143,13 +143,13 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
       return;
     }
     if (output.kind === 'store') registry = output.registry;
-    // There is never another master, so this one is not replaced.
+    // `exit` can be ignored, because only one master runs at a time and so it never loses the leadership.
     if (output.kind === 'store' || output.kind === 'exit') return;
     const exchange = exchanges.get(output.exchange);
     if (exchange === undefined) return;
     switch (output.kind) {
       case 'respond':
-        answer(output.exchange, exchange, output);
+        respond(output.exchange, exchange, output);
         return;
       case 'open-stream': {
         const { stream } = exchange;
@@ -189,7 +189,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
     const toMaster = network.channel(fromHost, MASTER_HOST);
     const arrivals = network.arrivalsOf(fromHost, MASTER_HOST);
     const { promise, resolve, reject } = Promise.withResolvers<MemoryResponse>();
-    // The connection may break before anybody waits for the answer.
+    // Avoid an unhandled rejection if the connection breaks before the response is awaited.
     promise.catch(() => {});
     const stream = createByteStream();
     const toClient = network.channel(MASTER_HOST, fromHost);
@@ -197,39 +197,39 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
     const name = `exchange-${exchangeCount}`;
     exchanges.set(name, { fromHost, stream, channel: toClient, answer: resolve, fail: reject });
     let arrived = false;
-    // A request that was sent arrives even if the client has closed the connection. The master notices that only
-    // afterwards.
-    const left = () => {
+    // Once sent, a request arrives even if the client disconnects. The master notices the disconnect only after it has
+    // received the request.
+    const onClientClosed = () => {
       if (!arrived || !exchanges.delete(name)) return;
       toClient.close();
       passToMaster({ kind: 'stream-closed', exchange: name });
     };
-    gone.addEventListener('abort', left, { once: true });
-    ended.addEventListener('abort', left, { once: true });
+    gone.addEventListener('abort', onClientClosed, { once: true });
+    ended.addEventListener('abort', onClientClosed, { once: true });
     const arrive = () => {
       arrived = true;
       requests += 1;
       if (!exchanges.has(name)) return;
       passToMaster({ kind: 'request', exchange: name, ...given });
-      if (gone.aborted || ended.aborted) left();
+      if (gone.aborted || ended.aborted) onClientClosed();
     };
     const [first, second] = arrivals;
-    if (first === undefined) toMaster.send(() => breakOff(name));
+    if (first === undefined) toMaster.send(() => resetExchange(name));
     else toMaster.send(arrive, first);
-    // Subscriptions are not duplicated, because their answer is a stream.
+    // SUBSCRIBE calls are not duplicated, because their response is a stream.
     if (second !== undefined && !isSubscription(given)) {
-      void clock.sleep(second).then(() => askOnce(given));
+      void clock.sleep(second).then(() => deliverDuplicate(given));
     }
     return await promise;
   };
 
-  /** Sends a request whose answer is dropped. */
-  const askOnce = (given: MasterRequest) => {
+  /** Delivers a duplicate request and discards the response. */
+  const deliverDuplicate = (given: MasterRequest) => {
     exchangeCount += 1;
     passToMaster({ kind: 'request', exchange: `exchange-${exchangeCount}`, ...given });
   };
 
-  const breakOff = (name: string) => {
+  const resetExchange = (name: string) => {
     const exchange = exchanges.get(name);
     if (exchange === undefined) return;
     exchanges.delete(name);
@@ -248,10 +248,10 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
     };
   };
 
-  /** Breaks the connections over parts of the network that have failed. */
+  /** Resets the connections that cross a failed network link. */
   network.onChange(() => {
     for (const [name, exchange] of [...exchanges]) {
-      if (network.severed(exchange.fromHost, MASTER_HOST)) breakOff(name);
+      if (network.severed(exchange.fromHost, MASTER_HOST)) resetExchange(name);
     }
     for (const agent of agents) agent.networkChanged();
   });
@@ -392,7 +392,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
       },
       resetLink: () => {
         disconnect();
-        void clock.sleep(LINK_AGAIN_MS).then(connect);
+        void clock.sleep(RECONNECT_DELAY_MS).then(connect);
       },
       networkChanged: () => {
         if (master === null || network.severed(host, MASTER_HOST)) disconnect();
@@ -414,7 +414,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
   const failOver = (downMs: number) => {
     master = null;
     masterTick.cancel();
-    for (const name of [...exchanges.keys()]) breakOff(name);
+    for (const name of [...exchanges.keys()]) resetExchange(name);
     for (const agent of agents) agent.networkChanged();
     void clock.sleep(downMs).then(elect);
   };
@@ -424,7 +424,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
     exchangeCount += 1;
     const exchange = `exchange-${exchangeCount}`;
     const headers = { 'content-type': 'application/json', accept: 'application/json' };
-    // An operator waits until a master leads.
+    // Elect a master now if there is none, because a real operator would wait for the election.
     elect();
     const body = JSON.stringify(call);
     const request = { kind: 'request', exchange, method: 'POST', path: '/api/v1', headers, body } as const;
@@ -452,7 +452,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
       for (const action of actions) denied.add(action);
     },
     resetConnections: (fromHost) => {
-      for (const [name, exchange] of [...exchanges]) if (exchange.fromHost === fromHost) breakOff(name);
+      for (const [name, exchange] of [...exchanges]) if (exchange.fromHost === fromHost) resetExchange(name);
     },
     agentAt: (host) => agents.find((agent) => agent.host === host) as SimAgent,
     operator,
@@ -494,7 +494,7 @@ interface Link {
   readonly receive: (message: MasterToAgent) => void;
 }
 
-/** Calls `wake` at the time that a machine has requested. */
+/** Calls `wake` at the time requested by the master's or agent's state machine. */
 function createTick(clock: VirtualClock, nextWakeMs: () => number | null, wake: () => void) {
   let dueMs: number | null = null;
   let waiting = new AbortController();

@@ -3,11 +3,11 @@ import { NAME_WATCH } from '../../src/framework/tasks/name-task.ts';
 import type { ContainerSpec } from '../../src/local/containers/container-runtime.ts';
 import type { TaskProcess } from './sim-containers.ts';
 
-/** The shell of a name task as a process of a simulated host. */
+/** The shell process of a name task on a simulated host. */
 export interface SimName extends TaskProcess {
   readonly host: string;
   readonly task: string;
-  /** The client port that it watches. */
+  /** The etcd client port that the task monitors. */
   readonly port: number;
   readonly alive: boolean;
 }

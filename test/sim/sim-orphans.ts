@@ -15,14 +15,14 @@ export interface SimOrphansOptions {
   /** The supervisors of all hosts. */
   readonly members: ReadonlySet<SimMember>;
   readonly etcd: ModelEtcd;
-  /** The supervisor that cleans up. */
+  /** Returns the supervisor that is performing the cleanup. */
   readonly self: () => SimMember | null;
 }
 
 /** The simulation never uses the process ID of a supervisor. */
 const SUPERVISOR_PID = 1;
 
-/** Cleans up processes that earlier tasks of a seat have left on a simulated host. */
+/** Cleans up the processes that a seat's earlier tasks left behind on a simulated host. */
 export function createSimOrphans(options: SimOrphansOptions): Orphans {
   const { host, launch, etcd } = options;
   const ports = [launch.ports.supervisor, launch.ports.client, launch.ports.peer];
@@ -40,7 +40,7 @@ export function createSimOrphans(options: SimOrphansOptions): Orphans {
         killed.push({ pid: SUPERVISOR_PID, command: `supervisor of ${other.launch.task}` });
       }
       for (const process of etcds) {
-        // An etcd that belonged to one of these supervisors has ended with it.
+        // This etcd may already have been killed above, together with its supervisor.
         if (etcd.running.has(process)) {
           killed.push({ pid: process.pid, command: `etcd on ${process.commandLine.dataDirectory}` });
         }

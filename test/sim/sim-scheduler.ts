@@ -29,21 +29,21 @@ import type { OpenState, SimState } from './sim-state.ts';
 import type { Story } from './story.ts';
 import type { VirtualClock } from './virtual-clock.ts';
 
-/** A scheduler process on a simulated host: the real scheduler on simulated ports. */
+/** A scheduler process on a simulated host. Runs the real scheduler with simulated dependencies. */
 export interface SimScheduler {
   readonly name: string;
   readonly host: string;
   readonly alive: boolean;
   readonly paused: boolean;
-  /** The active part of the process; `null` while it stands by. */
+  /** Returns the active scheduler instance, or `null` while the process is on standby. */
   acting(): Pick<Scheduler, 'snapshot' | 'submit' | 'fullNow'> | null;
   readonly crash: CrashPoint;
-  /** SIGKILL. */
+  /** Simulates SIGKILL. */
   kill(): void;
-  /** SIGSTOP, SIGCONT. */
+  /** Simulates SIGSTOP. */
   pause(): void;
   resume(): void;
-  /** Its session with ZooKeeper has expired. The process does not know that yet. */
+  /** Expires the ZooKeeper session without notifying the process. */
   expire(): void;
   /** Stops the process at the end of the run. */
   stop(): void;
@@ -62,18 +62,18 @@ export interface SimSchedulerOptions {
   /** The process's own connection to the master. */
   readonly link: { readonly transport: HttpTransport; readonly end: () => void };
   readonly members: Members;
-  /** The archive, for the clock of the process; `null`: nothing is archived. */
+  /** Creates the archive access using the process's clock. `null` if the run has no archive. */
   readonly archive: ((clock: Clock) => ArchiveAccess) | null;
-  /** The process has received this status from a supervisor. */
+  /** Called when the process receives a status from a supervisor. */
   readonly onStatus: (status: MemberStatus) => void;
-  /** Replaces its store by a faulty one. */
+  /** Wraps the state store to inject faults. */
   readonly wrapStore?: ((store: StateStore) => StateStore) | undefined;
   readonly plan: CrashPlan | null;
-  /** The process has reached its planned crash. */
+  /** Called when the process reaches its planned crash point. */
   readonly onCrash: (why: string) => void;
-  /** The process has reached its planned pause; see {@link SimScheduler.pause}. */
+  /** Called when the process reaches its planned pause. See {@link SimScheduler.pause}. */
   readonly onHold: (why: string) => void;
-  /** The process has ended by itself. */
+  /** Called when the process exits on its own. */
   readonly onEnd: (end: SchedulerEnd) => void;
   readonly onFailure: (error: unknown) => void;
 }
@@ -90,8 +90,8 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
   crash.plan(options.plan);
   killable.killed.addEventListener('abort', options.link.end);
   const clock = killable.port(options.clock, ['wallMs', 'monotonicMs']);
-  const transport = killable.port(crash.transport(awakening(options.link.transport, killable)));
-  const members = listening(killable.port(crash.members(options.members)), options.onStatus);
+  const transport = killable.port(crash.transport(pausableTransport(options.link.transport, killable)));
+  const members = withStatusListener(killable.port(crash.members(options.members)), options.onStatus);
   const masters = createFixedMasterSource(MASTER_URL);
   const log = loggerOf(story, name);
   const archive = options.archive === null ? null : archiveOf(options.archive(clock), killable, crash);
@@ -122,7 +122,7 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
       wrapPorts: (inner) => inner,
     });
     acting = active.current;
-    const onTerm = (term: unknown) => story.add(name, term === null ? 'stands by' : 'leads');
+    const onTerm = (term: unknown) => story.add(name, term === null ? 'is on standby' : 'is active');
     return await actInTerms({ ...active, leadership, clock, log, onTerm }, stop.signal);
   };
 
@@ -177,11 +177,11 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
   };
 }
 
-function listening(members: Members, onStatus: (status: MemberStatus) => void): Members {
+function withStatusListener(members: Members, onStatus: (status: MemberStatus) => void): Members {
   return {
     ...members,
-    status: async (...question) => {
-      const status = await members.status(...question);
+    status: async (...args) => {
+      const status = await members.status(...args);
       onStatus(status);
       return status;
     },
@@ -189,7 +189,7 @@ function listening(members: Members, onStatus: (status: MemberStatus) => void): 
 }
 
 /** Data that arrives while the process is paused is read after it is resumed. */
-function awakening(transport: HttpTransport, killable: KillableProcess): HttpTransport {
+function pausableTransport(transport: HttpTransport, killable: KillableProcess): HttpTransport {
   return {
     request: async (request) => {
       const response = await transport.request(request);
@@ -209,7 +209,7 @@ async function* read(body: AsyncIterable<Uint8Array>, killable: KillableProcess)
   }
 }
 
-/** Logged events of the kind `story` are added to the story as such; of all others, only warnings and errors. */
+/** Creates a logger that writes `story` events, warnings and errors to the simulation's event log. */
 function loggerOf(story: Story, name: string): Logger {
   const plain = story.logger(name, { from: 'warn' });
   return {

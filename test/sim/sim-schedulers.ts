@@ -8,54 +8,54 @@ import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { CrashPlan } from './crash-point.ts';
 import { type SimScheduler, type SimSchedulerOptions, startSimScheduler } from './sim-scheduler.ts';
 
-/** The schedulers of a world, one per host. They are restarted when they end. */
+/** The simulated schedulers, one per host. A scheduler is restarted after it exits. */
 export interface SimSchedulers {
   /** Starts a scheduler on every host that has none. */
   start(): void;
-  /** The scheduler that leads or believes that it does; `null` while there is none. */
+  /** Returns the scheduler that considers itself active, or `null` if there is none. */
   acting(): SimScheduler | null;
   snapshot(): SchedulerSnapshot | null;
-  /** The host of the leading scheduler, or of any if none leads. */
+  /** The active scheduler's host, or any scheduler's host if none is active. */
   readonly host: string;
   readonly hosts: readonly string[];
-  /** Whether at least one runs. */
+  /** Whether at least one scheduler is running. */
   readonly run: boolean;
-  /** Kills the leading scheduler, or all. Each is restarted after `downMs`. */
+  /** Kills the active scheduler or all schedulers. Each is restarted after `downMs`. */
   kill(why: string, downMs: number, whom?: 'acting' | 'all'): void;
   planCrash(plan: DownPlan | null): void;
-  /** Pauses the leading scheduler until the returned function is called. */
+  /** Pauses the active scheduler until the returned function is called. */
   pause(): () => void;
-  /** Ends the session of the leading scheduler. */
+  /** Ends the session of the active scheduler. */
   expire(): void;
-  /** Kinds of calls that schedulers made, and those at which they were killed. */
+  /** The kinds of calls that the schedulers made. */
   readonly calls: ReadonlySet<string>;
   readonly crashes: readonly string[];
-  /** Number of passes of all schedulers together. */
+  /** The total number of passes across all schedulers. */
   passes(): number;
   readonly uninstalled: boolean;
-  /** Ends all schedulers. */
+  /** Stops all schedulers. */
   end(): void;
 }
-/** `downMs`: how long the scheduler is down or paused. */
+/** A crash plan, plus how long the scheduler stays down or paused. */
 export type DownPlan = CrashPlan & { readonly downMs: number };
 
 export interface SimSchedulersOptions
   extends Pick<SimSchedulerOptions, 'state' | 'clock' | 'story' | 'wrapStore'> {
   readonly hosts: readonly string[];
-  /** What the scheduler on this host is started with. */
+  /** Returns the configuration and dependencies for the scheduler on this host. */
   readonly given: (
     host: string,
   ) => Pick<SimSchedulerOptions, 'config' | 'random' | 'ids' | 'orderKey' | 'link' | 'members' | 'archive'>;
-  /** A scheduler has ended or failed, although it should not have. */
+  /** Called when a scheduler exits or fails unexpectedly. */
   readonly onFailure: (text: string) => void;
-  /** A scheduler was killed or paused. What it has received and not stored is unknown to others. */
+  /** Called when a scheduler is killed or paused. Other schedulers cannot see any state that it has not stored. */
   readonly onGone: () => void;
   readonly onStart: () => void;
-  /** The leading scheduler has received this status from a supervisor. Reports to other schedulers do not count. */
+  /** Called when the active scheduler receives a status from a supervisor. Not called for other schedulers. */
   readonly onStatus: (status: MemberStatus) => void;
 }
 
-/** After this time, a scheduler that has ended by itself is restarted. */
+/** The delay before restarting a scheduler that exited on its own. */
 const RESTART_MS = 5_000;
 
 export function createSimSchedulers(options: SimSchedulersOptions): SimSchedulers {
@@ -73,7 +73,7 @@ export function createSimSchedulers(options: SimSchedulersOptions): SimScheduler
     scheduler?.acting()?.snapshot() ?? null;
 
   const startOn = (host: string) => {
-    assert(!running.has(host), `a scheduler runs on ${host} already`);
+    assert(!running.has(host), `a scheduler is already running on ${host}`);
     count += 1;
     const name = `scheduler ${count}`;
     story.add('world', `${name} is started`);
@@ -99,11 +99,11 @@ export function createSimSchedulers(options: SimSchedulersOptions): SimScheduler
       },
       onEnd: (end) => {
         if (end === 'uninstalled') uninstalled = true;
-        else options.onFailure(`${name} ended by itself`);
+        else options.onFailure(`${name} exited unexpectedly`);
       },
       onFailure: (error) => {
-        // After some errors the scheduler is right to exit. It is then restarted, as in production.
-        const why = reasonToEnd(error);
+        // Some errors are expected to make the scheduler exit. It is then restarted, as in production.
+        const why = expectedExitReason(error);
         if (why !== null) killAndRestart(scheduler, why, RESTART_MS);
         else options.onFailure(`${name} ended: ${describeError(error)}\n${(error as Error).stack}`);
       },
@@ -201,17 +201,17 @@ export function createSimSchedulers(options: SimSchedulersOptions): SimScheduler
   };
 }
 
-/** Why a scheduler is right to end with this error; `null` if it is not. */
-function reasonToEnd(error: unknown): string | null {
+/** Returns the reason if this error is a legitimate cause for the scheduler to exit, otherwise `null`. */
+function expectedExitReason(error: unknown): string | null {
   if (error instanceof SchedulerError) {
     if (error.code === 'not-a-first-start') return 'because it cannot adopt the cluster that it found';
     if (error.code === 'already-running') return 'because another scheduler is still connected';
-    // An older copy of the record was restored.
+    // This conflict occurs after an older copy of the cluster record has been restored.
     if (error.code === 'record-conflict') return 'because another scheduler has written the record';
   }
-  // A subscription of this scheduler that it had aborted may arrive late, and replace the current one.
+  // A SUBSCRIBE call that this scheduler aborted may arrive late and replace its current subscription.
   if (error instanceof MesosError && error.code === 'failed-over')
-    return 'because another scheduler seems to lead';
+    return 'because another scheduler seems to be active';
   if (error instanceof StateStoreError && error.code === 'unavailable') {
     return 'because its state cannot be read';
   }

@@ -9,15 +9,15 @@ import { createMemoryStore } from './memory-store.ts';
 import { createMemoryZooKeeper, type TreeCopy } from './memory-zookeeper.ts';
 import type { Network } from './network.ts';
 
-/** The stored state of a world's schedulers. */
+/** The persistent state of the simulated schedulers. */
 export interface SimState {
   /** Returns the stored record. */
   record(): ClusterRecord | null;
-  /** Opens the state for a process that starts. */
+  /** Opens the state for a newly started process. */
   open(by: StateUser): Promise<OpenState>;
   /** Deletes everything that is stored. */
   wipe(): void;
-  /** Restores the record that was stored this many saves ago, or the oldest copy. */
+  /** Rolls the cluster record back by `saves` versions, stopping at the oldest copy. */
   rollBack(saves: number): void;
 }
 
@@ -33,10 +33,10 @@ export interface OpenState {
   readonly store: StateStore;
   /** `null` if there is only one scheduler. */
   readonly leadership: Leadership | null;
-  /** The process is paused or killed. */
+  /** Called when the process is paused or killed. */
   freeze(): void;
   thaw(): void;
-  /** The session has expired on the servers. The process does not know that yet. */
+  /** Expires the ZooKeeper session without notifying the process. */
   expire(): void;
 }
 
@@ -77,10 +77,10 @@ export function createStateInFile(clock: Clock): SimState {
 
 export const ZOOKEEPER_HOST = '10.0.4.1';
 const SESSION_MS = 10_000;
-/** Number of copies of the nodes that can be restored. */
+/** The number of ZooKeeper tree snapshots that are kept for rollbacks. */
 const COPIES_MAX = 60;
 
-/** A ZooKeeper that the schedulers share, and in which one of them is elected. */
+/** Stores the state in a shared ZooKeeper, which is also used to elect the active scheduler. */
 export function createStateInZooKeeper(clock: Clock, network: Network): SimState {
   const zooKeeper = createMemoryZooKeeper(clock);
   const nodes = frameworkNodes('/etcd-mesos', 'etcd');
@@ -107,8 +107,9 @@ export function createStateInZooKeeper(clock: Clock, network: Network): SimState
         latencyMs: () => network.latencyMs(host, ZOOKEEPER_HOST),
       });
       const follow = () => {
-        const isThere = network.reachable(host, ZOOKEEPER_HOST) && network.reachable(ZOOKEEPER_HOST, host);
-        if (isThere) client.heal();
+        const isReachable =
+          network.reachable(host, ZOOKEEPER_HOST) && network.reachable(ZOOKEEPER_HOST, host);
+        if (isReachable) client.heal();
         else client.cut();
       };
       network.onChange(follow);

@@ -23,7 +23,7 @@ describe('the simulation', () => {
   });
 });
 
-/** Parts of the world are replaced by faulty ones. The responsible checker must notice each. */
+/** Each test swaps in a faulty component and expects the corresponding invariant check to fail. */
 describe('the simulation detects', () => {
   const found = async (faultyParts: FaultyParts, invariant: string): Promise<boolean> => {
     for (let seed = 1; seed <= 60; seed += 1) {
@@ -33,7 +33,7 @@ describe('the simulation detects', () => {
     return false;
   };
 
-  test('a store that forgets `go`', async () => {
+  test('a store that forgets the `go` phase', async () => {
     const store = (inner: StateStore) => forgetfulStore(inner, (record) => record.epoch.phase === 'go');
     expect(await found({ store }, 'S5')).toBe(true);
   });
@@ -48,7 +48,7 @@ describe('the simulation detects', () => {
   });
 });
 
-/** A store that reports some records as stored without storing them. It returns them until another record is stored. */
+/** A store that only pretends to save some records. `load` still returns such a record until the next save. */
 function forgetfulStore(store: StateStore, forgets: (record: ClusterRecord) => boolean): StateStore {
   let claimed: { readonly bytes: Uint8Array; readonly version: string } | null = null;
   let real: string | null = null;
@@ -73,7 +73,7 @@ function forgetfulStore(store: StateStore, forgets: (record: ClusterRecord) => b
   };
 }
 
-/** Hides that an etcd has ended because its member was removed, so that it seems to have failed. */
+/** Makes an etcd that exited because its member was removed look as if it had crashed. */
 function hideRemoval(processes: Processes): Processes {
   return {
     start: async (spec) => {

@@ -38,7 +38,7 @@ test('reports a compaction that leaves too few revisions, but only if the databa
   expect(check(0).done(ordered('compact', { revision: '91' }))).toBeNull();
 });
 
-test('reports a disarmed alarm while the database is full, except if an operator has disarmed it', () => {
+test('reports a disarmed alarm while the database is full, unless an operator has disarmed it', () => {
   expect(check(100_000).done(disarm)).toBeNull();
   expect(check(990_000).done(disarm)).toMatch(/every database is full/);
   const requested = { disarm: { alarm: 'NOSPACE', by: 'alice', waitedMs: 0 } } as const;

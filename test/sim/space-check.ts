@@ -3,20 +3,20 @@ import type { SpaceRecord } from '../../src/protocol/record/open-changes.ts';
 import type { EtcdProcess } from './model-etcd.ts';
 import { inUseOf } from './model-store.ts';
 
-/** Part of the quota. If more is in use, only an operator may disarm the alarm. */
+/** The fraction of the quota above which only an operator may disarm the alarm. */
 const FULL = 0.8;
 
 export interface SpaceCheckOptions {
   readonly running: () => Iterable<EtcdProcess>;
   /** The stored state of the database maintenance. */
   readonly space: () => SpaceRecord | null;
-  /** Number of revisions before the newest one that a compaction of a full database must keep. */
+  /** The number of past revisions that must be kept when a full database is compacted. */
   readonly keepRevisions: number;
 }
 
-/** Checks what is done about a full database, by the results of orders. */
+/** Checks how the scheduler handles a full database by inspecting the executed orders. */
 export interface SpaceCheck {
-  /** Call it when a supervisor has carried out an order. Returns what is wrong about that; `null` if nothing is. */
+  /** Called when a supervisor has executed an order. Returns the violation, or `null` if there is none. */
   done(signed: SignedOrder): string | null;
 }
 
@@ -26,8 +26,8 @@ export function createSpaceCheck({ running, space, keepRevisions }: SpaceCheckOp
       const order = orderSchema.parse(JSON.parse(signed.order));
       const all = [...running()];
       if (order.kind === 'compact') {
-        // If the database is not full, only revisions older than --auto-compaction-retention are compacted, even if few
-        // remain.
+        // Routine compaction goes by age (--auto-compaction-retention), so it need not keep a minimum number of
+        // revisions.
         if (space() === null) return null;
         const newest = Math.max(0, ...all.map(({ data }) => data.store.revision));
         const { revision } = order.args;
@@ -36,13 +36,13 @@ export function createSpaceCheck({ running, space, keepRevisions }: SpaceCheckOp
           : `space violated: revision ${revision} was compacted, but the newest is ${newest}, and ${keepRevisions} must be kept`;
       }
       if (order.kind !== 'disarm' || order.args.alarm !== 'NOSPACE') return null;
-      // An operator may disarm it.
+      // An operator is always allowed to disarm the alarm.
       if (space()?.disarm?.alarm === 'NOSPACE' || all.length === 0) return null;
-      // An unreachable member may have a larger database.
+      // Report only if every database is full, because an unreachable member may still have a larger database.
       const isFull = all.every(
         ({ data, commandLine }) => inUseOf(data.store) >= FULL * commandLine.quotaBytes,
       );
-      return isFull ? 'space violated: the alarm NOSPACE was disarmed, but every database is full' : null;
+      return isFull ? 'space violated: the NOSPACE alarm was disarmed, but every database is full' : null;
     },
   };
 }

@@ -1,6 +1,6 @@
 import type { LogFields, Logger } from '../../src/base/ports.ts';
 
-/** Everything that happened in a world, by actor, with a hash: two runs of the same seed must have the same hash. */
+/** The event log of a simulation run. Two runs of the same seed must produce logs with the same hash. */
 export interface Story {
   /**
    * Adds a line.
@@ -9,13 +9,13 @@ export interface Story {
   add(actor: string, what: string, why?: string): void;
   /**
    * Returns a logger that adds its lines to the story.
-   * @param shown.from The level from which lines are shown. Lower ones only count for the hash, except with {@link
-   * StoryOptions.debug}. Default `info`.
+   * @param shown.from the minimum level to display (default: `info`). Lines below this level only affect the hash,
+   * unless {@link StoryOptions.debug} is set.
    */
   logger(actor: string, shown?: { readonly from: 'info' | 'warn' }): Logger;
   /** The hash of all lines so far, in hexadecimal. */
   hash(): string;
-  /** The newest lines, oldest first: time in seconds, actor, what, why. */
+  /** Returns the most recent lines, oldest first. The columns are the time in seconds, actor, event and reason. */
   lines(): readonly string[];
 }
 
@@ -27,7 +27,7 @@ export interface StoryOptions {
   readonly onLine?: (line: string) => void;
 }
 
-/** Number of lines that are kept. A failure is explained by what happened shortly before. */
+/** The maximum number of lines to keep. The most recent lines are enough to explain a failure. */
 const LINES_MAX = 20_000;
 
 export const STORY_HEADER = lineOf('seconds', 'actor', 'what', 'why');
@@ -87,7 +87,7 @@ function lineOf(time: string, actor: string, what: string, why: string): string 
   return why === '' ? start + what : `${start}${what.padEnd(60)}  ${why}`;
 }
 
-/** Omits unknown values, and IDs, which only programs need. */
+/** Formats log fields. Omits null and undefined values, and the `id` field, which is of no use to a reader. */
 function textOf(fields: LogFields): string {
   return Object.entries(fields)
     .filter(([name, value]) => value !== undefined && value !== null && name !== 'id')

@@ -6,7 +6,7 @@ import { createWorld, type World } from './world.ts';
 const WITHIN_MS = 10 * 60_000;
 const SEEDS = Array.from({ length: 40 }, (_, index) => index + 1);
 
-/** A run that ends with an uninstall at a random moment. Returns what is left of the service. */
+/** Runs a cluster and uninstalls it at a random time. Returns any leftovers of the service. */
 async function uninstallAtRandom(
   seed: number,
 ): Promise<{ readonly left: readonly string[]; readonly plan: readonly string[] }> {
@@ -32,7 +32,7 @@ async function uninstallAtRandom(
     const by = random.pick(['environment', 'operator'] as const);
     if (random.chance(0.7)) planCrash(world, by, random, say);
     say(`uninstalling by ${by}`);
-    // If the scheduler is killed before it has stored the request, the request is lost, so it is repeated.
+    // Retry the request, because it is lost if the scheduler is killed before storing it.
     const requestUninstall = () => {
       if (world.record() !== null && world.record()?.uninstall === null) world.uninstall(by);
     };
@@ -57,7 +57,7 @@ async function uninstallAtRandom(
   }
 }
 
-/** Disturbs one host before the uninstall. `returns` tells whether its agent comes back meanwhile. */
+/** Takes one host down before the uninstall. `returns` is true if its agent comes back during the uninstall. */
 async function disturb(
   world: World,
   what: 'nothing' | 'gone' | 'away' | 'back',
@@ -84,8 +84,8 @@ function planCrash(
   },
   say: (text: string) => void,
 ): void {
-  // A request by command is only in the record. A scheduler that restarts after the record was deleted starts a new
-  // cluster.
+  // An uninstall command is stored only in the cluster record. Do not crash in the final steps in that case, because a
+  // scheduler that restarts after the record is deleted would bootstrap a new cluster.
   const kinds = [
     'save',
     'call ACCEPT',
@@ -109,7 +109,7 @@ async function cancelUninstall(seed: number): Promise<'kept' | 'uninstalled'> {
   const world = createWorld({ seed, size: 3, hosts: 4, latencyMs: random.pick([0.3, 1, 5]), debug: false });
   const seats = () => world.record()?.seats.map(({ id }) => id);
   const isRequested = () => world.record()?.uninstall !== null;
-  // While the options still request the uninstall, the scheduler reports that it was cancelled.
+  // Ignore the cancellation notice, which the scheduler reports as long as its options request an uninstall.
   const problems = () => world.problems().filter((text) => !text.startsWith('blocked: uninstall-cancelled'));
   try {
     world.startScheduler();
@@ -148,9 +148,9 @@ describe('an uninstall', () => {
     expect(left, plan.join('\n')).toEqual([]);
   });
 
-  test('can be cancelled: then every member returns with its data, unless it is too late', async () => {
-    const ends: string[] = [];
-    for (const seed of SEEDS.slice(0, 12)) ends.push(await cancelUninstall(seed));
-    expect(new Set(ends)).toEqual(new Set(['kept', 'uninstalled']));
+  test('brings every member back with its data if it is cancelled in time', async () => {
+    const outcomes: string[] = [];
+    for (const seed of SEEDS.slice(0, 12)) outcomes.push(await cancelUninstall(seed));
+    expect(new Set(outcomes)).toEqual(new Set(['kept', 'uninstalled']));
   });
 });

@@ -10,11 +10,11 @@ const FAILURES = 8;
 const SEEDS = [1, 2, 3];
 
 interface Seen {
-  /** States of the cluster's health that were reported. */
+  /** The cluster health states that were reported. */
   readonly states: ReadonlySet<string>;
-  /** The seats before the failures, and after those that can be repaired on the same seat. */
+  /** The seat IDs before and after the failures that can be repaired without moving a member. */
   readonly seats: readonly (readonly string[])[];
-  /** The members before and long after a disk was lost for good. */
+  /** The member IDs before a disk is permanently lost, and ten minutes afterwards. */
   readonly listed: readonly (readonly string[])[];
 }
 
@@ -42,10 +42,11 @@ async function runWithAuthentication(requiresUser: RequiresUser, seed: number): 
       await causeFailure(world, random.pick(world.seatHosts()), random.pick(FAILURE_KINDS));
       await watch(random.between(1_000, 60_000));
     }
-    const isTold = (): boolean => world.problems().every((why) => why.startsWith('blocked: needs-user'));
+    const onlyNeedsUser = (): boolean =>
+      world.problems().every((why) => why.startsWith('blocked: needs-user'));
     await world.runUntil(
       'the cluster has recovered, as far as it can without a user',
-      () => world.schedulerRuns && isTold(),
+      () => world.schedulerRuns && onlyNeedsUser(),
       WITHIN_MS,
     );
     seats.push(seatsNow());
@@ -86,7 +87,7 @@ async function causeFailure(world: World, host: string, kind: (typeof FAILURE_KI
   }
 }
 
-/** The members in the record, lost or not. */
+/** Returns the member IDs in the cluster record, including those of lost members. */
 const membersNow = (world: World): string[] =>
   (world.record()?.seats ?? []).flatMap(({ data }) => data?.memberId ?? []).toSorted();
 

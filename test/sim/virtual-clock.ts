@@ -2,25 +2,23 @@ import { assert } from '../../src/base/assert.ts';
 import type { Clock } from '../../src/base/ports.ts';
 
 /**
- * Time that only passes when a test lets it pass. Before a timer fires, all code that needs no time to pass has run, so
- * every run of a test is the same.
+ * A clock that advances only under a test's control. All runnable code runs before the next timer fires, which makes
+ * tests deterministic.
  */
 export interface VirtualClock extends Clock {
-  /** Number of waiting timers. */
+  /** The number of pending timers. */
   readonly pending: number;
   /** Runs everything that can run without time passing. */
   settle(): Promise<void>;
-  /** Lets `durationMs` pass and fires all timers that are due, including those that are set meanwhile. */
+  /** Advances time by `durationMs` and fires all timers that become due, including newly created ones. */
   advance(durationMs: number): Promise<void>;
-  /** Lets time pass until the next timer, and fires it. Returns `false` if there is none. */
+  /** Advances to the next timer and fires it. Returns `false` if no timer is pending. */
   step(): Promise<boolean>;
-  /** Lets time pass until no timer waits. Throws if that takes more than `limitMs`. Default: one hour. */
+  /** Advances time until no timers are pending. Throws after `limitMs` (default: one hour). */
   runUntilIdle(limitMs?: number): Promise<void>;
-  /** Lets time pass, timer by timer, until `condition` holds. Throws if it does not within `limitMs`. */
+  /** Fires timers one by one until `condition` holds. Throws after `limitMs`. */
   runUntil(condition: () => boolean, limitMs: number): Promise<void>;
-  /**
-   * Lets time pass, timer by timer, until `work` is settled. Throws if it is not within `limitMs`. Default: one hour.
-   */
+  /** Fires timers one by one until `work` settles. Throws after `limitMs` (default: one hour). */
   during<T>(work: Promise<T>, limitMs?: number): Promise<T>;
   /** Sets the wall clock forward or back. Monotonic time and timers are not affected. */
   jumpWall(byMs: number): void;
@@ -33,7 +31,7 @@ export interface VirtualClockOptions {
   readonly settleTurns?: number;
 }
 
-/** The longest time for which a timer of Node.js can wait. */
+/** The maximum delay of a Node.js timer. */
 const SLEEP_MS_MAX = 2 ** 31 - 1;
 
 interface Timer {
@@ -47,7 +45,7 @@ export function createVirtualClock(options: VirtualClockOptions = {}): VirtualCl
   let wallOffsetMs = options.startMs ?? Date.UTC(2026, 0, 1);
   let nowMs = 0;
   let sequence = 0;
-  /** Sorted: the next timer to fire is the last one. */
+  /** Sorted by descending due time, so the next timer to fire is at the end. */
   const timers: Timer[] = [];
 
   const settle = async (): Promise<void> => {
@@ -115,7 +113,7 @@ export function createVirtualClock(options: VirtualClockOptions = {}): VirtualCl
       const untilMs = nowMs + limitMs;
       await settle();
       while (await fireNext(untilMs));
-      assert(timers.length === 0, `${timers.length} timers still wait after ${limitMs} ms`);
+      assert(timers.length === 0, `${timers.length} timers are still pending after ${limitMs} ms`);
     },
     runUntil,
     async during(work, limitMs = 3_600_000) {
@@ -130,7 +128,7 @@ export function createVirtualClock(options: VirtualClockOptions = {}): VirtualCl
   };
 }
 
-/** Keeps the timers sorted: the latest first. Of two that are due at the same time, the newer one comes first. */
+/** Inserts a timer in descending order of due time. Timers with the same due time fire in creation order. */
 function insert(timers: Timer[], timer: Timer): void {
   let low = 0;
   let high = timers.length;

@@ -52,18 +52,18 @@ import { createSpaceCheck } from './space-check.ts';
 import { createStory, type Story } from './story.ts';
 import { createVirtualClock, type VirtualClock } from './virtual-clock.ts';
 
-/** A whole Mesos cluster with the scheduler, supervisors and etcds in one process and in virtual time. */
+/** An entire Mesos cluster with schedulers, supervisors and etcd, simulated in one process in virtual time. */
 export interface World {
   readonly clock: VirtualClock;
   readonly network: Network;
   readonly story: Story;
-  /** The number of members that was requested last and accepted. */
+  /** The most recent cluster size that the scheduler accepted. */
   readonly size: number;
-  /** The number of members that was requested last, accepted or not. */
+  /** The most recently requested cluster size, even if the scheduler has not accepted it yet. */
   readonly requestedSize: number;
   /** Addresses of the agents' hosts. */
   readonly hosts: readonly string[];
-  /** The host of the leading scheduler, or of any if none leads. */
+  /** The active scheduler's host, or any scheduler's host if none is active. */
   readonly schedulerHost: string;
   readonly schedulerHosts: readonly string[];
   readonly masterHost: string;
@@ -71,71 +71,71 @@ export interface World {
   readonly zooKeeperHost: string | null;
   /** `null` if nothing is archived. */
   readonly archive: SimArchive | null;
-  /** Returns what is wrong with the content of the archive. */
+  /** Returns the problems found in the archive's contents. */
   archiveProblems(): Promise<readonly string[]>;
   readonly unreachableTimeoutMs: number;
-  /** Whether a scheduler leads. */
+  /** Whether a scheduler is active. */
   readonly schedulerRuns: boolean;
   readonly steps: number;
-  /** Kinds of calls that schedulers made, and those at which they were killed. */
+  /** The kinds of calls that the schedulers made. */
   readonly calls: ReadonlySet<string>;
   readonly crashes: readonly string[];
-  /** Number of passes of all schedulers together. */
+  /** The total number of passes across all schedulers. */
   passes(): number;
   /** Number of requests that the master has received. */
   masterRequests(): number;
-  /** As the leading scheduler reports it. */
+  /** The cluster health as reported by the active scheduler. */
   health(): ClusterHealth | null;
   /** The running members with their hosts. */
   etcds(): readonly string[];
-  /** Number of offers that the leading scheduler has received. */
+  /** Number of offers that the active scheduler has received. */
   offersReceived(): number;
   record(): ClusterRecord | null;
-  /** Returns what is not healthy or not finished; empty if all is well. */
+  /** Lists all health problems and unfinished work. The list is empty once the cluster has settled. */
   problems(): readonly string[];
   /** Hosts of the seats in the record. */
   seatHosts(): readonly string[];
 
   startScheduler(): void;
-  /** Kills the leading scheduler, or all. Each is restarted after `downMs`. */
+  /** Kills the active scheduler or all schedulers. Each is restarted after `downMs`. */
   killScheduler(why: string, downMs: number, whom?: 'acting' | 'all'): void;
   planCrash(plan: DownPlan | null): void;
-  /** Pauses the leading scheduler until the returned function is called. */
+  /** Pauses the active scheduler until the returned function is called. */
   pauseScheduler(): () => void;
-  /** Ends the leading scheduler's session in ZooKeeper. */
+  /** Ends the active scheduler's session in ZooKeeper. */
   expireSession(): void;
   startWriter(): void;
   stopWriter(): void;
-  /** A client of a random member that can be reached; `null` if there is none. */
+  /** Connects to a random reachable member. Returns `null` if no member is reachable. */
   client(): ModelEtcdClient | null;
-  /** Damages the data of this host's member. Returns the member ID; `null` if there is no member. */
+  /** Corrupts the data of this host's member. Returns the member ID, or `null` if the host has no member. */
   damage(host: string): string | null;
   /** Whether the run has ended. */
   readonly ended: boolean;
-  /** An operator sends a command to the leading scheduler. The answer is added to the story. */
+  /** Sends an operator command to the active scheduler and logs the response. */
   send(command: OperatorCommand): void;
-  /** An operator requests a full backup from the leading scheduler. The result is added to the story. */
+  /** Requests a full backup from the active scheduler and logs the result. */
   requestFullBackup(): void;
-  /** Requests that the service is uninstalled with all its data, by a command or by a restart with other options. */
+  /** Requests an uninstall that destroys all data, by sending a command or by restarting with `--uninstall`. */
   uninstall(by: 'environment' | 'operator'): void;
-  /** An operator requests this number of members. The scheduler may reject it, or be killed meanwhile. */
+  /** Requests a new cluster size. The scheduler may reject the request or be killed before responding. */
   scale(size: number): void;
   /**
-   * Repeats the request until it is accepted; call it regularly. Without a size, it repeats the last request that got
-   * no answer or was lost with the record.
+   * Sends a resize request. Call this method regularly to retry until the request is accepted. `size` defaults to the
+   * last request that got no response or was lost with the cluster record.
    */
   repeatSizeRequest(size?: number): void;
-  /** Restarts the scheduler with another `--cluster-size`. Only works once per run. Returns whether it did. */
+  /** Restarts the scheduler with a new `--cluster-size`, at most once per run. Returns whether it was restarted. */
   startWithSize(size: number): boolean;
-  /** Restarts the scheduler with other options. Those that are not given stay as they are. */
+  /** Restarts the scheduler with changed options. Omitted options keep their values. */
   startWith(changes: SimOptions): void;
   /** The etcd version in the scheduler's options. */
   readonly requestedEtcd: string;
-  /** Makes the scheduler roll out its options, even if the roll-out is paused or waits; call it regularly. */
+  /** Forces a rollout of the current options, even if the rollout is paused or waiting. Must be called regularly. */
   forceUpdate(): void;
-  /** Whether a scheduler has ended because the service is uninstalled. */
+  /** Whether a scheduler has exited after uninstalling the service. */
   readonly uninstalled: boolean;
-  /** Returns what is left of the service: tasks, etcds, reservations and the record. */
+  /** Lists the service's remaining tasks, etcd processes, reservations and cluster record. */
   leftovers(): readonly string[];
 
   /** An operator enables or disables etcd's authentication. */
@@ -145,26 +145,26 @@ export interface World {
   stopAgent(host: string): void;
   startAgent(host: string): void;
   cutFromMaster(host: string): void;
-  /** Breaks the scheduler's connections to the master. New ones can be made at once. */
+  /** Resets the scheduler's connections to the master. The scheduler can reconnect immediately. */
   resetConnections(): void;
-  /** The master fails. The next one is elected after `downMs`. */
+  /** Kills the master. A new master is elected after `downMs`. */
   failOverMaster(downMs: number): void;
   readonly mastersFail: boolean;
   /** Breaks the connection between master and agent. Messages in transit are lost. */
   resetAgent(host: string): void;
-  /** Sets which actions Mesos denies to everybody, by the names of its ACLs. */
+  /** Denies these actions to all principals. Actions are specified by their Mesos ACL names. */
   deny(actions: readonly string[]): void;
-  /** Switches the power off. The disk keeps its content. */
+  /** Powers the host off until {@link startAgent} is called. The disk keeps its contents. */
   reboot(host: string): void;
-  /** Copies the host's disk. Call the returned function while the power is off to restore it. */
+  /** Copies the host's disk. To restore the copy, call the returned function while the host is powered off. */
   copyDisk(host: string): () => void;
-  /** Deletes etcd's data directories on this host. Call it while the power is off. */
+  /** Deletes etcd's data directories on this host. The host must be powered off. */
   loseData(host: string): void;
-  /** Makes supervisors on this host consider intact data damaged, or ends that. */
+  /** Sets whether intact data appears corrupt to the supervisors on this host. */
   suspectData(host: string, suspect: boolean): void;
-  /** Makes every write to this host's disk slower by this time. */
+  /** Adds `byMs` of latency to every write to this host's disk. */
   slowDisk(host: string, byMs: number): void;
-  /** The agent loses its state and registers as a new one. The tasks of the old one run until {@link endAbandoned}. */
+  /** Wipes the agent's state, so that it registers with a new ID. Its old tasks run until {@link endAbandoned}. */
   wipeAgent(host: string): void;
   endAbandoned(): void;
   /** Switches the power off and deletes the disk. Returns the ID of the agent. */
@@ -172,20 +172,20 @@ export interface World {
   /** Starts a new agent with an empty disk at the address of a lost host. */
   rebuild(host: string): void;
   markGone(agentId: string | null): Promise<void>;
-  /** An operator marks all agents gone whose disks are lost. */
+  /** Sends MARK_AGENT_GONE for every agent whose disk was lost. */
   markWipedGone(): Promise<void>;
-  /** An operator removes the framework from Mesos, which ends all its tasks. */
+  /** Tears the framework down as an operator would, which kills all its tasks. */
   tearDown(): Promise<void>;
   /** Whether the framework was removed and no scheduler has registered again since. */
   readonly isTornDown: boolean;
   /** Schedules maintenance for these hosts, and cancels all other maintenance. */
   announceMaintenance(windows: readonly { readonly host: string; readonly inMs: number }[]): Promise<void>;
-  /** An operator drains the agent, which ends its tasks. */
+  /** Drains the agent as an operator would, which kills its tasks. */
   drain(host: string): Promise<void>;
   reactivate(host: string): Promise<void>;
-  /** The record is lost with everything else that was stored, and the schedulers are killed. */
+  /** Kills the schedulers and deletes all their stored state, including the cluster record. */
   wipeRecord(): Promise<void>;
-  /** Kills the schedulers and restores the record that was stored this many saves ago. */
+  /** Kills the schedulers and rolls the cluster record back by `saves` versions. */
   rollBackRecord(saves: number): void;
   /** Whether an old record was ever restored. */
   readonly isRecordRolledBack: boolean;
@@ -193,11 +193,9 @@ export interface World {
   /** Whether a quorum would remain without this host. */
   canLose(host: string): boolean;
 
-  /** Lets time pass, with checks after every step. Throws at the first violation. */
+  /** Advances time and checks the invariants after every step. Throws at the first violation. */
   run(durationMs: number): Promise<void>;
-  /**
-   * Lets time pass until the condition holds. Throws if it does not within the limit, with a list of what is missing.
-   */
+  /** Advances time until the condition holds. On timeout, throws an error that lists the remaining problems. */
   runUntil(what: string, condition: () => boolean, limitMs: number): Promise<void>;
   /** Stops everything. */
   end(): void;
@@ -211,21 +209,18 @@ export interface WorldOptions {
   readonly latencyMs: number;
   /** Where members store their data. Default `persistent`. */
   readonly storage?: SimStorage;
-  /**
-   * Two schedulers, one of which is elected in ZooKeeper, where the record is stored. Default: one scheduler with a
-   * file.
-   */
+  /** Runs two schedulers that use ZooKeeper for election and state. Default: one scheduler with a state file. */
   readonly isElected?: boolean;
-  /** Masters may fail. Default: one master that never does. */
+  /** Whether masters may fail. Default: `false`. */
   readonly mastersFail?: boolean;
-  /** The cluster has an archive. Default: none. */
+  /** Whether the cluster has an archive. Default: `false`. */
   readonly isArchived?: boolean;
   readonly debug: boolean;
   readonly onLine?: (line: string) => void;
   readonly faultyParts?: FaultyParts;
 }
 
-/** Replaces parts of the world by faulty ones, to test that the checkers notice. */
+/** Replaces components of the simulation with faulty ones, to test that the checkers detect the faults. */
 export interface FaultyParts {
   readonly store?: (store: StateStore) => StateStore;
   readonly members?: (members: Members) => Members;
@@ -235,16 +230,16 @@ export interface FaultyParts {
 const SCHEDULER_HOST = '10.0.2.1';
 const STANDBY_HOST = '10.0.2.2';
 const CLIENT_HOST = '10.0.3.1';
-/** Conditions of {@link World.runUntil} are only checked this often, because they look at everything. */
-const LOOK_MS = 250;
-const DECISIONS_LOOK_MS = 20;
-/** Maximum number of steps without any time passing. If there are more, something runs in an endless loop. */
+/** The poll interval of {@link World.runUntil}. Its conditions are too expensive to check after every step. */
+const POLL_MS = 250;
+const DECISIONS_POLL_MS = 20;
+/** The maximum number of steps without time advancing. Exceeding this limit indicates an infinite loop. */
 const STEPS_AT_ONCE_MAX = 20_000;
-/** Maximum number of steps of a run, several times that of the longest one. If there are more, it would never end. */
+/** The step limit at which a run is considered endless. The longest normal run needs only a fraction of this. */
 const STEPS_MAX = 400_000;
-/** After this time, the scheduler must know of a supervisor and its etcd. */
+/** The time allowed for the scheduler to learn the state of a supervisor and its etcd. */
 const SETTLED_MS = 5_000;
-/** Time between two requests of an operator who repeats them. */
+/** The interval at which the simulated operator repeats a request. */
 const REPEAT_MS = 10_000;
 const MAINTENANCE_MS = 6 * 3_600_000;
 const ORDER_KEY = createOrderKey().key;
@@ -261,9 +256,9 @@ export function createWorld(options: WorldOptions): World {
   const network = createNetwork({ clock, random: chance.stream('network'), latencyMs: options.latencyMs });
   const hosts = Array.from({ length: options.hosts }, (_, index) => `10.0.0.${index + 1}`);
   const gone = new Set<string>();
-  /** Tasks that an operator has ended by removing the framework or draining the agent. */
+  /** Tasks that an operator has killed by tearing down the framework or draining the agent. */
   const endedByOperator = new Set<string>();
-  /** The ID of the framework that an operator has removed last. */
+  /** The ID of the most recently torn down framework. */
   let tornDownId: string | null = null;
   /** Hosts whose agents an operator has drained and not reactivated yet. */
   const drained = new Set<string>();
@@ -274,7 +269,7 @@ export function createWorld(options: WorldOptions): World {
   const failures: string[] = [];
   const fences = createFenceCheck();
   const slowDisks = new Map<string, number>();
-  /** Members that no agent knows any more. */
+  /** Members that are still running after their agent lost its state. */
   const abandoned = new Set<SimMember>();
   let steps = 0;
   let ledger: Ledger | null = null;
@@ -283,16 +278,16 @@ export function createWorld(options: WorldOptions): World {
   let uninstall: SchedulerConfig['uninstall'] = null;
   /** The value of `--cluster-size`. */
   let sizeOption = options.size;
-  /** The size that was last requested by a command or by the option, and accepted. */
+  /** The most recently accepted cluster size, whether it came from a command or from the option. */
   let acceptedSize = options.size;
-  /** A requested size that got no answer, or that was lost with the record. */
+  /** The size from a resize request that got no response or was lost with the cluster record. */
   let openSizeRequest: number | null = null;
   let wasSizeRequested = false;
 
   const state =
     options.isElected === true ? createStateInZooKeeper(clock, network) : createStateInFile(clock);
-  /** When the network changed last, or another scheduler started to lead. */
   let isRecordRolledBack = false;
+  /** The time of the last network change, or of the last scheduler start, kill or pause. */
   let disturbedAtMs = 0;
   const disturbed = () => {
     disturbedAtMs = clock.monotonicMs();
@@ -515,7 +510,7 @@ export function createWorld(options: WorldOptions): World {
     [...etcd.running].filter((process) => process.host === host);
   const membersOn = (host: string): SimMember[] => [...members].filter((member) => member.host === host);
 
-  /** Switches the power off: nothing runs on the host any more, and the agent learns of that at its next start. */
+  /** Powers the host off, killing all its processes. The agent discovers the lost tasks when it restarts. */
   const powerOff = (host: string) => {
     mesos.agentAt(host).stop();
     containersOf(host).loseAll();
@@ -553,7 +548,7 @@ export function createWorld(options: WorldOptions): World {
     );
   };
 
-  /** Whether some members do not have what the scheduler's options require. */
+  /** Whether any member still needs an update to match the scheduler's options. */
   const isBehind = (): boolean => {
     const { spec } = configOf({ size: sizeOption, storage, changes: specChanges });
     const record = state.record();
@@ -561,10 +556,10 @@ export function createWorld(options: WorldOptions): World {
   };
 
   const problems = (): readonly string[] => {
-    const wrong = [...invariants.atRest()];
-    if (openSizeRequest !== null) wrong.push(`the request for ${openSizeRequest} members has no answer`);
+    const found = [...invariants.atRest()];
+    if (openSizeRequest !== null) found.push(`the request for ${openSizeRequest} members got no response`);
     const record = state.record();
-    if (record === null) return wrong;
+    if (record === null) return found;
     const seats = new Map(record.seats.map((seat) => [seat.id, seat]));
     const kept = new Set(
       record.leaving.flatMap(({ seat }) => (seat.lost?.cause === 'foreign-data' ? [seat.id] : [])),
@@ -573,14 +568,14 @@ export function createWorld(options: WorldOptions): World {
       if (!member.alive) continue;
       const seat = seats.get(member.launch.seat);
       if (seat?.task !== member.launch.task)
-        wrong.push(`task ${member.launch.task} runs, but is not in the record`);
+        found.push(`task ${member.launch.task} runs, but is not in the record`);
     }
     const named = new Set(record.seats.map((seat) => seat.nameTask?.task));
     const running = [...names].filter((name) => name.alive).map((name) => name.task);
     for (const task of running)
-      if (!named.has(task)) wrong.push(`the name task ${task} runs, but is not in the record`);
+      if (!named.has(task)) found.push(`the name task ${task} runs, but is not in the record`);
     for (const seat of record.seats) {
-      if (!running.includes(seat.nameTask?.task ?? '')) wrong.push(`${seat.slot} has no name task`);
+      if (!running.includes(seat.nameTask?.task ?? '')) found.push(`${seat.slot} has no name task`);
     }
     for (const host of hosts) {
       if (gone.has(host)) continue;
@@ -589,18 +584,19 @@ export function createWorld(options: WorldOptions): World {
         .reserved()
         .map((resource) => ownerOf(resource as Resource))) {
         if (owner !== null && !seats.has(owner.seat) && !kept.has(owner.seat))
-          wrong.push(`${host} still has a reservation of the unknown seat ${owner.seat}`);
+          found.push(`${host} still has a reservation of the unknown seat ${owner.seat}`);
       }
     }
     const snapshot = schedulers.snapshot();
-    if (record.rollout !== null || isBehind()) wrong.push('an update is not finished');
-    wrong.push(...archiverProblems(snapshot?.archive ?? null));
-    // A record that was created by an adoption may lack a seat. The scheduler looks for it in offers for a while.
-    const looksAround = record.epoch.source.kind === 'adopted';
-    if (snapshot?.mesos.suppressed !== true && !looksAround) wrong.push('the scheduler still wants offers');
+    if (record.rollout !== null || isBehind()) found.push('an update is not finished');
+    found.push(...archiverProblems(snapshot?.archive ?? null));
+    // After an adoption, the record may be missing a seat, so the scheduler keeps inspecting offers for a while.
+    const isAdopted = record.epoch.source.kind === 'adopted';
+    if (snapshot?.mesos.suppressed !== true && !isAdopted)
+      found.push('the scheduler has not suppressed offers');
     for (const blocked of (snapshot?.blocked ?? []).filter(({ code }) => code !== 'foreign-volume'))
-      wrong.push(`blocked: ${blocked.code}: ${blocked.message}`);
-    return [...new Set(wrong)];
+      found.push(`blocked: ${blocked.code}: ${blocked.message}`);
+    return [...new Set(found)];
   };
 
   const markGone = async (agentId: string | null): Promise<void> => {
@@ -609,7 +605,7 @@ export function createWorld(options: WorldOptions): World {
       type: 'MARK_AGENT_GONE',
       mark_agent_gone: { agent_id: { value: agentId } },
     });
-    assert([200, 202, 404].includes(status), `MARK_AGENT_GONE answered ${status}`);
+    assert([200, 202, 404].includes(status), `MARK_AGENT_GONE returned ${status}`);
   };
 
   const reactivate = async (host: string): Promise<void> => {
@@ -617,11 +613,11 @@ export function createWorld(options: WorldOptions): World {
     const value = mesos.agentAt(host).agentId();
     const call = { type: 'REACTIVATE_AGENT', reactivate_agent: { agent_id: { value } } };
     if ((await mesos.operator(call)) === 200) drained.delete(host);
-    // Mesos rejects it while the end of a task is not acknowledged, so the operator tries again.
+    // Retry, because Mesos rejects the call while a terminal task status is unacknowledged.
     else void clock.sleep(1_000).then(() => (ended ? undefined : reactivate(host)));
   };
 
-  let decisionsLookedMs = 0;
+  let decisionsCheckedAtMs = 0;
   let recordSeen: ClusterRecord | null = null;
   let lastMs = 0;
   let stepsAtOnce = 0;
@@ -640,8 +636,8 @@ export function createWorld(options: WorldOptions): World {
       archiveChecks.recordStored(record);
     }
     recordSeen = record;
-    if (nowMs - decisionsLookedMs >= DECISIONS_LOOK_MS) {
-      decisionsLookedMs = nowMs;
+    if (nowMs - decisionsCheckedAtMs >= DECISIONS_POLL_MS) {
+      decisionsCheckedAtMs = nowMs;
       const snapshot = schedulers.snapshot();
       archiveChecks.published(snapshot?.archive ?? null);
       const refused = snapshot?.blocked.find(({ code }) => code === DECISION_REFUSED);
@@ -851,7 +847,7 @@ export function createWorld(options: WorldOptions): World {
       };
       const call = { type: 'UPDATE_MAINTENANCE_SCHEDULE', update_maintenance_schedule: { schedule } };
       const status = await mesos.operator(call);
-      assert(status === 200, `UPDATE_MAINTENANCE_SCHEDULE answered ${status}`);
+      assert(status === 200, `UPDATE_MAINTENANCE_SCHEDULE returned ${status}`);
     },
     drain: async (host) => {
       for (const member of membersOn(host)) endedByOperator.add(member.launch.task);
@@ -862,12 +858,12 @@ export function createWorld(options: WorldOptions): World {
     reactivate,
     wipeRecord: async () => {
       schedulers.kill('together with its state', 1_000, 'all');
-      // An operator who lets a cluster be adopted sets its old size in the options.
+      // Before an adoption, the operator sets `--cluster-size` to the size of the existing cluster.
       sizeOption = state.record()?.size ?? sizeOption;
       invariants.recordGone();
       archiveChecks.recordGone();
       state.wipe();
-      // Log positions that were only in the record are now only known to the members' volumes.
+      // With the record gone, the reported log positions exist only on the members' volumes.
       invariants.schedulerGone();
       if (wasSizeRequested || acceptedSize !== sizeOption) openSizeRequest = acceptedSize;
     },
@@ -882,7 +878,7 @@ export function createWorld(options: WorldOptions): World {
       state.rollBack(saves);
       recordSeen = state.record();
       if (recordSeen !== null) invariants.recordRestored(recordSeen);
-      // Later requests are forgotten.
+      // The restored record may predate the last resize request, so the request must be repeated.
       openSizeRequest ??= acceptedSize;
     },
     isGone: (host) => gone.has(host),
@@ -893,12 +889,12 @@ export function createWorld(options: WorldOptions): World {
     },
     runUntil: async (what, condition, limitMs) => {
       const untilMs = clock.monotonicMs() + limitMs;
-      let lookMs = 0;
+      let nextPollMs = 0;
       for (;;) {
         const nowMs = clock.monotonicMs();
-        if (nowMs >= lookMs) {
+        if (nowMs >= nextPollMs) {
           if (condition()) return;
-          lookMs = nowMs + LOOK_MS;
+          nextPollMs = nowMs + POLL_MS;
         }
         if (nowMs >= untilMs) {
           throw new Error(`not within ${Math.round(limitMs / 1000)} s: ${what}: ${problems().join('; ')}`);
@@ -914,7 +910,7 @@ export function createWorld(options: WorldOptions): World {
   };
 }
 
-/** Adds lines to the story for what people want to know about the members. */
+/** Wraps the observer so that notable etcd events are also written to the event log. */
 function withStory(observer: EtcdObserver, story: Story): EtcdObserver {
   const name = (process: EtcdProcess) => `etcd ${process.host.split('.').at(-1)}`;
   return {
