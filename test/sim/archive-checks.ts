@@ -258,7 +258,7 @@ function idOf({ objects }: MemoryArchiveStore): string | null {
 const MAGIC_BYTES = 16;
 const FRAME_HEAD_BYTES = 40;
 
-/** Parses a segment header according to the documented archive format. */
+/** Parses a segment header in the format described in docs/contributing/archive.md. */
 function headerOf(segment: Buffer): { readonly generation: number } {
   const frame = segment.subarray(MAGIC_BYTES);
   const stored = frame.subarray(FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + frame.readUInt32LE(0));
