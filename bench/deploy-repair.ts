@@ -92,7 +92,7 @@ async function byScheduler(): Promise<Record<Part, number>> {
     });
     await settle();
     const etcd = await repair(api, async (member, status) => {
-      process.kill(status.etcd?.pid ?? 0, 'SIGKILL');
+      process.kill(status.etcd?.pid ?? Number.NaN, 'SIGKILL');
       return async () => untilHealthy(clientUrl(member));
     });
     await settle();

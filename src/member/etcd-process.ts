@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts';
 import { describeError } from '../base/errors.ts';
 import { type Clock, ProcessError, type Processes, type RunningProcess } from '../base/ports.ts';
 import { createExitReasonTracker, reportsRemoval, reportsServingPeers } from '../etcd/log-line.ts';
-import { type ExitDecision, judgeExit } from './member-decisions.ts';
+import { decideRestart, type ExitDecision } from './restart-policy.ts';
 
 export interface StartPlan {
   readonly command: string;
@@ -159,7 +159,7 @@ export class EtcdProcess {
       const exit = await this.#runOnce(session, run, started);
       const servedMs = run.servingSinceMs === null ? 0 : clock.monotonicMs() - run.servingSinceMs;
       const { loggedRemoval } = run;
-      const decision = judgeExit({ exit, loggedRemoval, stopping: session.stopping, servedMs, failures });
+      const decision = decideRestart({ exit, loggedRemoval, stopping: session.stopping, servedMs, failures });
       this.#lastExit = exit;
       this.#state = { kind: decision.kind === 'restart' ? 'backing-off' : 'down' };
       await onEnded(exit, decision);

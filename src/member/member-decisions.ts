@@ -1,5 +1,3 @@
-import { backoffMs } from '../base/backoff.ts';
-import type { ProcessExit } from '../base/ports.ts';
 import type { EtcdStatus } from '../etcd/port.ts';
 import { compareUint64 } from '../protocol/identifiers.ts';
 import type { EtcdMember, LogPosition, MemberStatus, SupervisorPhase } from '../protocol/member-status.ts';
@@ -221,7 +219,7 @@ function refuse(problem: OrderProblem, message: string, dataProblem: DataProblem
 /**
  * Whether a log position is behind a previously reported position (invariant S4). A member's term and commit index
  * never decrease, and a position is always stored before it is reported. A lower value therefore proves that the volume
- * was restored from an old copy. {@link judgeLook} detects the case in which only the WAL was truncated.
+ * was restored from an old copy. {@link checkPollResult} detects the case in which only the WAL was truncated.
  */
 export function isBehind(known: LogPosition | null, reported: LogPosition): boolean {
   if (known === null) return true;
@@ -238,7 +236,7 @@ export function raiseFloor(floor: LogPosition | null, seen: LogPosition): LogPos
 }
 
 /** Checks the data on the volume. Returns `null` if there is no problem. */
-export function judgeData(
+export function checkData(
   view: Pick<MemberView, 'cluster' | 'slot' | 'identity' | 'data'>,
 ): DataProblem | null {
   const { identity } = view;
@@ -257,37 +255,6 @@ export function phaseOf(view: MemberView, volumeProblem: boolean): SupervisorPha
   return identity.started ? 'stopped' : 'prepared';
 }
 
-/** Bounds of the exponential restart backoff. The first restart happens immediately. */
-const RESTART_FIRST_MS = 250;
-const RESTART_MAX_MS = 30_000;
-/** The restart backoff is reset once etcd has been serving for this long. */
-const STABLE_MS = 60_000;
-
-export type ExitDecision =
-  | { readonly kind: 'removed' }
-  | { readonly kind: 'down' }
-  | { readonly kind: 'restart'; readonly afterMs: number; readonly failures: number };
-
-/** Decides whether to restart etcd after it has exited. */
-export function judgeExit(seen: {
-  readonly exit: ProcessExit;
-  /** True if etcd logged that this member was removed from the cluster. */
-  readonly loggedRemoval: boolean;
-  /** True if the supervisor asked etcd to stop. */
-  readonly stopping: boolean;
-  /** How long etcd had been serving before it exited. */
-  readonly servedMs: number;
-  /** The number of consecutive failures before this exit. */
-  readonly failures: number;
-}): ExitDecision {
-  // etcd exits with code 0 only if the member was removed. On SIGTERM, etcd re-raises the signal instead.
-  if (seen.exit.code === 0 || seen.loggedRemoval) return { kind: 'removed' };
-  if (seen.stopping) return { kind: 'down' };
-  const failures = seen.servedMs >= STABLE_MS ? 0 : seen.failures;
-  const afterMs = backoffMs(failures, RESTART_FIRST_MS, RESTART_MAX_MS);
-  return { kind: 'restart', afterMs, failures: failures + 1 };
-}
-
 export type PollVerdict =
   | { readonly kind: 'fine' }
   /** etcd reported its cluster ID and member ID for the first time. The caller must store them. */
@@ -302,7 +269,7 @@ export type PollVerdict =
  * @param look.confirmed true if a linearizable read has succeeded, which rules out replication lag as the cause of a
  * low log position.
  */
-export function judgeLook(
+export function checkPollResult(
   view: MemberView,
   look: {
     readonly status: EtcdStatus;

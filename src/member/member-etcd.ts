@@ -6,8 +6,9 @@ import { clientUrlOf, peerUrlOf } from '../protocol/launch.ts';
 import { type EtcdCommandOptions, startPlanOf } from './etcd-command.ts';
 import { EtcdMonitor, type PollResult, UNSETTLED_MS } from './etcd-monitor.ts';
 import { EtcdProcess, type LastExit } from './etcd-process.ts';
-import { type ExitDecision, judgeLook, type MemberView, type Work } from './member-decisions.ts';
+import { checkPollResult, type MemberView, type Work } from './member-decisions.ts';
 import { describeHolder, type Orphans, type PortHolder } from './orphans.ts';
+import type { ExitDecision } from './restart-policy.ts';
 import type { StatusDraft } from './status-board.ts';
 import type { StoredIdentity } from './volume.ts';
 import type { VolumeState } from './volume-state.ts';
@@ -181,7 +182,7 @@ export class MemberEtcd {
 
   async #noteLook(look: PollResult): Promise<void> {
     this.#noteServing();
-    const verdict = judgeLook(this.view(), look);
+    const verdict = checkPollResult(this.view(), look);
     switch (verdict.kind) {
       case 'learned':
         await this.#volume.learnIdentity(verdict.identity);

@@ -2,7 +2,7 @@ import { describeError } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { createWorkQueue } from '../base/work-queue.ts';
 import type { LogPosition } from '../protocol/member-status.ts';
-import { type DataProblem, type DataState, isBehind, judgeData, raiseFloor } from './member-decisions.ts';
+import { checkData, type DataProblem, type DataState, isBehind, raiseFloor } from './member-decisions.ts';
 import {
   type Fence,
   type MemberVolume,
@@ -83,7 +83,7 @@ export class VolumeState {
       this.#note({ floor: identity === null ? null : await volume.readFloor(identity.epoch) });
       await this.#readDataState();
     });
-    const found = this.#known.trouble === null ? judgeData({ ...owner, ...this.#known }) : null;
+    const found = this.#known.trouble === null ? checkData({ ...owner, ...this.#known }) : null;
     if (found !== null) this.noteDataProblem(found);
     onOpen();
   }

@@ -4,23 +4,23 @@ import { adopt } from './cluster/adopting.ts';
 import { continueDisruption } from './cluster/disruption.ts';
 import { form } from './cluster/formation.ts';
 import { moveFromMaintenance } from './cluster/maintenance.ts';
-import { repair, returnUnusedSeats } from './cluster/repair.ts';
+import { releaseUnusedSeats, repair } from './cluster/repair.ts';
 import { keepMembersRunning } from './cluster/running-members.ts';
 import { applySize } from './cluster/scaling.ts';
 import { continueUninstall, explainRequest } from './cluster/uninstall.ts';
 import type { Action, Decision, Want } from './decision.ts';
-import { objectionByAuthentication } from './members/etcd-authentication.ts';
+import { authenticationObstacle } from './members/etcd-authentication.ts';
 import { recordEvidence } from './members/evidence.ts';
 import { healthOf, type Membership, memberStatesOf, membershipOf } from './members/membership.ts';
 import { updateNameTasks } from './members/name-tasks.ts';
 import { correctOlderCopy } from './members/older-record.ts';
+import { isAwaited } from './members/timeouts.ts';
 import { removeUnknown, unknownMembers } from './members/unknown-tasks.ts';
 import type { Observation, Spec } from './observation.ts';
 import {
   block,
   type DraftSeat,
   freshStatus,
-  isAwaited,
   order,
   type Pass,
   seatById,
@@ -46,7 +46,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   const isRecordStale = forming && unknownMembers(pass).length > 0;
   if (forming && !isRecordStale) formOrAdopt(pass);
   const membership = membershipOf(pass);
-  const objection = objectionByAuthentication(pass);
+  const objection = authenticationObstacle(pass);
   // Do not start or continue changes that etcd would reject because authentication is enabled.
   const changeable = objection === null ? membership : null;
   if (objection !== null)
@@ -58,7 +58,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
     if (changeable !== null) compactExpired(pass, changeable);
     if (changeable !== null) repair(pass, changeable);
     else {
-      returnUnusedSeats(pass, null);
+      releaseUnusedSeats(pass, null);
       if (objection === null) block(pass, 'no-quorum', null, NO_QUORUM);
     }
   }

@@ -7,7 +7,7 @@ import { consequencesOf } from './losses.ts';
 import { isServing, memberOf } from './members/membership.ts';
 import type { Observation } from './observation.ts';
 import { slotIndexOf } from './pass.ts';
-import { objectionToDisruption, objectionToPromotion, objectionToRemoval } from './quorum.ts';
+import { objectionToPromotion, objectionToRemoval, objectionToStoppingVoter } from './quorum.ts';
 
 /*
  * Safety checks that every decision must pass before it is stored and executed. The invariants are defined in
@@ -226,7 +226,7 @@ const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
       return `${seat.slot} would be stopped without a reason in the record`;
     const member = listed === null ? undefined : memberOf(listed, seat);
     if (listed === null) return `${seat.slot} would be stopped without a member list confirmed by a quorum`;
-    const objection = member === undefined ? null : objectionToDisruption(listed.set, member.id);
+    const objection = member === undefined ? null : objectionToStoppingVoter(listed.set, member.id);
     return objection === null ? null : `${seat.slot} would be stopped unsafely: ${objection}`;
   });
 };

@@ -1,4 +1,3 @@
-import { backoffMs } from '../base/backoff.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
@@ -99,36 +98,6 @@ export function seatById(pass: Pass, id: string): DraftSeat | undefined {
 
 export function seatsOf(pass: Pass, slot: string): DraftSeat[] {
   return pass.record.seats.filter((seat) => seat.slot === slot);
-}
-
-/** Whether the seat has been unavailable for longer than `--unreachable-timeout` or `--volume-timeout`. */
-export function isAwayTooLong({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): boolean {
-  const isOver = taskEnd?.standing === 'ended' || taskEnd?.standing === 'never-ran';
-  return absentMs >= (isOver ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs);
-}
-
-/** Whether the supervisor is responding, or may still respond because its seat is not abandoned or timed out. */
-export function isAwaited(pass: Pass, seat: DraftSeat): boolean {
-  return freshStatus(pass, seat) !== null || (seat.lost === null && !isAwayTooLong(pass, seat));
-}
-
-/** Maximum relaunch backoff. The shorter limit applies while the cluster has no quorum. */
-const NEEDED_RELAUNCH_MS_MAX = 60_000;
-const SPARE_RELAUNCH_MS_MAX = 600_000;
-
-/** Returns the remaining delay before a terminated task is relaunched, or 0 to relaunch it now. */
-export function relaunchWaitMs(pass: Pass, seat: DraftSeat, hasQuorum: boolean): number {
-  if (seat.taskEnd === null) return 0;
-  const longestMs = hasQuorum ? SPARE_RELAUNCH_MS_MAX : NEEDED_RELAUNCH_MS_MAX;
-  const delayMs = relaunchDelayMs(seat.quickEnds, longestMs);
-  const waitedMs = pass.seen.wallMs - seat.taskEnd.atMs;
-  // Wall-clock time is good enough here, because a backward jump at worst restarts the delay.
-  return waitedMs >= 0 && waitedMs < delayMs ? delayMs - waitedMs : 0;
-}
-
-/** The first failed launch is retried immediately. After that, the delay starts at 1 s and doubles each time. */
-function relaunchDelayMs(quickEnds: number, longestMs: number): number {
-  return backoffMs(quickEnds - 1, 1000, longestMs);
 }
 
 export function slotsOf(size: number): string[] {

@@ -38,7 +38,7 @@ export function objectionToPromotion(set: VoterSet, memberId: string): Objection
 }
 
 /** Checks that the cluster keeps its quorum while this voter is temporarily stopped (S9). */
-export function objectionToDisruption(set: VoterSet, memberId: string): Objection {
+export function objectionToStoppingVoter(set: VoterSet, memberId: string): Objection {
   const others = { voters: set.voters, healthy: new Set([...set.healthy].filter((id) => id !== memberId)) };
   if (!set.voters.has(memberId) || hasQuorum(others)) return null;
   return (

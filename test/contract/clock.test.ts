@@ -81,7 +81,7 @@ describe.each(Object.entries(SUBJECTS))('a %s clock', (_name, create) => {
   it('rejects a duration that is too long for a timer, or negative', () => {
     const { clock } = create();
     for (const durationMs of [-1, 2 ** 31, Number.NaN]) {
-      expect(() => clock.sleep(durationMs)).toThrow(/invalid sleep duration|a sleep of/);
+      expect(() => clock.sleep(durationMs)).toThrow('invalid sleep duration');
     }
   });
 });

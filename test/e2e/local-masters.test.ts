@@ -95,7 +95,7 @@ describe.skipIf(lacksZooKeeper())('two local masters and a ZooKeeper', () => {
     expect(agentIds()).toEqual(before);
   });
 
-  test('a master that lost the leadership while paused exits when it is resumed', async () => {
+  test('a master that lost the leadership while paused does not lead again when it is resumed', async () => {
     const first = await leader();
     cluster.stopMaster(first);
     await until('the other master leads', async () => (await cluster.leadingMaster()) === 1 - first);

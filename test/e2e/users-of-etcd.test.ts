@@ -114,7 +114,7 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
     }
 
     // The supervisor restarts etcd without an order from the scheduler.
-    process.kill(etcdProcesses(record().cluster)[0]?.pid ?? 0, 'SIGKILL');
+    process.kill(etcdProcesses(record().cluster)[0]?.pid ?? Number.NaN, 'SIGKILL');
     await until('the killed etcd to be restarted', 30_000, async () => {
       const { members, health } = await scheduler.view();
       const restarts = members.reduce((sum, member) => sum + member.restarts, 0);

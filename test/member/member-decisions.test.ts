@@ -1,16 +1,16 @@
 import { describe, expect, test } from 'vitest';
 import type { EtcdStatus } from '../../src/etcd/port.ts';
 import {
+  checkData,
+  checkPollResult,
   isBehind,
-  judgeData,
-  judgeExit,
-  judgeLook,
   type MemberView,
   phaseOf,
   raiseFloor,
   type Work,
   workFor,
 } from '../../src/member/member-decisions.ts';
+import { decideRestart } from '../../src/member/restart-policy.ts';
 import type { StoredIdentity } from '../../src/member/volume.ts';
 import type { Order, OrderBody } from '../../src/protocol/orders.ts';
 
@@ -275,14 +275,14 @@ test.for([
   ['log gone', 'failed', 'data-missing'],
   ['removed', 'removed', null],
 ] as const)('a member that is %s is in phase %s', ([situation, phase, problem]) => {
-  const found = judgeData(situations[situation]);
+  const found = checkData(situations[situation]);
   expect(found).toBe(problem);
   expect(phaseOf({ ...situations[situation], dataProblem: found }, false)).toBe(phase);
 });
 
 test('the identity of another cluster or slot is foreign, and a member whose volume has a problem has failed', () => {
-  expect(judgeData(view({ identity: { ...formed, cluster: 'x' }, data: 'present' }))).toBe('data-foreign');
-  expect(judgeData(view({ identity: { ...formed, slot: 'etcd-1' }, data: 'present' }))).toBe('data-foreign');
+  expect(checkData(view({ identity: { ...formed, cluster: 'x' }, data: 'present' }))).toBe('data-foreign');
+  expect(checkData(view({ identity: { ...formed, slot: 'etcd-1' }, data: 'present' }))).toBe('data-foreign');
   expect(phaseOf(situations.blank, true)).toBe('failed');
   expect(phaseOf(situations.running, true)).toBe('running');
 });
@@ -311,14 +311,14 @@ test('etcd is restarted immediately, then with a backoff that resets once etcd i
   const pauses: number[] = [];
   let failures = 0;
   for (let end = 0; end < 10; end += 1) {
-    const decision = judgeExit({ ...died, failures });
+    const decision = decideRestart({ ...died, failures });
     if (decision.kind !== 'restart') throw new Error('it must be started again');
     pauses.push(decision.afterMs);
     failures = decision.failures;
   }
   expect(pauses).toEqual([0, 250, 500, 1000, 2000, 4000, 8000, 16_000, 30_000, 30_000]);
-  expect(judgeExit({ ...died, servedMs: 59_999, failures })).toMatchObject({ afterMs: 30_000 });
-  expect(judgeExit({ ...died, servedMs: 60_000, failures })).toEqual({
+  expect(decideRestart({ ...died, servedMs: 59_999, failures })).toMatchObject({ afterMs: 30_000 });
+  expect(decideRestart({ ...died, servedMs: 60_000, failures })).toEqual({
     kind: 'restart',
     afterMs: 0,
     failures: 1,
@@ -327,10 +327,10 @@ test('etcd is restarted immediately, then with a backoff that resets once etcd i
 
 test('exit code 0 or a removal log line marks the member as removed, even during a stop', () => {
   const exited = { ...died, exit: { code: 0, signal: null }, failures: 0 };
-  expect(judgeExit(exited)).toEqual({ kind: 'removed' });
-  expect(judgeExit({ ...exited, stopping: true })).toEqual({ kind: 'removed' });
-  expect(judgeExit({ ...died, loggedRemoval: true, failures: 0 })).toEqual({ kind: 'removed' });
-  expect(judgeExit({ ...died, stopping: true, failures: 0 })).toEqual({ kind: 'down' });
+  expect(decideRestart(exited)).toEqual({ kind: 'removed' });
+  expect(decideRestart({ ...exited, stopping: true })).toEqual({ kind: 'removed' });
+  expect(decideRestart({ ...died, loggedRemoval: true, failures: 0 })).toEqual({ kind: 'removed' });
+  expect(decideRestart({ ...died, stopping: true, failures: 0 })).toEqual({ kind: 'down' });
 });
 
 const status: EtcdStatus = {
@@ -377,23 +377,25 @@ test('a member that does not start because its peers’ data differs is started 
 
 test('the IDs are stored once the local etcd has completed a quorum read', () => {
   const unformed = situations['started, not formed'];
-  expect(judgeLook(unformed, look)).toEqual({ kind: 'learned', identity: formed });
-  expect(judgeLook(unformed, { ...look, confirmed: false })).toEqual({ kind: 'fine' });
+  expect(checkPollResult(unformed, look)).toEqual({ kind: 'learned', identity: formed });
+  expect(checkPollResult(unformed, { ...look, confirmed: false })).toEqual({ kind: 'fine' });
   const elsewhere = { ...look, members: [{ ...own, peerUrls: ['http://10.0.0.9:2380'] }] };
-  expect(judgeLook(unformed, elsewhere)).toEqual({ kind: 'fine' });
+  expect(checkPollResult(unformed, elsewhere)).toEqual({ kind: 'fine' });
 });
 
 test('an etcd of another cluster or member is foreign', () => {
   for (const changed of [{ clusterId: 'abd' }, { memberId: 'f2' }]) {
-    expect(judgeLook(situations.running, { ...look, status: { ...status, ...changed } })).toMatchObject({
-      kind: 'foreign',
-    });
+    expect(checkPollResult(situations.running, { ...look, status: { ...status, ...changed } })).toMatchObject(
+      {
+        kind: 'foreign',
+      },
+    );
   }
 });
 
 test('a log position below the stored position counts as data loss only after the member has caught up', () => {
   const behind = { ...look, status: { ...status, raftIndex: '99' } };
-  expect(judgeLook(situations.running, behind)).toMatchObject({ kind: 'rolled-back' });
-  expect(judgeLook(situations.running, { ...behind, confirmed: false })).toEqual({ kind: 'fine' });
-  expect(judgeLook(situations.running, look)).toEqual({ kind: 'fine' });
+  expect(checkPollResult(situations.running, behind)).toMatchObject({ kind: 'rolled-back' });
+  expect(checkPollResult(situations.running, { ...behind, confirmed: false })).toEqual({ kind: 'fine' });
+  expect(checkPollResult(situations.running, look)).toEqual({ kind: 'fine' });
 });

@@ -152,7 +152,7 @@ it('the client DNS name of an unresponsive member is removed until the member re
   const servers = await portsOf('_etcd-server._tcp.etcd.mesos');
   const victim = before.members.find(({ leader }) => !leader);
   const { cluster: id } = readRecord(stateOf(join(directory, 'scheduler')));
-  const pid = etcdProcesses(id).find(({ seat }) => seat === victim?.seat)?.pid ?? 0;
+  const pid = etcdProcesses(id).find(({ seat }) => seat === victim?.seat)?.pid ?? Number.NaN;
   // A paused etcd still accepts TCP connections, so only its supervisor detects the failure.
   process.kill(pid, 'SIGSTOP');
   try {
@@ -180,7 +180,7 @@ it('a client DNS name is removed when its member dies, even if no scheduler is r
   const supervisor = cluster
     .tasks(cluster.agents.findIndex(({ hostname }) => hostname === killed?.hostname))
     .find(({ taskId }) => taskId === killed?.task);
-  process.kill(supervisor?.taskPid ?? 0, 'SIGKILL');
+  process.kill(supervisor?.taskPid ?? Number.NaN, 'SIGKILL');
   const left = sorted(others.map(({ ports }) => ports.client));
   // The name task is killed after several failed health checks, which take almost a minute on a busy machine.
   await until('the name is removed without a scheduler', 2 * DNS_MS_MAX, async () => {

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Follower } from '../../src/backup/archiver/follower.ts';
+import { RevisionWatcher } from '../../src/backup/archiver/revision-watcher.ts';
 import { createWatchAssembly } from '../../src/backup/archiver/watch-assembly.ts';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { listFulls, takeFull, verifyFull } from '../../src/backup/log/full.ts';
@@ -178,7 +178,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       await plain.compact(String(compactTo), true, never);
       plain.close();
       const gaps: unknown[] = [];
-      const follower = new Follower({
+      const follower = new RevisionWatcher({
         clusterId,
         start,
         members: () => Promise.resolve([{ url }]),

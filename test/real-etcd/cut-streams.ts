@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { Follower } from '../../src/backup/archiver/follower.ts';
+import { RevisionWatcher } from '../../src/backup/archiver/revision-watcher.ts';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { never, sampleQueue, shown } from '../backup/sample-log.ts';
@@ -47,7 +47,7 @@ export async function expectFollowed(
 ): Promise<void> {
   const queue = sampleQueue();
   const [start, last] = [history[0]?.revision ?? 0n, history.at(-1)?.revision ?? 0n];
-  const follower = new Follower({
+  const watcher = new RevisionWatcher({
     clusterId,
     start,
     members: () => Promise.resolve([{ url: `http://127.0.0.1:${proxy.port}` }]),
@@ -58,9 +58,9 @@ export async function expectFollowed(
     onGap: (gap) => expect(gap).toBeNull(),
   });
   const stop = new AbortController();
-  const running = follower.run(stop.signal);
+  const running = watcher.run(stop.signal);
   try {
-    await until('all revisions have arrived', 60_000, () => follower.status().seenRevision >= last);
+    await until('all revisions have arrived', 60_000, () => watcher.status().seenRevision >= last);
   } finally {
     stop.abort();
     await running;

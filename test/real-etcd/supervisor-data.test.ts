@@ -60,7 +60,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       await member.start();
       const before = await member.bootstrap();
       await rm(join(member.volumePath, 'epoch-1', 'data'), { recursive: true });
-      process.kill(before.etcd?.pid ?? 0, 'SIGKILL');
+      process.kill(before.etcd?.pid ?? Number.NaN, 'SIGKILL');
       const after = await member.statusWhere('the member has failed', ({ phase }) => phase === 'failed');
       expect(after).toMatchObject({ dataProblem: 'data-missing', probe: null });
     });

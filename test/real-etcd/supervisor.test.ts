@@ -55,7 +55,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
     test('L0: a killed etcd is restarted with its data', async () => {
       await member.start();
       const before = await member.bootstrap();
-      process.kill(before.etcd?.pid ?? 0, 'SIGKILL');
+      process.kill(before.etcd?.pid ?? Number.NaN, 'SIGKILL');
       const after = await member.statusWhere(
         'etcd is serving again',
         ({ probe, etcd }) => probe !== null && (etcd?.restarts ?? 0) > 0,

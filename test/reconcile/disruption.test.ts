@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Disruption } from '../../src/protocol/record/open-changes.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
-import { objectionToDisturb, openDisruption } from '../../src/reconcile/cluster/disruption.ts';
+import { objectionToDisruption, openDisruption } from '../../src/reconcile/cluster/disruption.ts';
 import { readMembership } from '../../src/reconcile/members/membership.ts';
 import { startPass } from '../../src/reconcile/pass.ts';
 import { SmallWorld } from './small-world.ts';
@@ -18,7 +18,7 @@ function objection(world: SmallWorld, slot: string): string | null {
   const pass = startPass(world.spec, world.record, world.observe(0));
   const seat = pass.record.seats.find((one) => one.slot === slot && one.lost === null);
   if (seat === undefined) throw new Error(`no seat holds ${slot}`);
-  return objectionToDisturb(pass, readMembership(pass, pass.record.epoch.clusterId ?? ''), seat);
+  return objectionToDisruption(pass, readMembership(pass, pass.record.epoch.clusterId ?? ''), seat);
 }
 
 function open(

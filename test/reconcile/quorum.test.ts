@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   hasQuorum,
-  objectionToDisruption,
   objectionToPromotion,
   objectionToRemoval,
+  objectionToStoppingVoter,
   quorumOf,
 } from '../../src/reconcile/quorum.ts';
 
@@ -43,7 +43,7 @@ describe('quorum arithmetic', () => {
             voters,
             healthy.filter((other) => other !== id),
           );
-        expect(objectionToDisruption(set, id) === null).toBe(stoppable);
+        expect(objectionToStoppingVoter(set, id) === null).toBe(stoppable);
       }),
       { numRuns: 20_000 },
     );

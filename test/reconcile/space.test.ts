@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
-import { judgeHashes } from '../../src/reconcile/members/hashes.ts';
+import { compareHashes } from '../../src/reconcile/members/hashes.ts';
 import { SmallWorld } from './small-world.ts';
 
 const QUOTA_BYTES = 2 ** 31;
@@ -431,7 +431,7 @@ describe('the handling of corrupt data', () => {
 describe('the comparison of hashes', () => {
   const at = (hash: number, compactRevision = '3') => ({ hash, compactRevision, revision: '9' });
   const verdict = (...entries: [string, ReturnType<typeof at>][]) =>
-    judgeHashes(new Set(['a', 'b', 'c']), new Map(entries));
+    compareHashes(new Set(['a', 'b', 'c']), new Map(entries));
 
   it('needs a majority of all voters, not of those that answered', () => {
     expect(verdict(['a', at(7)])).toBeNull();

@@ -36,6 +36,7 @@ export interface Modules {
   'src/member/cluster-orders.ts': { promote(): Promise<void> };
   'src/member/member-decisions.ts': typeof import('../../src/member/member-decisions.ts');
   'src/member/order-check.ts': typeof import('../../src/member/order-check.ts');
+  'src/member/restart-policy.ts': typeof import('../../src/member/restart-policy.ts');
   'src/member/supervisor.ts': typeof import('../../src/member/supervisor.ts');
   'src/protocol/orders.ts': typeof import('../../src/protocol/orders.ts');
   'src/protocol/record/stored-record.ts': typeof import('../../src/protocol/record/stored-record.ts');
@@ -46,7 +47,7 @@ export interface Modules {
     removalOfUnknownMember(): undefined;
     successorOf(pass: Pass, membership: Membership, slot: string): DraftSeat | undefined;
   };
-  'src/reconcile/cluster/open-intent.ts': typeof import('../../src/reconcile/cluster/open-intent.ts') & {
+  'src/reconcile/cluster/current-intent.ts': typeof import('../../src/reconcile/cluster/current-intent.ts') & {
     isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): boolean;
   };
   'src/reconcile/cluster/repair.ts': typeof import('../../src/reconcile/cluster/repair.ts') & {
@@ -58,7 +59,7 @@ export interface Modules {
   'src/reconcile/losses.ts': typeof import('../../src/reconcile/losses.ts');
   'src/reconcile/members/evidence.ts': {
     recordTaskState(pass: Pass, membership: Membership | null, seat: DraftSeat): void;
-    mayBeGivenUp(pass: Pass): boolean;
+    mayBeAbandoned(pass: Pass): boolean;
   };
   'src/reconcile/members/find-loss.ts': {
     dataLoss(pass: Pass, seat: DraftSeat): DraftSeat['lost'];

@@ -46,7 +46,7 @@ export const MUTANTS: readonly Mutant[] = [
         successorOf: () => (pass, _membership, slot) =>
           pass.record.seats.find((seat) => seat.slot === slot && seat.lost === null && seat.taskEnd === null),
       },
-      'src/reconcile/cluster/open-intent.ts': {
+      'src/reconcile/cluster/current-intent.ts': {
         continueIntent: (original) => (pass, membership, intent) => {
           const isListed = membership.members.some(({ id }) => id === intent.remove?.memberId);
           original(pass, membership, isListed ? { ...intent, add: null } : intent);
@@ -58,7 +58,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'intent-closed-early',
     about: 'a membership change is forgotten while it is in progress',
     replace: {
-      'src/reconcile/cluster/open-intent.ts': {
+      'src/reconcile/cluster/current-intent.ts': {
         isDone: (original) => (pass, membership, intent) =>
           intent.committed || original(pass, membership, intent),
       },
@@ -73,8 +73,8 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'start-removed-data',
     about: 'a member that was removed is started again on its data',
     replace: {
-      'src/member/member-decisions.ts': {
-        judgeExit: (original) => (seen) =>
+      'src/member/restart-policy.ts': {
+        decideRestart: (original) => (seen) =>
           original({ ...seen, exit: { ...seen.exit, code: 1 }, loggedRemoval: false }),
       },
     },
@@ -196,9 +196,9 @@ export const MUTANTS: readonly Mutant[] = [
     about: 'an operator can restart or pause a member even if no quorum remains',
     replace: {
       'src/reconcile/cluster/disruption.ts': {
-        riskOfDisturbing: (original) => (pass, membership, seat) =>
+        riskToQuorum: (original) => (pass, membership, seat) =>
           membership === null ? original(pass, membership, seat) : null,
-        objectionToStop: (original) => (pass, membership, seat) =>
+        objectionToPausing: (original) => (pass, membership, seat) =>
           pass.record.disruption?.seat === seat.id ? null : original(pass, membership, seat),
       },
     },
@@ -251,7 +251,7 @@ export const MUTANTS: readonly Mutant[] = [
           for (const { lost, data } of pass.record.seats) {
             const memberId = data?.memberId ?? '';
             if (lost === null || !voters.includes(memberId)) continue;
-            const { seat } = membership.speaker;
+            const { seat } = membership.contact;
             const body = { kind: 'member-remove', args: { memberId, voters } } as const;
             pass.actions.push({ kind: 'order', seat, body, epoch, attempt, reason: 'lost' });
           }
@@ -265,7 +265,7 @@ export const MUTANTS: readonly Mutant[] = [
     about: 'without a quorum, a member is permanently abandoned based on a report from its supervisor',
     replace: {
       'src/reconcile/members/evidence.ts': {
-        mayBeGivenUp: () => (pass) => pass.record.epoch.phase !== 'adopting',
+        mayBeAbandoned: () => (pass) => pass.record.epoch.phase !== 'adopting',
       },
       'src/reconcile/losses.ts': {
         consequencesOf: (original) => (seat) => {
@@ -282,7 +282,7 @@ export const MUTANTS: readonly Mutant[] = [
     about: 'without a quorum, a member that has no leader is abandoned as unreachable',
     replace: {
       'src/reconcile/members/evidence.ts': {
-        mayBeGivenUp: () => (pass) => pass.record.epoch.phase !== 'adopting',
+        mayBeAbandoned: () => (pass) => pass.record.epoch.phase !== 'adopting',
       },
       'src/reconcile/members/find-loss.ts': {
         dataLoss: (original) => (pass, seat) => {
@@ -300,7 +300,7 @@ export const MUTANTS: readonly Mutant[] = [
       'src/member/member-decisions.ts': {
         workFor: (original) => (view, order) =>
           original(view, order.kind === 'start' ? { ...order, args: { ...order.args, floor: null } } : order),
-        judgeLook: (original) => (view, observation) => original({ ...view, floor: null }, observation),
+        checkPollResult: (original) => (view, observation) => original({ ...view, floor: null }, observation),
       },
     },
   },
@@ -320,8 +320,8 @@ export const MUTANTS: readonly Mutant[] = [
       'src/reconcile/space/space.ts': {
         windowOf:
           () =>
-          (_pass, { speaker }) =>
-            BigInt(speaker.probe.revision),
+          (_pass, { contact }) =>
+            BigInt(contact.probe.revision),
       },
     },
   },

@@ -81,7 +81,7 @@ export function createVirtualClock(options: VirtualClockOptions = {}): VirtualCl
       wallOffsetMs += byMs;
     },
     sleep(durationMs, signal) {
-      assert(durationMs >= 0 && durationMs <= SLEEP_MS_MAX, `a sleep of ${durationMs} ms`);
+      assert(durationMs >= 0 && durationMs <= SLEEP_MS_MAX, `invalid sleep duration: ${durationMs} ms`);
       if (signal?.aborted === true) return Promise.resolve();
       return new Promise((resolve) => {
         const done = (): void => {

@@ -16,11 +16,11 @@ import {
 } from '../upkeep/scheduled-verification.ts';
 import { type ArchiverStatus, createLagMeter } from './archiver-status.ts';
 import { watchAuth } from './auth-watch.ts';
-import { type ArchiveSource, Follower } from './follower.ts';
 import { FullTaker } from './full-taker.ts';
 import { LogQueue, type Spooling } from './log-queue.ts';
 import { ProofTaker } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
+import { type ArchiveSource, RevisionWatcher } from './revision-watcher.ts';
 import { Shutdown } from './shutdown.ts';
 import type { SpoolStorage } from './spool.ts';
 import { openSpool } from './spool-recovery.ts';
@@ -29,13 +29,13 @@ import { StoreRetry } from './store-retry.ts';
 /**
  * Keeps a cluster's archive up to date by logging every revision and taking full backups. The data flow is:
  *
- *     member ── watch ──► Follower ──► LogQueue ──► LogWriter ──► log segment in the archive store
- *                                         │ ▲
- *                                         ▼ │ if memory is full or the store is unavailable
- *                                        Spool on the local disk
+ *     member ── watch ──► RevisionWatcher ──► LogQueue ──► LogWriter ──► log segment in the archive store
+ *                                                │ ▲
+ *                                                ▼ │ if memory is full or the store is unavailable
+ *                                               Spool on the local disk
  *
- * The follower adds complete revisions to the queue. An entry leaves the queue only after it is durably archived. While
- * the queue is full, the follower stops reading from the member. If etcd compacts unread revisions during that time,
+ * The watcher adds complete revisions to the queue. An entry leaves the queue only after it is durably archived. While
+ * the queue is full, the watcher stops reading from the member. If etcd compacts unread revisions during that time,
  * the archiver records a gap in the log and takes a full backup.
  */
 export interface Archiver {
@@ -135,7 +135,7 @@ class RunningArchiver implements Archiver {
   readonly #lagOf: (oldestAtMs: number | null) => number;
   #log: LogWriter | null = null;
   #queue: LogQueue | null = null;
-  #follower: Follower | null = null;
+  #watcher: RevisionWatcher | null = null;
   #spoolProblem: string | null = null;
   #gaps: readonly Gap[] = [];
   #lastVerification: DoneVerification | null = null;
@@ -152,7 +152,7 @@ class RunningArchiver implements Archiver {
     this.#proofs = new ProofTaker({
       clusterId: epoch.document.clusterId,
       member: () => this.#memberUrl,
-      seenRevision: () => this.#follower?.status().seenRevision ?? 0n,
+      seenRevision: () => this.#watcher?.status().seenRevision ?? 0n,
       connect,
       clock,
       logger,
@@ -184,7 +184,7 @@ class RunningArchiver implements Archiver {
   }
 
   status(): ArchiverStatus {
-    const following = this.#follower?.status() ?? { url: null, seenRevision: 0n, problem: null };
+    const following = this.#watcher?.status() ?? { url: null, seenRevision: 0n, problem: null };
     const fulls = this.#fulls.status();
     const problems = [
       this.#store.problem,
@@ -220,7 +220,7 @@ class RunningArchiver implements Archiver {
   }
 
   get #memberUrl(): string | null {
-    return this.#follower?.status().url ?? null;
+    return this.#watcher?.status().url ?? null;
   }
 
   async #run(): Promise<void> {
@@ -236,11 +236,11 @@ class RunningArchiver implements Archiver {
     const spooling = await this.#openSpool(log, author);
     const queue = new LogQueue({ bytesMax, batchBytesMax, clock, spooling });
     this.#queue = queue;
-    const follower = this.#createFollower(queue, spooling?.after ?? lastRevision);
-    this.#follower = follower;
+    const watcher = this.#createWatcher(queue, spooling?.after ?? lastRevision);
+    this.#watcher = watcher;
     const { stopping, closed } = this.#shutdown;
     const parts = [
-      follower.run(stopping),
+      watcher.run(stopping),
       this.#writeQueue(queue, log),
       queue.spill(stopping),
       this.#proofs.run((proof) => queue.addProof(proof), stopping),
@@ -287,7 +287,7 @@ class RunningArchiver implements Archiver {
       this.#spoolProblem = problem;
       for (const gap of gaps) this.#onGap(gap);
       const onLost = (): bigint => {
-        this.#follower?.rewind(log.position.lastRevision);
+        this.#watcher?.rewind(log.position.lastRevision);
         return log.position.lastRevision;
       };
       const isStoreAway = (): boolean => this.#store.problem !== null;
@@ -300,9 +300,9 @@ class RunningArchiver implements Archiver {
     }
   }
 
-  #createFollower(queue: LogQueue, after: bigint): Follower {
+  #createWatcher(queue: LogQueue, after: bigint): RevisionWatcher {
     const { epoch, members, connect, clock, logger } = this.#options;
-    return new Follower({
+    return new RevisionWatcher({
       clusterId: epoch.document.clusterId,
       start: after === 0n ? 0n : after + 1n,
       members,

@@ -221,8 +221,8 @@ export class LogWriter {
       const bytes = encode(encoder);
       await object.append(bytes);
       this.#writtenBytes += bytes.byteLength;
-      const follower = await this.#options.archive.store.head(this.#keyOf(next), this.#signal);
-      if (follower !== null) for await (const _ of this.#readOwn(next)) break;
+      const nextSegment = await this.#options.archive.store.head(this.#keyOf(next), this.#signal);
+      if (nextSegment !== null) for await (const _ of this.#readOwn(next)) break;
     } catch (error) {
       // The append may have been partial. The next segment will link to the last confirmed position.
       await this.#releaseSegment();

@@ -6,25 +6,15 @@ import type {
   OfferReport,
   OfferSummary,
 } from '../../protocol/api/offer-report.ts';
-import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
-import { DISCOVERY, discoveryDomainOf, vipOf } from '../tasks/dns-names.ts';
 import type { Metrics } from '../view/metrics.ts';
 import { mountRoutes } from './api-access.ts';
 import { artifactRoute, type ServedArtifact } from './api-artifact.ts';
 import { type BackupSource, backupRoutes } from './api-backup.ts';
+import { endpointRoutes } from './api-endpoints.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
 import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
-import {
-  type ApiContext,
-  type ApiEnvironment,
-  type ApiRoute,
-  json,
-  problem,
-  status,
-  validNamesHint,
-  withView,
-} from './api-routes.ts';
+import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } from './api-routes.ts';
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 
@@ -45,7 +35,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   const app = new Hono<ApiEnvironment>();
   const routes: readonly ApiRoute[] = [
     status('/', 'this list', (context) => json(context, { routes: routes.map(describeRoute) })),
-    ...endpointRoutes(options),
+    ...endpointRoutes(options.view),
     ...podRoutes(options),
     ...healthRoutes(options.view),
     ...planRoutes(options),
@@ -69,75 +59,6 @@ const describeRoute = (route: ApiRoute): unknown => ({
   path: route.path,
   about: route.about,
 });
-
-/** The names under `/v1/endpoints`. `etcd-servers` returns plain text for kube-apiserver's `--etcd-servers`. */
-const ENDPOINT_NAMES = ['client', 'etcd-servers', 'peer'] as const;
-
-function endpointRoutes({ view }: ApiOptions): readonly ApiRoute[] {
-  return [
-    status(
-      '/v1/endpoints',
-      'the endpoint names; empty until the cluster has formed',
-      withView(view, (context, current) =>
-        json(context, current.endpoints.client.length > 0 ? ENDPOINT_NAMES : []),
-      ),
-    ),
-    status(
-      '/v1/endpoints/:name',
-      'the addresses of an endpoint; etcd-servers returns plain text for kube-apiserver’s --etcd-servers option',
-      withView(view, (context, current) => {
-        const name = context.req.param('name') ?? '';
-        if (!ENDPOINT_NAMES.some((known) => known === name)) {
-          return problem(context, 404, `Endpoint ${name} not found`, validNamesHint(ENDPOINT_NAMES));
-        }
-        if (current.endpoints.client.length === 0) return notFormed(context, current);
-        if (name === 'etcd-servers') return context.text(`${current.endpoints.client.join(',')}\n`);
-        const urls = name === 'peer' ? current.endpoints.peer : current.endpoints.client;
-        return json(context, {
-          address: urls.map(hostAndPort),
-          dns: urls.map((url) => dnsName(url, current.members)),
-          url: urls,
-          ...discoveryOf(name, current.framework.name),
-        });
-      }),
-    ),
-  ];
-}
-
-/** Returns the endpoint's DNS names. The client VIP exists only on DC/OS. */
-function discoveryOf(name: string, frameworkName: string): { readonly srv: string; readonly vip?: string } {
-  const domain = discoveryDomainOf(frameworkName);
-  if (name === 'peer') return { srv: `_${DISCOVERY.server}._tcp.${domain}` };
-  return { srv: `_${DISCOVERY.client}._tcp.${domain}`, vip: vipOf(frameworkName) };
-}
-
-function notFormed(context: ApiContext, view: PublishedView): Response {
-  if (view.uninstall?.done === true) {
-    const message = 'the service is uninstalled, so it has no endpoints';
-    return problem(context, 503, message, 'Restart the scheduler to create a new cluster.');
-  }
-  const [blocked] = view.blocked;
-  const why = blocked === undefined ? '' : `: ${blocked.message}`;
-  return problem(
-    context,
-    503,
-    `the cluster has not formed yet, so it has no endpoints${why}`,
-    'Try again later. etcd-mesos status and /v1/health show the progress.',
-  );
-}
-
-const hostAndPort = (url: string): string => new URL(url).host;
-
-/** Returns `host:port`, using the agent's host name instead of its IP address if the name is known. */
-function dnsName(url: string, members: readonly PublishedMember[]): string {
-  const { hostname, port } = new URL(url);
-  const host = hostname.replace(/^\[|\]$/g, '');
-  // Match the port too, because several agents may share one IP address.
-  const member = members.find(
-    (entry) => entry.host === host && Object.values(entry.ports ?? {}).includes(Number(port)),
-  );
-  return `${member?.hostname ?? hostname}:${port}`;
-}
 
 function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] {
   const debugOffers = withView(view, (context) => {

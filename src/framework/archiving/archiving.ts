@@ -1,5 +1,5 @@
 import { ARCHIVER_LIMITS, type Archiver, startArchiver } from '../../backup/archiver/archiver.ts';
-import type { ArchiveSource } from '../../backup/archiver/follower.ts';
+import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Full } from '../../backup/log/full.ts';

@@ -6,7 +6,7 @@ import { protocolOf } from '../../protocol/orders.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Decision } from '../../reconcile/decision.ts';
-import { judgeHashes } from '../../reconcile/members/hashes.ts';
+import { compareHashes } from '../../reconcile/members/hashes.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import type { OrderSender } from './order-sender.ts';
 
@@ -191,7 +191,7 @@ function differingAmong(voters: readonly Voter[], hashes: ReadonlyMap<string, Kv
   const given = [...hashes.values()];
   if (new Set(given.map(({ compactRevision }) => compactRevision)).size !== 1) return null;
   if (new Set(given.map(({ hash }) => hash)).size === 1) return [];
-  const verdict = judgeHashes(new Set(hashes.keys()), hashes);
+  const verdict = compareHashes(new Set(hashes.keys()), hashes);
   return slotsOf(voters.filter(({ probe }) => verdict === null || verdict.differing.has(probe.memberId)));
 }
 

@@ -8,7 +8,7 @@ import type { Call, FrameworkInfo } from '../../mesos/wire.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Action } from '../../reconcile/decision.ts';
 import type { Observation } from '../../reconcile/observation.ts';
-import { answerInverseOffers } from './maintenance-windows.ts';
+import { answerInverseOffers } from './inverse-offers.ts';
 import {
   EMPTY_VIEW,
   type MesosView,

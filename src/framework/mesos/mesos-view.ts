@@ -15,7 +15,7 @@ import {
   withOfferedWindows,
   withoutInverseOffer,
   withoutInverseOffers,
-} from './maintenance-windows.ts';
+} from './inverse-offers.ts';
 import { evidenceOf, mergeEvidence } from './task-evidence.ts';
 
 /** An immutable summary of everything the Mesos master has reported. Each event produces a new view. */

@@ -1,12 +1,13 @@
-import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
-import { clientUrlOf, peerUrlOf, urlOf } from '../../protocol/launch.ts';
+import { urlOf } from '../../protocol/launch.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Disruption, Intent, SpaceRecord } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { plansOf } from './plans.ts';
+import { endpointsOf } from './published-endpoints.ts';
 import { membersOf } from './published-members.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { warningsOf } from './warnings.ts';
@@ -103,20 +104,6 @@ function spaceWorkOf({ round, relief, disarm }: SpaceRecord): PublishedView['spa
 
 function scalingOf({ from, by, atMs }: NonNullable<ClusterRecord['scaling']>): PublishedView['scaling'] {
   return { from, by, atMs };
-}
-
-/**
- * Returns the URLs of the voters in etcd's member list. Unreachable voters are included to keep the endpoints stable.
- * Learners are excluded because they do not serve clients, and surplus members because they are about to be removed. If
- * the member list is unavailable, every seat with a known member ID is used.
- */
-function endpointsOf(record: ClusterRecord, members: readonly PublishedMember[]): PublishedView['endpoints'] {
-  const leaving = new Set(record.seats.filter(({ lost }) => lost?.cause === 'surplus').map(({ id }) => id));
-  const staying = members.filter(({ seat }) => !leaving.has(seat ?? ''));
-  const voters = staying.filter((member) => member.role === 'voter');
-  const known = voters.length > 0 ? voters : staying.filter((member) => member.memberId !== null);
-  const seats = known.flatMap((member) => record.seats.filter((seat) => seat.id === member.seat));
-  return { client: seats.map(clientUrlOf), peer: seats.map(peerUrlOf) };
 }
 
 function intentOf(intent: Intent, listed: readonly EtcdMember[] | null): PublishedView['intent'] {

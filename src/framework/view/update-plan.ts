@@ -13,10 +13,10 @@ import {
   targetOf,
 } from '../../reconcile/updates/update-target.ts';
 import {
+  changesMemberMinor,
   FULL_STEP,
   fullBackupTimeOf,
   fullBackupWaiver,
-  getsOtherMinor,
 } from '../../reconcile/versions/upgrade-backup.ts';
 import { phaseOf, planOf, type Step, step } from './plan-parts.ts';
 
@@ -71,7 +71,8 @@ interface PlanContext {
 
 function backupStep(record: ClusterRecord, { pass, target, waits }: PlanContext): Step[] {
   if (pass === null || pass.seen.archive === null) return [];
-  if (!pass.record.seats.some((seat) => seat.lost === null && getsOtherMinor(pass, seat, target))) return [];
+  if (!pass.record.seats.some((seat) => seat.lost === null && changesMemberMinor(pass, seat, target)))
+    return [];
   const waived = fullBackupWaiver(record);
   if (waived !== undefined) {
     const when = new Date(waived.atMs).toISOString();
@@ -109,7 +110,8 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
   }
   if (behind === undefined) return step(name, seats.length === 0 ? 'PENDING' : 'COMPLETE', slot);
   const what = describeUpdate(behind, { target, scope: 'all' });
-  const lacksArchive = pass !== null && pass.seen.archive === null && getsOtherMinor(pass, behind, target);
+  const lacksArchive =
+    pass !== null && pass.seen.archive === null && changesMemberMinor(pass, behind, target);
   const full = lacksArchive ? ['no full backup will be taken because no archive is configured'] : [];
   return step(name, 'PENDING', [what, ...full, ...(waits === null ? [] : [waits])].join('; '));
 }

@@ -16,7 +16,7 @@ import {
   seatById,
   wakeWithin,
 } from '../pass.ts';
-import { type Objection, objectionToDisruption } from '../quorum.ts';
+import { type Objection, objectionToStoppingVoter } from '../quorum.ts';
 
 /*
  * A disruption is a planned stop, restart or defragmentation of a member. Only one member is disrupted at a time, and
@@ -25,12 +25,12 @@ import { type Objection, objectionToDisruption } from '../quorum.ts';
  */
 
 /** Returns why the seat's member must not be stopped temporarily, or `null` if stopping it is safe (S9). */
-export function objectionToDisturb(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
-  return obstacleToDisturb(pass, seat) ?? riskOfDisturbing(pass, membership, seat);
+export function objectionToDisruption(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
+  return conflictingOperation(pass, seat) ?? riskToQuorum(pass, membership, seat);
 }
 
 /** Checks the conditions that `--force` cannot override, such as another change being in progress. */
-export function obstacleToDisturb({ record }: Pass, seat: DraftSeat): Objection {
+export function conflictingOperation({ record }: Pass, seat: DraftSeat): Objection {
   const { epoch, intent, disruption } = record;
   if (epoch.phase !== 'formed') return 'the cluster has not formed yet';
   if (intent !== null) return `a membership change for ${intent.slot} is in progress: ${intent.reason}`;
@@ -40,7 +40,7 @@ export function obstacleToDisturb({ record }: Pass, seat: DraftSeat): Objection 
 }
 
 /** Checks whether stopping the member could break quorum. An operator can override this with `--force`. */
-export function riskOfDisturbing(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
+export function riskToQuorum(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   if (cannotStart(pass, seat)) return null;
   if (membership === null) {
     return `${whyMembersUnknown(pass)}; cannot verify that the other members form a quorum`;
@@ -52,7 +52,7 @@ export function riskOfDisturbing(pass: Pass, membership: Membership | null, seat
   );
   if (busy !== undefined) return `${busy.slot} is defragmenting`;
   const member = memberOf(membership, seat);
-  return member === undefined ? null : objectionToDisruption(membership.set, member.id);
+  return member === undefined ? null : objectionToStoppingVoter(membership.set, member.id);
 }
 
 /** Records a disruption, which starts in the next pass. The caller must have checked that it is allowed. */
@@ -114,12 +114,12 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
 }
 
 /** Returns why a paused member's etcd must not be stopped now (S9). Checked before every stop order. */
-export function objectionToStop(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
+export function objectionToPausing(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   const { disruption } = pass.record;
   if (disruption?.seat === seat.id && disruption.forced) return null;
   if (membership === null) return whyMembersUnknown(pass);
   const member = memberOf(membership, seat);
-  return member === undefined ? null : objectionToDisruption(membership.set, member.id);
+  return member === undefined ? null : objectionToStoppingVoter(membership.set, member.id);
 }
 
 /** Whether the task has terminated or the supervisor reports that etcd is not running. */
@@ -239,7 +239,7 @@ function objectionNow(
     const isCaughtUp = membership !== null && hasCaughtUp(membership, seat);
     if (!isCaughtUp) return `${seat.slot} has not caught up with the leader`;
   }
-  return forced ? null : riskOfDisturbing(pass, membership, seat);
+  return forced ? null : riskToQuorum(pass, membership, seat);
 }
 
 /** Transfers leadership before the leader is stopped. If this times out, etcd transfers leadership on shutdown. */

@@ -1,9 +1,9 @@
 import { abandonSeat, PROVEN } from '../losses.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, freshStatus, type Pass, retire, seatsOf } from '../pass.ts';
+import { closeIntent, continueIntent } from './current-intent.ts';
 import { isPrepared, orderPrepare } from './formation.ts';
 import { membersWithoutSeat, nextIntent } from './next-intent.ts';
-import { closeIntent, continueIntent } from './open-intent.ts';
 import { retireSurplus } from './scaling.ts';
 
 /**
@@ -18,7 +18,7 @@ export function repair(pass: Pass, membership: Membership): void {
   closeIntent(pass, membership);
   pass.record.intent ??= nextIntent(pass, membership);
   if (pass.record.intent !== null) continueIntent(pass, membership, pass.record.intent);
-  returnUnusedSeats(pass, membership);
+  releaseUnusedSeats(pass, membership);
   retireReplaced(pass, membership);
   retireSurplus(pass, membership);
 }
@@ -110,7 +110,7 @@ function retireReplaced(pass: Pass, membership: Membership): void {
  * Releases seats on which etcd was never started, if they were abandoned or are no longer needed. This also runs
  * without a quorum, because seats with failed launches would otherwise accumulate in the cluster record.
  */
-export function returnUnusedSeats(pass: Pass, membership: Membership | null): void {
+export function releaseUnusedSeats(pass: Pass, membership: Membership | null): void {
   const isMember = (seat: DraftSeat): boolean =>
     membership !== null && memberOf(membership, seat) !== undefined;
   for (const seat of [...pass.record.seats]) {

@@ -4,7 +4,8 @@ import { consequencesOf } from '../losses.ts';
 import { outlookOf } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
-import { mayResume, resumptionOf } from '../members/resumption.ts';
+import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
+import { relaunchWaitMs } from '../members/timeouts.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -13,7 +14,6 @@ import {
   freshStatus,
   order,
   type Pass,
-  relaunchWaitMs,
   seatById,
   seatsOf,
   slotsOf,
@@ -28,7 +28,7 @@ import {
   runOfMovedMember,
 } from '../versions/artifacts.ts';
 import { replaceOlderSupervisor } from '../versions/older-supervisors.ts';
-import { isDown, objectionToStop } from './disruption.ts';
+import { isDown, objectionToPausing } from './disruption.ts';
 import { mayDestroyVolume } from './scaling.ts';
 
 /** Ensures that every slot has a seat, a task and a running etcd. Also releases retired seats. */
@@ -183,7 +183,7 @@ function keepStopped(pass: Pass, membership: Membership | null, seat: DraftSeat)
   );
   if (isDown(pass, seat)) return;
   // Check the quorum again, because other members may have failed since the pause was requested.
-  const objection = objectionToStop(pass, membership, seat);
+  const objection = objectionToPausing(pass, membership, seat);
   if (objection !== null) {
     block(pass, 'disruption-waits', seat.slot, `cannot stop etcd yet: ${objection}`);
     return;

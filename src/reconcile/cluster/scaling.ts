@@ -3,7 +3,7 @@ import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
 import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
-import { objectionByAuthentication } from '../members/etcd-authentication.ts';
+import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import type { Spec } from '../observation.ts';
@@ -54,7 +54,7 @@ export function objectionToSize(pass: Pass, membership: Membership | null, size:
   const problem = sizeProblem(size);
   if (problem !== null) return problem;
   if (epoch.phase !== 'formed') return 'the cluster has not formed yet';
-  const objection = objectionByAuthentication(pass);
+  const objection = authenticationObstacle(pass);
   if (objection !== null) return objection;
   if (membership === null) {
     return 'the quorum cannot be confirmed because no member can complete a linearizable read';

@@ -54,7 +54,7 @@ function describeArchive({ seen, record }: Pass, membership: Membership | null):
   }
   const { archivedRevision } = seen.archive;
   if (archivedRevision === '0') return 'the state of the archive is not known yet';
-  const newest = membership === null ? 'not known' : membership.speaker.probe.revision;
+  const newest = membership === null ? 'not known' : membership.contact.probe.revision;
   return `the archive ends at revision ${archivedRevision} (current revision: ${newest})`;
 }
 

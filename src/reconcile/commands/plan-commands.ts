@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { ClusterRecord, PlanName } from '../../protocol/record/cluster-record.ts';
-import { objectionToDisturb, obstacleToDisturb } from '../cluster/disruption.ts';
+import { conflictingOperation, objectionToDisruption } from '../cluster/disruption.ts';
 import { pendingRequest } from '../cluster/uninstall.ts';
 import {
   type AppliedCommand,
@@ -143,8 +143,8 @@ function riskOf(pass: Pass, force: boolean): { readonly message: string; readonl
   const membership = membershipOf(pass);
   const [seat] = pass.record.seats.filter(({ lost }) => lost === null);
   if (seat === undefined || membership === null || membership.set.voters.size > 2) return null;
-  if (obstacleToDisturb(pass, seat) !== null) return null;
-  const message = objectionToDisturb(pass, membership, seat);
+  if (conflictingOperation(pass, seat) !== null) return null;
+  const message = objectionToDisruption(pass, membership, seat);
   if (message === null) return null;
   const hint = 'Use --force to update anyway. The cluster will not accept writes while a member restarts.';
   return { message: `cannot update the members: ${message}`, hint };

@@ -1,9 +1,9 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import {
+  conflictingOperation,
   describeDisruption,
-  obstacleToDisturb,
   openDisruption,
-  riskOfDisturbing,
+  riskToQuorum,
 } from '../cluster/disruption.ts';
 import { objectionToMove } from '../cluster/maintenance.ts';
 import {
@@ -17,12 +17,12 @@ import {
   WAIT_HINT,
 } from '../command-answers.ts';
 import { abandonSeat } from '../losses.ts';
-import { objectionByAuthentication } from '../members/etcd-authentication.ts';
+import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { candidatesOf } from '../members/handover.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
-import { objectionToDisruption } from '../quorum.ts';
+import { objectionToStoppingVoter } from '../quorum.ts';
 
 export const POD_VERBS = ['restart', 'replace', 'pause', 'resume'] as const;
 export type PodVerb = (typeof POD_VERBS)[number];
@@ -143,9 +143,9 @@ function objectionTo(
   seat: DraftSeat,
   { verb, slot, force }: PodCommand,
 ): CommandAnswer | null {
-  const obstacle = obstacleToDisturb(pass, seat);
+  const obstacle = conflictingOperation(pass, seat);
   if (obstacle !== null) return refused(`cannot ${verb} ${slot}: ${obstacle}`, WAIT_HINT);
-  const risk = riskOfDisturbing(pass, membership, seat);
+  const risk = riskToQuorum(pass, membership, seat);
   if (risk === null || force) return null;
   const cost = costOf(membership, seat, verb);
   return refused(`cannot ${verb} ${slot}: ${risk}`, `Use --force to proceed anyway. ${cost}.`);
@@ -158,7 +158,7 @@ function costOf(membership: Membership | null, seat: DraftSeat, verb: PodVerb): 
     return `The cluster may be unavailable ${until}. ${relaunchNote} and a majority of the supervisors respond`;
   }
   const member = memberOf(membership, seat);
-  const stops = member !== undefined && objectionToDisruption(membership.set, member.id) !== null;
+  const stops = member !== undefined && objectionToStoppingVoter(membership.set, member.id) !== null;
   if (!stops) return `One more failure could break the quorum ${until}`;
   return `The cluster will not accept writes ${until}, but no acknowledged writes will be lost. ${relaunchNote}`;
 }
@@ -169,7 +169,7 @@ function startDisruption(
   request: { readonly seat: DraftSeat; readonly command: PodCommand; readonly message: string },
 ): CommandAnswer {
   const { seat, command, message } = request;
-  const isForced = riskOfDisturbing(pass, membership, seat) !== null;
+  const isForced = riskToQuorum(pass, membership, seat) !== null;
   openDisruption(pass, seat, {
     kind: command.verb === 'pause' ? 'pause' : 'restart',
     by: command.by,
@@ -206,7 +206,7 @@ function replace(
   if (isPaused(record, 'recovery')) {
     return refused(`cannot replace ${slot}: the recovery plan is paused`, 'Resume the recovery plan first.');
   }
-  const authObjection = objectionByAuthentication(pass);
+  const authObjection = authenticationObstacle(pass);
   if (authObjection !== null) return refused(`cannot replace ${slot}: ${authObjection}`, WAIT_HINT);
   if (membership === null) {
     return refused(
@@ -234,20 +234,20 @@ function moveLeader(pass: Pass, membership: Membership | null, { to, by }: MoveL
   const reject = (why: string): CommandAnswer => refused(`cannot transfer leadership: ${why}`, WAIT_HINT);
   if (epoch.phase !== 'formed') return reject('the cluster has not formed yet');
   if (membership === null || membership.leaderId === null) {
-    return reject(objectionByAuthentication(pass) ?? 'the cluster has no leader');
+    return reject(authenticationObstacle(pass) ?? 'the cluster has no leader');
   }
-  const { speaker, leaderId } = membership;
+  const { contact, leaderId } = membership;
   if (disruption !== null) return reject(`${describeDisruption(disruption)} is in progress`);
   if (intent !== null)
     return reject(`a membership change for ${intent.slot} is in progress: ${intent.reason}`);
-  if (speaker.probe.memberId !== leaderId) return reject('the leader’s supervisor is not responding');
+  if (contact.probe.memberId !== leaderId) return reject('the leader’s supervisor is not responding');
   if (membership.set.voters.size === 1) {
     return refused(
       'cannot transfer leadership: there is no other member',
       'Add members with etcd-mesos scale 3.',
     );
   }
-  const leader = speaker.seat;
+  const leader = contact.seat;
   if (to === leader.slot) return already(`${to} is already the leader`);
   const candidates = candidatesOf(pass, membership).filter((id) => id !== leaderId);
   const wanted = to === null ? candidates[0] : candidates.find((id) => isAt(pass, membership, id, to));

@@ -1,5 +1,5 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { riskOfDisturbing } from '../cluster/disruption.ts';
+import { riskToQuorum } from '../cluster/disruption.ts';
 import {
   type AppliedCommand,
   already,
@@ -10,7 +10,7 @@ import {
   refused,
   WAIT_HINT,
 } from '../command-answers.ts';
-import { objectionByAuthentication } from '../members/etcd-authentication.ts';
+import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';
 import { NO_SPACE_WORK, newRound } from '../space/space.ts';
@@ -51,7 +51,7 @@ function defragment(
   const reject = (why: string, hint = WAIT_HINT): CommandAnswer => refused(`cannot defragment: ${why}`, hint);
   const { epoch, space } = pass.record;
   if (epoch.phase !== 'formed') return reject('the cluster has not formed yet');
-  const refusal = objectionByAuthentication(pass);
+  const refusal = authenticationObstacle(pass);
   if (refusal !== null) return reject(refusal);
   const seats = pass.record.seats.filter((seat) => isSelected(membership, seat, slot));
   if (seats.length === 0)
@@ -73,7 +73,7 @@ function defragment(
       return reject(objection, 'The supervisors of all selected members must support defragmentation.');
   }
   for (const seat of seats) {
-    const risk = force ? null : riskOfDisturbing(pass, membership, seat);
+    const risk = force ? null : riskToQuorum(pass, membership, seat);
     if (risk !== null) return reject(`${seat.slot}: ${risk}`, FORCE_HINT);
   }
   const slots = seats.map((seat) => seat.slot);
@@ -94,16 +94,16 @@ function disarm(pass: Pass, membership: Membership | null, { alarm, by }: Disarm
   const reject = (why: string): CommandAnswer =>
     refused(`cannot disarm the ${alarm} alarm: ${why}`, WAIT_HINT);
   const { space } = pass.record;
-  const refusal = objectionByAuthentication(pass);
+  const refusal = authenticationObstacle(pass);
   if (refusal !== null) return reject(refusal);
   if (membership === null) return reject('no member can complete a linearizable read');
-  if (!membership.speaker.probe.alarms.some((one) => one.alarm === alarm)) {
+  if (!membership.contact.probe.alarms.some((one) => one.alarm === alarm)) {
     return already(`no ${alarm} alarm is active`);
   }
   if (space?.disarm?.alarm === alarm) {
     return already(`${alarm} is being disarmed, as requested by ${space.disarm.by}`);
   }
-  const objection = objectionToOrder(pass, membership.speaker.seat, 'disarm');
+  const objection = objectionToOrder(pass, membership.contact.seat, 'disarm');
   if (objection !== null) return reject(objection);
   pass.record.space = { ...(space ?? NO_SPACE_WORK), disarm: { alarm, by, waitedMs: 0 } };
   return done(`${alarm} is disarmed`);

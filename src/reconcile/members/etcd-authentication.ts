@@ -20,7 +20,7 @@ export function seatsHidingStatus(pass: Pass): readonly DraftSeat[] {
 }
 
 /** Returns an error message if etcd authentication is enabled, or `null` otherwise. */
-export function objectionByAuthentication(pass: Pass): Objection {
+export function authenticationObstacle(pass: Pass): Objection {
   const reporters = [...new Set(seatsNeedingUser(pass).map(({ seat }) => seat.slot))].join(', ');
   if (reporters === '') return null;
   return (
@@ -49,5 +49,5 @@ function seatsNeedingUser(pass: Pass): readonly SeatStatus[] {
 }
 
 export function whyMembersUnknown(pass: Pass): string {
-  return objectionByAuthentication(pass) ?? 'no member can complete a linearizable read';
+  return authenticationObstacle(pass) ?? 'no member can complete a linearizable read';
 }

@@ -2,19 +2,11 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { LogPosition, MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
-import {
-  type DraftSeat,
-  evidenceOf,
-  freshStatus,
-  isAwayTooLong,
-  type Pass,
-  relaunchWaitMs,
-  seatsOf,
-  viewOf,
-} from '../pass.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
 import { isDisabled, QUICK_END_MS } from './failing-launches.ts';
 import { findLoss } from './find-loss.ts';
 import { dataProblemOf, type Membership, memberOf, membershipOf } from './membership.ts';
+import { hasTimedOut, relaunchWaitMs } from './timeouts.ts';
 
 /** To reduce writes, the log position stored in the cluster record may lag by up to this many entries. */
 const FLOOR_LAG_ENTRIES = 5_000n;
@@ -23,16 +15,16 @@ const FLOOR_LAG_ENTRIES = 5_000n;
 export function recordEvidence(pass: Pass): void {
   const membership = membershipOf(pass);
   for (const seat of pass.record.seats) {
-    const wasAwayTooLong = seat.lost === null && isAwayTooLong(pass, seat);
+    const hadTimedOut = seat.lost === null && hasTimedOut(pass, seat);
     recordTaskState(pass, membership, seat);
     recordStatus(pass, seat);
     reinstateIfIntact(pass, membership, seat);
-    const mayAbandon = mayBeGivenUp(pass, membership, seat);
+    const mayAbandon = mayBeAbandoned(pass, membership, seat);
     // Restart a timeout that expired while there was no quorum. Otherwise, the last member to return after a full
     // outage would be replaced as soon as the quorum recovers.
-    const isSpared = mayAbandon && wasAwayTooLong && evidenceOf(pass, seat.task)?.kind !== 'alive';
+    const isSpared = mayAbandon && hadTimedOut && evidenceOf(pass, seat.task)?.kind !== 'alive';
     if (isSpared) seat.absentMs = 0;
-    giveUpIfLost(pass, mayAbandon, seat);
+    abandonIfLost(pass, mayAbandon, seat);
   }
   for (const leaving of pass.record.leaving) recordTaskState(pass, membership, leaving.seat);
 }
@@ -171,13 +163,13 @@ function isAhead(next: LogPosition, previous: LogPosition, lag: bigint): boolean
  * Whether a seat whose disk still exists may be abandoned. Without a quorum, the seat is kept because its member cannot
  * be replaced and its data may be needed. During adoption, the seat is kept because its contents are unknown.
  */
-function mayBeGivenUp(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
+function mayBeAbandoned(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { phase } = pass.record.epoch;
   const isNeeded = phase === 'formed' && membership === null && seat.data?.started === true;
   return phase !== 'adopting' && !isNeeded;
 }
 
-function giveUpIfLost(pass: Pass, mayAbandon: boolean, seat: DraftSeat): void {
+function abandonIfLost(pass: Pass, mayAbandon: boolean, seat: DraftSeat): void {
   if (consequencesOf(seat)?.isProvisional === false) return;
   const found = findLoss(pass, seat, mayAbandon);
   if (found !== null) abandonSeat(seat, found);

@@ -1,8 +1,9 @@
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { type Loss, PROVEN } from '../losses.ts';
-import { type DraftSeat, evidenceOf, freshStatus, isAwayTooLong, type Pass, viewOf } from '../pass.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { whyHostFails } from './failing-launches.ts';
 import { dataProblemOf } from './membership.ts';
+import { hasTimedOut } from './timeouts.ts';
 
 /**
  * A seat is lost if its agent or volume is gone, its data is unusable, or it has been unavailable for too long.
@@ -71,7 +72,7 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
     };
   }
   if (record.epoch.phase !== 'formed' && seat.taskEnd === null) return null;
-  if (evidenceOf(pass, seat.task)?.kind === 'alive' || !isAwayTooLong(pass, seat)) return null;
+  if (evidenceOf(pass, seat.task)?.kind === 'alive' || !hasTimedOut(pass, seat)) return null;
   if (seat.taskEnd?.standing === 'ended' || seat.taskEnd?.standing === 'never-ran') {
     return {
       cause: 'task-gone',

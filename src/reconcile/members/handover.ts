@@ -8,7 +8,7 @@ import type { Membership, Witness } from './membership.ts';
  */
 export function nextLeaderOf(pass: Pass, membership: Membership, memberId: string): string | undefined {
   const { healthy } = membership.set;
-  const leads = membership.leaderId === memberId && membership.speaker.probe.memberId === memberId;
+  const leads = membership.leaderId === memberId && membership.contact.probe.memberId === memberId;
   if (!leads || !healthy.has(memberId)) return undefined;
   return candidatesOf(pass, membership).find((id) => id !== memberId);
 }
@@ -29,5 +29,5 @@ export function candidatesOf(pass: Pass, { set, witnesses }: Membership): string
 
 /** Orders the leader to transfer leadership. Callers repeat the order until the transfer succeeds. */
 export function handOver(pass: Pass, membership: Membership, heir: string, reason: string): void {
-  order(pass, membership.speaker.seat, { kind: 'move-leader', args: { memberId: heir } }, reason);
+  order(pass, membership.contact.seat, { kind: 'move-leader', args: { memberId: heir } }, reason);
 }

@@ -14,7 +14,7 @@ export interface HashVerdict {
  * Compares the voters' hashes at one revision. Returns `null` unless a majority of all voters agree.
  * @param hashes the hashes, keyed by member ID.
  */
-export function judgeHashes(
+export function compareHashes(
   voters: ReadonlySet<string>,
   hashes: ReadonlyMap<string, KvHashAt>,
 ): HashVerdict | null {
@@ -59,5 +59,5 @@ export function doVotersDiffer(pass: Pass, voters: ReadonlySet<string>): boolean
 /** Compares the most recently requested hashes. Returns `null` if there are none or no majority agrees. */
 export function verdictOf(pass: Pass, voters: ReadonlySet<string>): HashVerdict | null {
   const request = pass.record.space?.hashes ?? null;
-  return request === null ? null : judgeHashes(voters, hashesAt(pass, request.revision));
+  return request === null ? null : compareHashes(voters, hashesAt(pass, request.revision));
 }

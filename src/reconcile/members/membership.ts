@@ -22,7 +22,7 @@ export interface Witness {
 export interface Membership extends MemberList {
   readonly clusterId: string;
   /** The member that executes membership changes: the leader if available, otherwise the most recently probed. */
-  readonly speaker: Witness;
+  readonly contact: Witness;
   readonly witnesses: readonly Witness[];
 }
 
@@ -43,7 +43,7 @@ export function readMembership(pass: Pass, clusterId: string): Membership | null
     clusterId,
     members,
     leaderId,
-    speaker: leader ?? best,
+    contact: leader ?? best,
     witnesses,
     set: { voters, healthy: healthyAmong(pass, witnesses, verdict) },
   };

@@ -9,7 +9,7 @@ export function compactExpired(pass: Pass, membership: Membership): void {
   if (expiredRevision === null || pass.record.space !== null) return;
   const bounds = [expiredRevision, archive?.archivedRevision ?? expiredRevision].toSorted(compareUint64);
   const target = bounds[0] ?? '0';
-  const { revision } = membership.speaker.probe;
+  const { revision } = membership.contact.probe;
   // A target above the current revision is stale because it dates from before a restore.
   if (target === '0' || compareUint64(target, revision) > 0) return;
   compactTo(pass, membership, target, 'compacting revisions older than --auto-compaction-retention');
@@ -17,7 +17,7 @@ export function compactExpired(pass: Pass, membership: Membership): void {
 
 /** Orders one member to compact the cluster up to `revision`. Returns `true` once the compaction is complete. */
 export function compactTo(pass: Pass, membership: Membership, revision: string, reason: string): boolean {
-  const { set, witnesses, speaker, leaderId } = membership;
+  const { set, witnesses, contact, leaderId } = membership;
   const wasDone = witnesses.some(
     ({ status }) => status.space.compacted !== null && compareUint64(status.space.compacted, revision) >= 0,
   );
@@ -27,7 +27,7 @@ export function compactTo(pass: Pass, membership: Membership, revision: string, 
     witnesses.find(
       ({ probe }) =>
         set.voters.has(probe.memberId) && set.healthy.has(probe.memberId) && probe.memberId !== leaderId,
-    ) ?? speaker;
+    ) ?? contact;
   order(pass, chosen.seat, { kind: 'compact', args: { revision } }, reason);
   return false;
 }

@@ -3,7 +3,7 @@ import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { abandonSeat, PROVEN } from '../losses.ts';
 import { doVotersDiffer, hashesAt, verdictOf } from '../members/hashes.ts';
 import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';
-import { mayResume, resumptionOf } from '../members/resumption.ts';
+import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -29,8 +29,8 @@ type Space = Draft<SpaceRecord>;
  * A single corrupt member makes the startup check fail on every intact member. If the running members disagree, a
  * member that fails the check is therefore started once with the check disabled, so that it can report its hash.
  */
-export function judgeCorruption(pass: Pass, membership: Membership, space: Space): void {
-  const alarms = membership.speaker.probe.alarms.filter(({ alarm }) => alarm === 'CORRUPT');
+export function handleCorruption(pass: Pass, membership: Membership, space: Space): void {
+  const alarms = membership.contact.probe.alarms.filter(({ alarm }) => alarm === 'CORRUPT');
   const refusing = refusingSeats(pass);
   // Keep comparing until all hashes match, even if no member reports a mismatch any more.
   const isSettled = haveAllHashes(pass, membership, space) && !doVotersDiffer(pass, membership.set.voters);
@@ -68,7 +68,7 @@ export function judgeCorruption(pass: Pass, membership: Membership, space: Space
   if (gone !== undefined && allVotersAgree) {
     const args = { memberId: gone.memberId, alarm: 'CORRUPT' } as const;
     const reason = `member ${gone.memberId} was removed, and all voters have identical data at revision ${revision}`;
-    order(pass, membership.speaker.seat, { kind: 'disarm', args }, reason);
+    order(pass, membership.contact.seat, { kind: 'disarm', args }, reason);
   } else if (allVotersAgree && alarms.length > 0) {
     const text = `a CORRUPT alarm is active, but all voters have identical data at revision ${revision}`;
     block(pass, 'corrupt', null, `${text}; clear the alarm with \`etcd-mesos alarm disarm CORRUPT\``);

@@ -1,7 +1,7 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { Probe } from '../../protocol/member-status.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
-import { objectionToDisturb, openDisruption } from '../cluster/disruption.ts';
+import { objectionToDisruption, openDisruption } from '../cluster/disruption.ts';
 import { type Membership, memberOf, type Witness } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
@@ -14,7 +14,7 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { compactTo } from './compaction.ts';
-import { judgeCorruption, startMajorityUnchecked } from './corruption.ts';
+import { handleCorruption, startMajorityUnchecked } from './corruption.ts';
 
 /*
  * Manages space in etcd's database. Members are defragmented one at a time. If the database is full, the scheduler
@@ -50,7 +50,7 @@ export function maintainSpace(pass: Pass, membership: Membership | null): void {
   const space: DraftSpace = record.space ?? { ...NO_SPACE_WORK };
   record.space = space;
   if (membership !== null) {
-    judgeCorruption(pass, membership, space);
+    handleCorruption(pass, membership, space);
     disarmOnRequest(pass, membership, space);
     relieveNoSpace(pass, membership, space);
   } else startMajorityUnchecked(pass, space);
@@ -90,7 +90,7 @@ function defragmentNext(pass: Pass, membership: Membership | null, space: DraftS
   if (next === undefined) return;
   const objection =
     objectionToOrder(pass, next, 'defragment') ??
-    (round.forced ? null : objectionToDisturb(pass, membership, next));
+    (round.forced ? null : objectionToDisruption(pass, membership, next));
   if (objection !== null) {
     block(pass, 'defragment-waits', next.slot, `cannot defragment ${next.slot} yet: ${objection}`);
     return;
@@ -126,14 +126,14 @@ function leads(membership: Membership | null, seat: DraftSeat): boolean {
 // ---- alarms ----
 
 function alarmsOf(membership: Membership, name: 'NOSPACE' | 'CORRUPT'): Probe['alarms'] {
-  return membership.speaker.probe.alarms.filter(({ alarm }) => alarm === name);
+  return membership.contact.probe.alarms.filter(({ alarm }) => alarm === name);
 }
 
 function disarm(pass: Pass, membership: Membership, name: 'NOSPACE' | 'CORRUPT', reason: string): void {
   const [first] = alarmsOf(membership, name);
   if (first === undefined) return;
   const args = { memberId: first.memberId, alarm: name };
-  order(pass, membership.speaker.seat, { kind: 'disarm', args }, reason);
+  order(pass, membership.contact.seat, { kind: 'disarm', args }, reason);
 }
 
 function disarmOnRequest(pass: Pass, membership: Membership, space: DraftSpace): void {
@@ -274,8 +274,8 @@ function compactionTarget(pass: Pass, membership: Membership): string | null {
 }
 
 /** The highest revision that `compactKeepRevisions` allows to be compacted. */
-function windowOf(pass: Pass, { speaker }: Membership): bigint {
-  return BigInt(speaker.probe.revision) - BigInt(pass.spec.compactKeepRevisions);
+function windowOf(pass: Pass, { contact }: Membership): bigint {
+  return BigInt(contact.probe.revision) - BigInt(pass.spec.compactKeepRevisions);
 }
 
 function isArchiveBehind(pass: Pass, membership: Membership): boolean {

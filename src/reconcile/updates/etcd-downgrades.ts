@@ -1,5 +1,5 @@
 import { type EtcdVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
-import { objectionByAuthentication, whyMembersUnknown } from '../members/etcd-authentication.ts';
+import { authenticationObstacle, whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { etcdVersionOf, type Membership, witnessesOf } from '../members/membership.ts';
 import { block, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
@@ -28,9 +28,9 @@ export function prepareDowngrade(
   if (from === null || to === null || to.minor >= from.minor || to.minor < OLDEST_PREPARED) return null;
   if (membership === null) return whyMembersUnknown(pass);
   const waits = `etcd is preparing the cluster for a downgrade to ${nameOf(to)}`;
-  const { speaker, witnesses } = membership;
+  const { contact, witnesses } = membership;
   if (witnesses.some(({ probe }) => isAbove(probe.clusterVersion, to) && probe.downgradeTo === null)) {
-    return orderDowngrade(pass, speaker.seat, nameOf(to)) ?? waits;
+    return orderDowngrade(pass, contact.seat, nameOf(to)) ?? waits;
   }
   // Wait while the cluster version is still adjusting after an upgrade or after enabling the downgrade.
   const isRising = witnesses.every(({ probe }) => isAbove(probe.version, to) && probe.downgradeTo === null);
@@ -54,7 +54,7 @@ export function cancelUnwantedDowngrade(
   const to = readEtcdVersion(prepared?.probe.downgradeTo ?? null);
   if (membership === null || wanted === null || to === null || to.minor >= wanted.minor) return null;
   return (
-    orderDowngrade(pass, membership.speaker.seat, null) ?? `etcd is cancelling the downgrade to ${nameOf(to)}`
+    orderDowngrade(pass, membership.contact.seat, null) ?? `etcd is cancelling the downgrade to ${nameOf(to)}`
   );
 }
 
@@ -75,7 +75,7 @@ export function reportLeftDowngrade(pass: Pass): void {
 }
 
 function orderDowngrade(pass: Pass, seat: DraftSeat, to: string | null): Objection {
-  const authObjection = objectionByAuthentication(pass);
+  const authObjection = authenticationObstacle(pass);
   if (authObjection !== null) return authObjection;
   // A supervisor that does not report `program` is too old to support the `downgrade` order.
   if ((freshStatus(pass, seat)?.program ?? null) === null) {

@@ -2,9 +2,9 @@ import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import { objectionToDisturb, obstacleToDisturb, openDisruption } from '../cluster/disruption.ts';
+import { conflictingOperation, objectionToDisruption, openDisruption } from '../cluster/disruption.ts';
 import { abandonSeat, reinstateSeat } from '../losses.ts';
-import { hidesStatus, objectionByAuthentication } from '../members/etcd-authentication.ts';
+import { authenticationObstacle, hidesStatus } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { servesClients } from '../members/name-tasks.ts';
@@ -22,7 +22,7 @@ import {
 import { isPaused } from '../paused-plans.ts';
 import { isEveryVoterHealthy } from '../quorum.ts';
 import {
-  getsOtherMinor,
+  changesMemberMinor,
   needsFullBackup,
   recordFullBackup,
   requestFullBackup,
@@ -264,8 +264,8 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
   }
   const obstacle =
     prepareDowngrade(pass, membership, seat, etcdIn(rollout)) ??
-    (needsMove(seat, rollout) ? objectionByAuthentication(pass) : null) ??
-    (rollout.forced ? obstacleToDisturb(pass, seat) : objectionToDisturb(pass, membership, seat));
+    (needsMove(seat, rollout) ? authenticationObstacle(pass) : null) ??
+    (rollout.forced ? conflictingOperation(pass, seat) : objectionToDisruption(pass, membership, seat));
   if (obstacle !== null) {
     block(pass, 'update-waits', seat.slot, `cannot update this member yet: ${obstacle}`);
     return;
@@ -320,7 +320,7 @@ function nextUnstartable(
       seat.storage === 'persistent' &&
       seat.data?.started === true &&
       !isSameArtifact(seat.pinned.artifact, target.artifact) &&
-      !getsOtherMinor(pass, seat, target) &&
+      !changesMemberMinor(pass, seat, target) &&
       cannotStart(pass, seat),
   );
 }

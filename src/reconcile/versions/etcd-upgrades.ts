@@ -21,14 +21,14 @@ function canDowngrade(cluster: EtcdVersion, to: EtcdVersion): boolean {
 }
 
 /** `false` if one of the versions is unknown. */
-export function goesUpMinor(from: string | null, to: string | null): boolean {
+export function isMinorUpgrade(from: string | null, to: string | null): boolean {
   const [old, next] = [readEtcdVersion(from), readEtcdVersion(to)];
   return old !== null && next !== null && old.major === next.major && old.minor < next.minor;
 }
 
 /** Whether the minor versions differ. Returns `false` if either version is unknown. */
 export function changesMinor(from: string | null, to: string | null): boolean {
-  return goesUpMinor(from, to) || goesUpMinor(to, from);
+  return isMinorUpgrade(from, to) || isMinorUpgrade(to, from);
 }
 
 export interface EtcdStep {

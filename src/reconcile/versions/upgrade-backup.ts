@@ -3,7 +3,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
 import { etcdVersionOf } from '../members/membership.ts';
 import { block, type Draft, type DraftSeat, type Pass } from '../pass.ts';
-import { changesMinor, goesUpMinor } from './etcd-upgrades.ts';
+import { changesMinor, isMinorUpgrade } from './etcd-upgrades.ts';
 
 /*
  * If an update fails or etcd cannot be downgraded, rolling back requires a backup from the old version. When an archive
@@ -38,12 +38,12 @@ export function recordFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Draf
 }
 
 /** Whether the target changes the member's etcd minor version. Returns `false` if either version is unknown. */
-export function getsOtherMinor(pass: Pass, seat: DraftSeat, target: Target): boolean {
+export function changesMemberMinor(pass: Pass, seat: DraftSeat, target: Target): boolean {
   return changesMinor(etcdVersionOf(pass, seat), readPin(target.artifact).etcd);
 }
 
 function isMinorChanged(pass: Pass, { scope, target }: Draft<Rollout>, seat: DraftSeat): boolean {
-  return scope === 'all' && getsOtherMinor(pass, seat, target);
+  return scope === 'all' && changesMemberMinor(pass, seat, target);
 }
 
 /** Whether the member's update must wait for a full backup because the etcd minor version changes. */
@@ -56,7 +56,7 @@ export function needsFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Draft
 
 export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   const { etcd } = readPin(rollout.target.artifact);
-  const change = goesUpMinor(etcdVersionOf(pass, seat), etcd) ? 'upgrade' : 'downgrade';
+  const change = isMinorUpgrade(etcdVersionOf(pass, seat), etcd) ? 'upgrade' : 'downgrade';
   pass.fullWanted = `before the ${change} to etcd ${etcd}`;
   block(
     pass,
@@ -74,7 +74,7 @@ export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Dra
  */
 export function objectionToSubstitute(pass: Pass, from: string | null, to: string | null): string | null {
   const { record, seen } = pass;
-  if (seen.archive === null || !goesUpMinor(from, to)) return null;
+  if (seen.archive === null || !isMinorUpgrade(from, to)) return null;
   // A cluster that has not formed yet has no data to back up.
   if (record.epoch.phase !== 'formed') return null;
   if (fullBackupWaiver(record as ClusterRecord) !== undefined) return null;
@@ -89,7 +89,7 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
     );
   }
   // Record the backup only if no member has been upgraded yet, because it could otherwise come from the newer etcd.
-  const isFirst = record.seats.every((seat) => !goesUpMinor(from, etcdVersionOf(pass, seat)));
+  const isFirst = record.seats.every((seat) => !isMinorUpgrade(from, etcdVersionOf(pass, seat)));
   if (from !== null && isFirst && record.upgradeFull?.atMs !== atMs) {
     record.upgradeFull = { rollout: rollout?.id ?? `substitute-${seen.freshId}`, etcd: from, atMs };
   }

@@ -3,7 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Leadership, Logger, StateStore } from '../../base/ports.ts';
 import { isZooKeeperUrl, parseZooKeeperUrl, type ZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { SchedulerError } from '../../framework/scheduler-error.ts';
-import type { EndpointsNode } from '../../framework/view/endpoint-publisher.ts';
+import type { EndpointsNode } from '../../framework/view/zookeeper-publisher.ts';
 import { createFixedMasterSource, type MasterSource } from '../../mesos/master-source.ts';
 import { createZooKeeperMasters } from '../../mesos/zookeeper-masters.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';

@@ -115,7 +115,7 @@ describe('the command that unpacks a tarball', () => {
       );
       expect(await readdir(sandbox)).toContain('etcd-mesos');
       // Like Mesos, send SIGTERM to every process in the task.
-      process.kill(-(task.pid ?? 0), signal === 'SIGTERM' ? signal : 0);
+      process.kill(-(task.pid ?? Number.NaN), signal === 'SIGTERM' ? signal : 0);
       task.kill(signal);
       await until(
         'the program to be removed',

@@ -8,7 +8,7 @@ import {
   withInverseOffers,
   withOfferedWindows,
   withoutInverseOffer,
-} from '../../../src/framework/mesos/maintenance-windows.ts';
+} from '../../../src/framework/mesos/inverse-offers.ts';
 import type { InverseOffer } from '../../../src/mesos/wire.ts';
 import { offer, record, seat } from '../fixtures.ts';
 

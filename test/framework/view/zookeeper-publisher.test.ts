@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createEndpointPublisher } from '../../../src/framework/view/endpoint-publisher.ts';
+import { createEndpointPublisher } from '../../../src/framework/view/zookeeper-publisher.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 

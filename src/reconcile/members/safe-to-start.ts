@@ -1,18 +1,10 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { OrderBody } from '../../protocol/orders.ts';
 import { consequencesOf } from '../losses.ts';
-import {
-  block,
-  type DraftSeat,
-  freshStatus,
-  isAwaited,
-  type Pass,
-  seatsOf,
-  viewOf,
-  wakeWithin,
-} from '../pass.ts';
+import { block, type DraftSeat, freshStatus, type Pass, seatsOf, viewOf, wakeWithin } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { type Membership, memberOf, witnessesOf } from './membership.ts';
+import { isAwaited } from './timeouts.ts';
 
 /**
  * Whether a member may be restarted with its existing data (S4). With a quorum, the member must be in the member list.

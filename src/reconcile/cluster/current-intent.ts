@@ -128,7 +128,7 @@ function bringUpLearner(
   }
   const args = { memberId: adding.id, voters: votersOf(membership) };
   const reason = `${intent.slot} has caught up with the leader`;
-  order(pass, membership.speaker.seat, { kind: 'member-promote', args }, reason);
+  order(pass, membership.contact.seat, { kind: 'member-promote', args }, reason);
 }
 
 /** Whether etcd failed to start because the member list changed after the join order was sent. */
@@ -151,7 +151,7 @@ function startLearner(pass: Pass, membership: Membership, seat: DraftSeat, learn
 }
 
 /** If leadership cannot be transferred within this time, the leader is removed anyway. */
-const HANDOVER_MS_MAX = 600_000;
+const LEADER_REMOVAL_WAIT_MS = 600_000;
 
 function remove(
   pass: Pass,
@@ -166,21 +166,21 @@ function remove(
     return;
   }
   if (waitsForName(pass, membership, intent)) return;
-  const isWithinTimeout = pass.seen.wallMs - intent.openedAtMs <= HANDOVER_MS_MAX;
+  const isWithinTimeout = pass.seen.wallMs - intent.openedAtMs <= LEADER_REMOVAL_WAIT_MS;
   const heir = isWithinTimeout ? nextLeaderOf(pass, membership, member.id) : undefined;
   if (heir !== undefined) {
     handOver(pass, membership, heir, `the leader is about to be removed: ${reason}`);
     return;
   }
-  const speaker =
-    membership.speaker.probe.memberId === member.id ? otherSpeaker(membership, member) : membership.speaker;
-  if (speaker === undefined) return;
+  const contact =
+    membership.contact.probe.memberId === member.id ? otherSpeaker(membership, member) : membership.contact;
+  if (contact === undefined) return;
   intent.committed = true;
   const args = { memberId: member.id, voters: votersOf(membership) };
-  order(pass, speaker.seat, { kind: 'member-remove', args }, reason);
+  order(pass, contact.seat, { kind: 'member-remove', args }, reason);
 }
 
-function otherSpeaker(membership: Membership, member: EtcdMember): Membership['speaker'] | undefined {
+function otherSpeaker(membership: Membership, member: EtcdMember): Membership['contact'] | undefined {
   return membership.witnesses.find(
     ({ probe }) => probe.memberId !== member.id && probe.confirmedMembers !== null,
   );
@@ -193,7 +193,7 @@ function add(pass: Pass, membership: Membership, intent: Draft<Intent>, seat: Dr
   }
   intent.committed = true;
   const args = { peerUrl: peerUrlOf(seat), voters: votersOf(membership) };
-  order(pass, membership.speaker.seat, { kind: 'member-add', args }, `${intent.slot}: ${intent.reason}`);
+  order(pass, membership.contact.seat, { kind: 'member-add', args }, `${intent.slot}: ${intent.reason}`);
 }
 
 function waitForSuccessor(pass: Pass, intent: Draft<Intent>): void {

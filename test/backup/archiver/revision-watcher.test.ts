@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Follower } from '../../../src/backup/archiver/follower.ts';
 import { ProofTaker } from '../../../src/backup/archiver/proof-taker.ts';
+import { RevisionWatcher } from '../../../src/backup/archiver/revision-watcher.ts';
 import type { Gap } from '../../../src/backup/format/documents.ts';
 import { encodeFields } from '../../../src/etcd/protobuf.ts';
 import { silentLogger } from '../../silent-logger.ts';
@@ -44,7 +44,7 @@ test('lease TTLs are re-read after a minute in case an ID was reused, but an exp
   };
   const queue = sampleQueue({ batchBytesMax: 1 });
   const over = new AbortController();
-  const follower = new Follower({
+  const watcher = new RevisionWatcher({
     clusterId: FAKE_CLUSTER,
     start: 2n,
     members: async () => await Promise.resolve([{ url: 'http://m0' }]),
@@ -54,7 +54,7 @@ test('lease TTLs are re-read after a minute in case an ID was reused, but an exp
     logger: silentLogger,
     onGap: () => expect.fail('there is none'),
   });
-  void follower.run(over.signal);
+  void watcher.run(over.signal);
   const putOnce = async () => {
     const answer = await until('it waits', 5_000, () => answered);
     revision += 1n;
@@ -82,7 +82,7 @@ test('a restored member with a diverged history is detected at the last known re
   const gaps: Gap[] = [];
   let isForked = false;
   const begins: bigint[] = [];
-  const follower = new Follower({
+  const watcher = new RevisionWatcher({
     clusterId: FAKE_CLUSTER,
     start: 2n,
     members: async () => await Promise.resolve([{ url: 'http://m0' }]),
@@ -106,9 +106,9 @@ test('a restored member with a diverged history is detected at the last known re
     logger: silentLogger,
     onGap: (gap) => gaps.push(gap),
   });
-  void follower.run(over.signal);
+  void watcher.run(over.signal);
   const seen = async (revision: bigint) =>
-    await until(`revision ${revision}`, 5_000, () => follower.status().seenRevision === revision);
+    await until(`revision ${revision}`, 5_000, () => watcher.status().seenRevision === revision);
   member.write(3);
   await seen(4n);
   member.breakAll();

@@ -16,7 +16,7 @@ export interface ArchiveSource {
   readonly url: string;
 }
 
-export interface FollowerOptions {
+export interface RevisionWatcherOptions {
   readonly clusterId: string;
   /** The first revision to read. Use 0 to start at the member's next revision. */
   readonly start: bigint;
@@ -30,7 +30,7 @@ export interface FollowerOptions {
   readonly onGap: (gap: Gap) => void;
 }
 
-export interface FollowerStatus {
+export interface RevisionWatcherStatus {
   /** The URL of the member being watched, or `null` if no watch is active. */
   readonly url: string | null;
   /** The last revision that was received. */
@@ -47,8 +47,8 @@ const RETRY_MAX_MS = 5_000;
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /** Watches all keys on one member at a time and adds complete revisions to the queue. */
-export class Follower {
-  readonly #options: FollowerOptions;
+export class RevisionWatcher {
+  readonly #options: RevisionWatcherOptions;
   readonly #leases: LeaseGrants;
   /** The next revision to receive. */
   #next: bigint;
@@ -61,13 +61,13 @@ export class Follower {
   #problem: string | null = null;
   #watch = new AbortController();
 
-  constructor(options: FollowerOptions) {
+  constructor(options: RevisionWatcherOptions) {
     this.#options = options;
     this.#leases = new LeaseGrants(options.clock);
     this.#next = options.start;
   }
 
-  status(): FollowerStatus {
+  status(): RevisionWatcherStatus {
     const seenRevision = this.#next === 0n ? 0n : this.#next - 1n;
     return { url: this.#url, seenRevision, problem: this.#problem };
   }

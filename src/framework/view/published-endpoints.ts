@@ -1,0 +1,20 @@
+import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
+import { clientUrlOf, peerUrlOf } from '../../protocol/launch.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+
+/**
+ * Returns the URLs of the voters in etcd's member list. Unreachable voters are included to keep the endpoints stable.
+ * Learners are excluded because they do not serve clients, and surplus members because they are about to be removed. If
+ * the member list is unavailable, every seat with a known member ID is used.
+ */
+export function endpointsOf(
+  record: ClusterRecord,
+  members: readonly PublishedMember[],
+): PublishedView['endpoints'] {
+  const leaving = new Set(record.seats.filter(({ lost }) => lost?.cause === 'surplus').map(({ id }) => id));
+  const staying = members.filter(({ seat }) => !leaving.has(seat ?? ''));
+  const voters = staying.filter((member) => member.role === 'voter');
+  const known = voters.length > 0 ? voters : staying.filter((member) => member.memberId !== null);
+  const seats = known.flatMap((member) => record.seats.filter((seat) => seat.id === member.seat));
+  return { client: seats.map(clientUrlOf), peer: seats.map(peerUrlOf) };
+}
