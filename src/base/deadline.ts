@@ -6,9 +6,9 @@ export class DeadlineError extends CodedError<'deadline-passed'> {}
 
 /** Provides a signal that aborts when the deadline expires or the caller's signal aborts. */
 export interface Deadline {
-  /** The abort reason is either a {@link DeadlineError} or the abort reason of the caller's signal. */
+  /** Aborts with a {@link DeadlineError} on timeout. If the caller aborts first, the caller's reason is used. */
   readonly signal: AbortSignal;
-  /** Whether the deadline expired before {@link lift} was called. */
+  /** Whether the deadline has expired. It can no longer expire once {@link lift} has been called. */
   readonly passed: boolean;
   /**
    * Removes the time limit, for example once the headers of a streaming response have arrived. The caller can still
@@ -17,7 +17,7 @@ export interface Deadline {
   lift(): void;
   /** Aborts immediately. */
   cancel(): void;
-  /** Removes the timer and the listener on the caller's signal. Always call `release` or `cancel` when done. */
+  /** Clears the timer and stops listening to the caller's signal. Always call `release` or `cancel` when done. */
   release(): void;
 }
 

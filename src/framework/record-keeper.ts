@@ -3,7 +3,7 @@ import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { parseRecord, serializeRecord } from '../protocol/record/stored-record.ts';
 import { SchedulerError } from './scheduler-error.ts';
 
-/** Stores the cluster record. Minor changes are batched with later writes. */
+/** Stores the cluster record. Writes are postponed if only elapsed-time counters have changed. */
 export interface RecordKeeper {
   /** The latest record, which may not be stored yet. Available only after {@link open}. */
   readonly current: ClusterRecord;
@@ -102,6 +102,6 @@ function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 function conflict(cause: StateStoreError): SchedulerError {
   return new SchedulerError('record-conflict', 'another scheduler has written the cluster record', {
     cause,
-    hint: 'Run only one scheduler per cluster. To keep using the other scheduler, leave this scheduler stopped.',
+    hint: 'Run only one scheduler per cluster. Do not restart this scheduler while the other one is running.',
   });
 }

@@ -71,15 +71,15 @@ export interface OperatorTasks {
   readonly orphan_tasks: readonly OperatorTask[];
 }
 
-/** A role as returned by `GET /roles` (Mesos 1.9 and later). Unlike GET_QUOTA, it includes `consumed`. */
+/** A role as returned by `GET /roles` (Mesos 1.9 and later). GET_QUOTA is not used because it lacks `consumed`. */
 export interface MasterRole {
   readonly name: string;
   readonly quota?: {
     /** The upper limit on unreserved resources allocated to the role. Unlisted resources are unlimited. */
     readonly limit?: Amounts;
-    /** Mesos withholds free resources from other roles until the role has consumed this much. */
+    /** The amount guaranteed to this role. Mesos withholds the unused part from other roles. */
     readonly guarantee?: Amounts;
-    /** All reservations of the role and its sub-roles, plus the unreserved resources that their tasks use. */
+    /** The resources that the role and its sub-roles have reserved or are using for tasks. */
     readonly consumed?: Amounts;
   };
 }

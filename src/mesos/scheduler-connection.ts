@@ -38,12 +38,12 @@ export interface SchedulerConnectionOptions {
   readonly frameworkInfo: () => FrameworkInfo;
   /** The ID from an earlier subscription, or `null` to register a new framework. */
   readonly frameworkId: string | null;
-  /** Whether an earlier run may have registered the framework without learning its ID. Default false. */
+  /** Whether a previous scheduler may have registered the framework but never received the ID. Default: false. */
   readonly mayBeRegistered?: boolean;
   /**
-   * Looks up the framework ID when an earlier attempt may have registered the framework without receiving the ID.
-   * Resolves with `null` if the framework is not registered. Without this lookup, each retry could register a duplicate
-   * framework.
+   * Looks up the framework ID, or resolves with `null` if the framework is not registered. An earlier attempt may have
+   * registered the framework even though the response was lost. Without this lookup, each retry could register a
+   * duplicate framework.
    */
   readonly findRegistration?: (signal: AbortSignal) => Promise<string | null>;
   /** Roles whose offers are initially suppressed. Defaults to none. */
@@ -57,7 +57,7 @@ export interface SchedulerConnectionOptions {
 export type ConnectionEvent =
   | { readonly kind: 'subscribed'; readonly frameworkId: string; readonly master: MasterInfo | null }
   | { readonly kind: 'event'; readonly event: Exclude<SchedulerEvent, { type: 'SUBSCRIBED' | 'HEARTBEAT' }> }
-  /** Subscribing failed or the stream closed, which invalidates all offers. A retry follows after `retryMs`. */
+  /** The subscription failed or was lost, so all offers are invalid. The connection retries after `retryMs`. */
   | { readonly kind: 'disconnected'; readonly error: MesosError; readonly retryMs: number };
 
 interface SubscriptionEnd {
@@ -75,7 +75,7 @@ export class SchedulerConnection {
   readonly #options: SchedulerConnectionOptions;
   readonly #link: MasterLink;
   #frameworkId: string | null;
-  /** Whether a master may have registered the framework even though we never received the ID. */
+  /** Whether a master may have registered the framework even though this scheduler never received the ID. */
   #mayBeRegistered: boolean;
   #subscription: Subscription | null = null;
   /** Base URL of the master that accepted the last subscription. */
@@ -97,7 +97,7 @@ export class SchedulerConnection {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log, random, masters, onEvent } = this.#options;
     for (let failures = 1; ; failures += 1) {
-      // The stream may close before the response to TEARDOWN arrives.
+      // Never resubscribe after sending TEARDOWN, even if the stream closes before the response arrives.
       const end = this.#isTornDown ? { error: tornDown(), heldMs: null } : await this.#subscribe(signal);
       if (signal.aborted) return;
       if ((end.heldMs ?? 0) >= STEADY_MS) failures = 1;
@@ -110,8 +110,8 @@ export class SchedulerConnection {
   }
 
   /**
-   * Sends one call on the current subscription. Rejects with the {@link MesosError} `not-subscribed` if there is no
-   * subscription. After any other error, the master may still have received the call.
+   * Sends one call on the current subscription. If there is no subscription, it rejects with a `not-subscribed`
+   * {@link MesosError}. If the call fails with any other error, the master may still have received it.
    */
   async call(call: Call): Promise<void> {
     const subscription = this.#subscription;
@@ -124,7 +124,7 @@ export class SchedulerConnection {
     subscription.drop(tornDown());
   }
 
-  /** Subscribes to the first master that accepts. Resolves when the subscription ends or all masters have failed. */
+  /** Tries each master until one accepts the subscription. Resolves when the stream closes or all attempts fail. */
   async #subscribe(signal: AbortSignal): Promise<SubscriptionEnd> {
     const { clock, masters, findRegistration } = this.#options;
     const failed: MesosError[] = [];
@@ -215,7 +215,7 @@ export class SchedulerConnection {
     if (event.type === 'ERROR') throw errorOfEvent(event.error.message, this.#subscription !== null);
   }
 
-  /** Whether to stop retrying. Credentials that worked before are retried for {@link REFUSED_MS_MAX}. */
+  /** Whether to stop retrying. If previously valid credentials are rejected, retries last {@link REFUSED_MS_MAX}. */
   #shouldGiveUp({ error, heldMs }: SubscriptionEnd): boolean {
     if (heldMs !== null) {
       this.#wasAccepted = true;

@@ -53,7 +53,7 @@ function accountIn(text: string): ServiceAccount {
 }
 
 function jsonIn(text: string): unknown {
-  if (text.length > TEXT_CHARS_MAX) throw malformed(`they have more than ${TEXT_CHARS_MAX} characters`);
+  if (text.length > TEXT_CHARS_MAX) throw malformed(`the JSON has more than ${TEXT_CHARS_MAX} characters`);
   try {
     return parseLenientJson(text);
   } catch (error) {
@@ -67,7 +67,7 @@ function keyOf(pem: string): KeyObject {
   try {
     key = createPrivateKey({ key: pem, format: 'pem' });
   } catch {
-    throw malformed('private_key is not an unencrypted private key in PEM');
+    throw malformed('private_key must be an unencrypted private key in PEM format');
   }
   const bits = key.asymmetricKeyDetails?.modulusLength ?? 0;
   if (key.asymmetricKeyType === 'rsa' && bits >= KEY_BITS_MIN) return key;

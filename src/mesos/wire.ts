@@ -121,7 +121,7 @@ export interface TaskStatus {
   readonly executor_id?: Value;
   /** Seconds since 1970. */
   readonly timestamp?: number;
-  /** Base64. Present if the update must be acknowledged. */
+  /** A base64-encoded UUID, present only if the update must be acknowledged. */
   readonly uuid?: string;
   readonly healthy?: boolean;
   readonly labels?: Labels;
@@ -131,7 +131,7 @@ export interface TaskStatus {
 
 /** A status from a master. Newer masters may send states that are not in {@link TASK_STATES}. */
 export type ReceivedTaskStatus = Omit<TaskStatus, 'state' | 'source'> & {
-  /** `UNKNOWN` if the master omitted the state because its v1 API does not define it. */
+  /** `UNKNOWN` if the field is missing. The master omits states that its v1 API does not define. */
   readonly state: string;
   readonly source?: string;
 };
@@ -180,7 +180,7 @@ export interface CheckInfo {
   readonly timeout_seconds?: number;
 }
 
-/** `tcp` is an empty object until the first result. */
+/** `tcp` is an empty object until the first check has completed. */
 export interface CheckStatusInfo {
   readonly type: CheckInfo['type'];
   readonly tcp?: { readonly succeeded?: boolean };
@@ -246,7 +246,7 @@ export interface FrameworkInfo {
   readonly id?: Value;
   readonly roles: readonly string[];
   readonly principal?: string;
-  /** Seconds. */
+  /** The timeout in seconds. */
   readonly failover_timeout?: number;
   readonly checkpoint?: boolean;
   readonly webui_url?: string;
@@ -372,7 +372,7 @@ export interface MasterInfo {
 
 export interface OperationStatus {
   readonly operation_id?: Value;
-  /** `UNKNOWN` if the master omitted the state because its v1 API does not define it. */
+  /** `UNKNOWN` if the field is missing. The master omits states that its v1 API does not define. */
   readonly state: string;
   readonly message?: string;
   readonly uuid?: Value;
@@ -387,7 +387,7 @@ export interface InverseOffer {
 }
 
 export interface UnreadableOffer {
-  /** `null` if the offer ID is malformed too. */
+  /** `null` if the offer ID itself is malformed. */
   readonly id: Value | null;
   /** A human-readable description of the validation error. */
   readonly problem: string;

@@ -21,7 +21,7 @@ export interface ZooKeeperMastersOptions {
 
 /** How long to wait for ZooKeeper before falling back to the last known leader. */
 const SESSION_MS = 5_000;
-/** Delay before retrying a failed watch on the election. */
+/** Delay before retrying a failed watch on the masters' election path. */
 const RETRY_MS = 500;
 /** Maximum attempts to read the leader's node, which may disappear between being listed and being read. */
 const READS_MAX = 5;
@@ -109,7 +109,10 @@ function candidatesOf(names: readonly string[]): readonly string[] {
   return names.filter((name) => CANDIDATE.test(name)).sort();
 }
 
-/** Prefers the IP address, which needs no DNS lookup. With TLS, prefers the host name to match the certificate. */
+/**
+ * Returns a master's base URLs. The IP address comes first because it needs no DNS lookup. With TLS, the host name
+ * comes first because it must match the certificate.
+ */
 function basesOf(path: string, data: Uint8Array, scheme: 'http' | 'https'): readonly string[] {
   let info: z.infer<typeof masterInfoSchema>;
   try {
@@ -139,7 +142,7 @@ function noLeader(path: string, names: readonly string[]): MesosError {
   if (names.some((name) => OLD_CANDIDATE.test(name))) {
     return new MesosError(
       'no-master',
-      `the masters at ${path} in ZooKeeper use the node format of Mesos before 0.24`,
+      `the masters at ${path} in ZooKeeper run a Mesos version older than 0.24`,
       {
         hint: 'Mesos 1.9 or later is required.',
       },

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { hostPort } from '../base/http-address.ts';
 import { slotName } from './identifiers.ts';
 
-/** The environment variable of a member's task that contains a {@link Launch} as JSON. */
+/** The environment variable that passes a JSON-encoded {@link Launch} to a member's task. */
 export const LAUNCH_VARIABLE = 'ETCD_MESOS_LAUNCH';
 
 /**
@@ -13,9 +13,8 @@ export const LAUNCH_VARIABLE = 'ETCD_MESOS_LAUNCH';
 export const PROTOCOL_VERSION = 2;
 export const PREVIOUS_PROTOCOL_VERSION = 1;
 /**
- * The version of the {@link Launch} format. It is separate from the protocol version because a new scheduler must be
- * able to relaunch members that still run an old supervisor. Bump it only for changes that old supervisors cannot
- * parse.
+ * The version of the {@link Launch} format. It is independent of the protocol version, so that a new scheduler can
+ * still launch old supervisors. Bump this version only for changes that old supervisors cannot parse.
  */
 export const LAUNCH_VERSION = 1;
 
@@ -38,13 +37,13 @@ export const etcdOptions = z.strictObject({
 export type EtcdOptions = z.infer<typeof etcdOptions>;
 
 /**
- * The stored form of a member's URL scheme. The default, `http`, is never stored because earlier releases reject
- * unknown fields. Bump the schema version of the cluster record before storing `https` in it.
+ * A member's URL scheme, as stored. The field is omitted for `http`, because earlier releases reject unknown fields.
+ * Before you store `https`, bump the schema version of the cluster record.
  */
 export const storedScheme = z.literal('https').optional();
 
 export interface Endpoint {
-  /** Default `http`. */
+  /** Defaults to `http`. */
   readonly scheme?: 'http' | 'https' | undefined;
   readonly host: string;
   readonly port: number;
@@ -56,7 +55,7 @@ export function urlOf({ scheme = 'http', host, port }: Endpoint): string {
 
 const port = z.number().int().min(1).max(65535);
 
-/** The configuration of a supervisor. It must not contain secrets, because the master's state exposes it. */
+/** The configuration of a supervisor. Never put secrets here, because the Mesos master's API exposes all fields. */
 export const launchSchema = z.strictObject({
   protocol: z.literal(LAUNCH_VERSION),
   framework: z.string().min(1),
@@ -65,7 +64,7 @@ export const launchSchema = z.strictObject({
   slot: slotName,
   /** The ID of the seat that the task runs on. */
   seat: z.string().min(1),
-  /** The Mesos task ID, which is different for each run of the member. */
+  /** The Mesos task ID, which changes every time the member is launched. */
   task: z.string().min(1),
   /** The schedulers' Ed25519 public key, as base64-encoded SPKI DER. */
   schedulerKey: z.string().min(1),

@@ -22,7 +22,7 @@ export type OperatorCommand =
   | ScaleCommand
   | PlanCommand;
 
-/** Applies a command without side effects. The response is valid only after the returned record is stored. */
+/** Computes the result of a command. The caller must store the returned record before sending the response. */
 export function applyCommand(
   record: ClusterRecord,
   command: OperatorCommand,

@@ -28,7 +28,7 @@ function firstMistake(text: string, error: unknown): string {
   if (text.trim() === '') return 'it is empty';
   const { line, column, offset } = error as { line: number; column: number; offset: number };
   if (offset >= text.trimEnd().length)
-    return `it ends in line ${line}, but a bracket or quotation mark is not closed`;
+    return `the text ends on line ${line} with an unclosed bracket or quotation mark`;
   const found = String.fromCodePoint(text.codePointAt(offset) ?? 0);
   return `line ${line} column ${column} has ${describeCharacter(found)}`;
 }
@@ -67,7 +67,7 @@ function checkValue(value: ValueNode, text: string): void {
   }
 }
 
-/** Without this check, a missing quotation mark could turn several lines into one string. */
+/** Rejects line breaks in strings, so that a missing quotation mark cannot silently swallow several lines. */
 function assertOneLine({ loc }: StringNode, text: string): void {
   const at = text.slice(loc.start.offset, loc.end.offset).search(/\p{Cc}/u);
   if (at === -1) return;

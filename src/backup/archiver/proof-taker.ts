@@ -19,24 +19,24 @@ export interface ProofTakerOptions {
 
 /** How often to check whether a HashKV request is due. */
 const CHECK_MS = 1_000;
-/** The minimum interval is the maximum interval divided by this factor. */
+/** The interval between HashKV requests can shrink by at most this factor. */
 const SPEEDUP_MAX = 16;
-/** The interval grows by this factor if no revisions were compacted before they could be hashed. */
+/** The interval between HashKV requests grows by this factor as long as hashing keeps ahead of compaction. */
 const SLOWDOWN = 1.125;
-/** To limit the load on the member, wait at least this many times as long as the last HashKV request took. */
+/** The pause after a HashKV request is at least its duration times this factor, to limit the load on etcd. */
 const REST_FACTOR = 10;
 
 /**
- * Periodically records a member's HashKV result (a "proof"), which is used to verify restored data. A hash cannot
- * detect lost watch events once they have been compacted. Proofs are therefore taken more often if etcd compacts
- * revisions before they are hashed.
+ * Periodically records a member's HashKV result (a "proof"), which is used to verify restored data. HashKV does not
+ * cover compacted revisions. The interval is therefore shortened whenever etcd compacts revisions that have not been
+ * hashed yet.
  */
 export class ProofTaker {
   readonly #options: ProofTakerOptions;
   #last: Proof | null = null;
   #intervalMs: number;
   #dueMs = Number.NEGATIVE_INFINITY;
-  /** The URL of the last watched member. Needed for the final hash, which is taken after the watch has closed. */
+  /** The URL of the last watched member, kept so that a final hash can be requested after the watch closes. */
   #url: string | null = null;
 
   constructor(options: ProofTakerOptions) {

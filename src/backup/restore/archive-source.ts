@@ -48,7 +48,7 @@ export async function* changesAfter(
       if (item.kind !== 'batch' || item.position.lastRevision <= revision) continue;
       yield item.batch;
       last = item.batch.revisions.at(-1)?.revision ?? last;
-      // Stop at the target so that damage later in the log cannot fail the restore.
+      // Stop at the target revision, so that corruption in later segments does not affect the restore.
       if (last >= plan.revision) return;
     }
   } catch (error) {

@@ -10,7 +10,7 @@ import { restoreBySplice } from '../restore/splice-restore.ts';
 /** A full backup that was built from the archive alone, without contacting a member. */
 export interface Synthesis {
   readonly full: Full;
-  /** `null` if the latest full backup was already up to date, in which case `full` is that existing backup. */
+  /** `null` if no backup was built because the latest full backup was already up to date. */
   readonly report: RestoreReport | null;
 }
 
@@ -23,9 +23,9 @@ export interface SynthesisOptions extends Pick<RestoreOptions, 'archive' | 'work
 const PIECE_BYTES = 1024 * 1024;
 
 /**
- * Builds a new full backup from the latest full backup and the log, and stores it in the archive. The records are
- * identical to a member's and are checked against the recorded hashes. The call is idempotent and is safe while the
- * archiver is running. Rejects with the same errors as a restore.
+ * Builds a new full backup from the latest full backup and the log, and stores it in the archive. The key-value data is
+ * verified against the hashes that the members reported. The call is idempotent and is safe while the archiver is
+ * running. Rejects with the same errors as a restore.
  */
 export async function synthesizeFull(options: SynthesisOptions): Promise<Synthesis> {
   const { archive, clock, signal, epoch } = options;

@@ -29,7 +29,7 @@ export function renderRestore(restored: RestoreOutcome, paint: Paint): string {
       : [
           [
             'raised',
-            `the cluster continues after revision ${headRevision}; all earlier revisions are compacted`,
+            `the current revision is now ${headRevision}; all earlier revisions are compacted`,
           ] as const,
         ]),
     ...(unknownLeases.length === 0
@@ -72,7 +72,7 @@ function hashLines({ proofs }: Pick<RestoreOutcome, 'proofs'>, paint: Paint): re
   const countHashes = (count: number): string => countOf(count, 'hash', 'hashes');
   const verified =
     newestAgreeing === null
-      ? paint('no: members reported no hash that can be compared', 'yellow')
+      ? paint('no (the archive has no usable hash for this data)', 'yellow')
       : paint(
           `against ${countHashes(agreeing)} that members reported, up to revision ${newestAgreeing}`,
           'green',

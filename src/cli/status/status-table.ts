@@ -182,8 +182,8 @@ function problemLines(view: PublishedView, paint: Paint): readonly string[] {
 }
 
 /**
- * Renders the warnings, either as a list of codes or with full explanations. Members on the same etcd version share the
- * same known defects, so each defect is printed once with the affected members.
+ * Renders the warnings, either as a list of codes or with full explanations. Each known etcd defect is printed only
+ * once, together with the members that it affects.
  * @param command the command to suggest for details, or `null` to print the full explanations
  */
 function warningLines(view: PublishedView, command: string | null): readonly string[] {

@@ -32,7 +32,7 @@ export function planRoutes(source: CommandSource): readonly ApiRoute[] {
     ),
     status(
       '/v1/plans/:plan',
-      'a plan: status 200 if it is complete, 202 if it is in progress, 417 if it has errors',
+      'the status of a plan (HTTP 200 if complete, 202 if in progress, 417 if it has errors)',
       (context) => {
         const plan = plans().find((one) => one.name === context.req.param('plan'));
         if (plan === undefined) return unknownPlan(context, plans());
@@ -76,11 +76,15 @@ const VERBS: readonly { readonly path: string; readonly verb: PlanVerb; readonly
     verb: 'continue',
     about: 'continue a plan that is paused, has failed or is waiting for confirmation',
   },
-  { path: 'restart', verb: 'restart', about: 'retry failed or skipped steps; `?phase=…&step=…`' },
+  {
+    path: 'restart',
+    verb: 'restart',
+    about: 'retry failed or skipped steps, optionally selected with `?phase=…&step=…`',
+  },
   {
     path: 'forceComplete',
     verb: 'forceComplete',
-    about: 'skip a step; needs `?phase=…&step=…`, by name or ID',
+    about: 'skip the step that `?phase=…&step=…` selects by name or ID',
   },
 ];
 
@@ -171,7 +175,7 @@ function cancelUninstall(source: CommandSource): (context: ApiContext) => Promis
   return async (context) => {
     if (source.view()?.uninstall?.done === true) {
       const message = 'it is too late to cancel: the service is uninstalled, and its data is destroyed';
-      return problem(context, 409, message, 'If there was an archive, it is kept.');
+      return problem(context, 409, message, 'Uninstalling does not delete the backup archive.');
     }
     return await submitAndRespond(context, source, { kind: 'cancel-uninstall', by: operatorOf(context) });
   };

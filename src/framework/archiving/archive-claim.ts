@@ -5,7 +5,6 @@ import type { Observation } from '../../reconcile/observation.ts';
 
 /** The results of a scheduler pass that are relevant to archiving. */
 export interface ArchivePass {
-  /** The stored cluster record. */
   readonly record: ClusterRecord;
   readonly seen: Pick<Observation, 'archive'>;
   readonly decision: Pick<Decision, 'members' | 'fullWanted'>;
@@ -15,8 +14,8 @@ export interface ArchivePass {
 export interface ArchiveClaim {
   readonly archive: ArchiveRecord;
   /**
-   * The scheduler generation that last wrote to the archive, or 0 if not applicable. Our own generation must be raised
-   * above this value in case the cluster record was lost or restored from an old copy.
+   * The generation of the last scheduler that wrote to the archive, or 0. This scheduler raises its own generation
+   * above this value, because a lost or outdated cluster record can leave the generation too low.
    */
   readonly writtenBy: number;
 }
@@ -43,7 +42,10 @@ export class ClaimStore {
     for (const wake of woken) wake();
   }
 
-  /** Calls `select` on the latest pass and each later pass until it returns non-null. Rejects if `signal` aborts. */
+  /**
+   * Calls `select` for each pass, starting with the latest, and resolves with the first non-null result. Rejects if
+   * `signal` aborts.
+   */
   async firstPass<T>(select: (pass: ArchivePass) => T | null, signal: AbortSignal): Promise<T> {
     for (;;) {
       signal.throwIfAborted();
@@ -53,7 +55,7 @@ export class ClaimStore {
     }
   }
 
-  /** Resolves with the cluster record once the claim has been stored in it. Rejects if `signal` aborts. */
+  /** Writes `claim` to the cluster record and resolves with the stored record. Rejects if `signal` aborts. */
   async store(claim: ArchiveClaim, signal: AbortSignal): Promise<ClusterRecord> {
     this.#claim = claim;
     this.#onClaim();
@@ -65,13 +67,13 @@ export class ClaimStore {
     }
   }
 
-  /** Applies the pending claim, if any, to the cluster record. */
+  /** Returns the cluster record with any pending {@link ArchiveClaim} applied. */
   claimed(record: ClusterRecord): ClusterRecord {
     return this.#claim === null ? record : withClaim(record, this.#claim);
   }
 }
 
-/** Returns the same object if the record already contains the claim. */
+/** Stores the archive and a sufficiently high generation in the record. Returns `record` itself if unchanged. */
 function withClaim(record: ClusterRecord, { archive, writtenBy }: ArchiveClaim): ClusterRecord {
   const { archive: known } = record;
   const isClaimed =

@@ -11,12 +11,12 @@ import type { LaunchFailures } from './recent-launch-failures.ts';
 import { countPorts, hasPort, type Pool, withoutPorts } from './resources.ts';
 
 /**
- * Chooses the ports of a new seat from an agent's free ports. Pure.
+ * Chooses the ports of a new seat from an agent's free ports.
  *
- * A client may keep using a member's address after the member has moved, and must not reach a different cluster there.
- * Always taking the lowest free ports would reuse ports that were just released. Instead, ports that no other service
- * has used are preferred, in a pseudo-random order seeded by the cluster ID. As a result, clusters rarely collide, and
- * a cluster that returns to a host gets its previous ports without having to store them.
+ * Clients may keep connecting to a member's old address after the member has moved. If another cluster reused that
+ * port, those clients would reach the wrong cluster. Ports that no other service has used are therefore preferred. They
+ * are tried in a pseudo-random order that is seeded by the cluster ID. As a result, different clusters rarely pick the
+ * same ports, and each cluster tends to get its previous ports back.
  */
 
 export interface PortInput {
@@ -29,7 +29,6 @@ export interface PortInput {
 
 const PORT_NAMES = ['peer', 'client', 'supervisor'] as const;
 export const SEAT_PORTS = PORT_NAMES.length;
-/** The name of the requirement that an offer has enough free ports. */
 export const PORTS_REQUIREMENT = 'ports';
 
 /** The candidate ports for a seat. */
@@ -40,8 +39,8 @@ interface PortSource {
 }
 
 /**
- * Checks that the offer has the fixed ports and enough dynamic ports. Skips the ports of other seats at the same
- * address, including seats that are being released. `source` is `null` if the offer lacks the required ports.
+ * Checks that the offer has the fixed ports and enough dynamic ports. Ports that belong to another seat on the same
+ * host are unavailable until that seat is released. `source` is `null` if the offer lacks the required ports.
  */
 function findPorts(
   offer: AgentOffer,
@@ -68,7 +67,7 @@ function findPorts(
   return { source: any === null ? null : { fixed, any }, problems };
 }
 
-/** Finds a pool with `count` usable ports. Tries each exclusion list in `avoided` in turn, strictest first. */
+/** Finds a pool with `count` free ports. `avoided` holds lists of ports to exclude, which are tried in order. */
 function freePorts(
   pools: readonly Pool[],
   count: number,
@@ -120,7 +119,7 @@ export function portRequirements(offer: AgentOffer, input: PortInput): readonly 
 export interface PortRequest {
   readonly count: number;
   readonly cluster: string;
-  /** When another service last used each port on this agent; see {@link PortHistory}. */
+  /** The last time that another service used each port on this agent. See {@link PortHistory}. */
   readonly usedAt: ReadonlyMap<number, number>;
 }
 
@@ -141,7 +140,7 @@ export function choosePorts(free: readonly Range[], request: PortRequest): reado
 /** A block of consecutive ports with the requested length. */
 interface Run {
   readonly begin: number;
-  /** When another service last used any port in the block. */
+  /** The last time that another service used a port in this block. */
   readonly usedAt: number;
   readonly rank: number;
 }

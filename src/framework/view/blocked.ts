@@ -11,18 +11,18 @@ import { type Capacity, explainUnplaced } from '../placement/unplaced-slots.ts';
 export interface BlockedInput {
   readonly decision: Decision;
   readonly match: Match;
-  /** Keyed by agent ID. */
+  /** The resource capacity of each agent, keyed by agent ID. */
   readonly capacity: ReadonlyMap<string, Capacity>;
   readonly quotas: QuotaView;
-  /** Keyed by seat ID. */
+  /** The failed orders, keyed by seat ID. */
   readonly problems: ReadonlyMap<string, OrderProblemView>;
-  /** Offered seats that carry our framework name but belong to other clusters. */
+  /** Offered seats that are labelled with this framework's name but with a different cluster ID. */
   readonly foreign: readonly Ownership[];
 }
 
 /**
- * Lists the reasons why the scheduler is blocked. Combines the reconciler's own reasons with unsuitable offers, failed
- * orders and other clusters' reservations. Pure.
+ * Lists the reasons why the scheduler is blocked. These include the reasons that the reconciler reports, as well as
+ * unsuitable offers, failed orders and other clusters' reservations.
  */
 export function explainBlocked(
   { decision, match, capacity, quotas, problems, foreign }: BlockedInput,
@@ -68,6 +68,6 @@ function foreignReservations(foreign: readonly Ownership[]): readonly Blocked[] 
   return clusters.map((cluster) => ({
     code: 'foreign-reservations',
     slot: null,
-    message: `agents have reservations under this framework's name for another cluster, ${cluster}; the scheduler leaves them alone`,
+    message: `ignoring reservations that use this framework's name but belong to another cluster, ${cluster}`,
   }));
 }

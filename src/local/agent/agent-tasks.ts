@@ -17,7 +17,7 @@ import { parentPathsOf, volumesOf } from './volumes.ts';
 
 type Message<Kind extends MasterToAgent['kind']> = Extract<MasterToAgent, { kind: Kind }>;
 
-/** Repeated launches of a task have no effect. */
+/** Duplicate launch messages are ignored. */
 export function launchTask(agent: Agent, { framework, role, task: info }: Message<'launch'>): void {
   const frameworkId = framework.id?.value ?? '';
   if (agent.tasks.has(keyOf(frameworkId, info.task_id.value))) return;
@@ -146,7 +146,7 @@ export function handleContainerEvent(agent: Agent, containerId: string, event: C
   if (outcome !== null) updateTask(agent, task, outcome);
 }
 
-/** Handles an executor's exit, which also terminates the executor's running tasks. */
+/** Handles an executor's exit. Any tasks that the executor was still running are terminated. */
 function endExecutor(agent: Agent, containerId: string, status: number): void {
   const found = [...agent.executors].find(([, executor]) => executor.containerId === containerId);
   if (found === undefined) return;

@@ -4,7 +4,7 @@ import { isTerminal } from '../messages/terminal-states.ts';
 import type { AgentDrain } from './agent-checkpoint.ts';
 import type { Task } from './agent-state.ts';
 
-/** The fields of a status update that depend on the event being reported. */
+/** The event-specific fields of a status update. */
 export type Outcome = Pick<
   TaskStatus,
   'state' | 'source' | 'reason' | 'message' | 'healthy' | 'check_status'
@@ -108,8 +108,8 @@ const SIGNAL_NAMES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Adjusts a status update for a draining agent. If the drain will mark the agent as gone, a task is reported as
- * TASK_GONE_BY_OPERATOR as soon as the kill starts, even though the task is still running.
+ * Adjusts a status update for a draining agent. If `markGone` is set, a task is reported as TASK_GONE_BY_OPERATOR as
+ * soon as the kill starts. The task may still be running at that point.
  */
 export function drainOutcome({ markGone }: AgentDrain, outcome: Outcome): Outcome {
   if (outcome.state !== 'TASK_KILLING' && outcome.state !== 'TASK_KILLED') return outcome;

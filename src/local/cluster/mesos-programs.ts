@@ -8,7 +8,7 @@ import type { Realm } from '../master/access/authentication.ts';
 export interface MesosPrograms {
   master(master: MasterSettings): Command;
   agent(agent: AgentSettings): Command;
-  /** Returns the agent's own port, as advertised in offers. The port stays the same if a work directory is reused. */
+  /** Returns the port that the agent listens on. The same work directory always gets the same port. */
   agentPort(
     agent: { readonly index: number; readonly workDirectory: string },
     random: Random,
@@ -24,7 +24,6 @@ export interface MesosPrograms {
 export interface Command {
   /** Program and arguments. */
   readonly words: readonly [string, ...string[]];
-  /** Extra environment variables for this command. */
   readonly variables?: Readonly<Record<string, string>>;
 }
 

@@ -69,7 +69,7 @@ export function createExecutorConnection(options: ExecutorConnectionOptions): Ex
 
   function open(): void {
     const directoryFd = openSync(directory, 'r');
-    // Socket paths are limited to 107 bytes, so shorten the path by using the directory's file descriptor.
+    // Socket paths are limited to 107 bytes, so refer to the directory through a short /proc/self/fd path.
     const opened = connect(`/proc/self/fd/${directoryFd}/${EXECUTOR_SOCKET}`);
     socket = opened;
     for (const order of waiting.splice(0)) opened.write(toJsonLine(order));

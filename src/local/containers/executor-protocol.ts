@@ -9,7 +9,7 @@ export const EXECUTOR_IDENTITY = 'executor.json';
 /** An executor prints this when its socket is open. */
 export const EXECUTOR_READY = 'ready\n';
 
-/** A request to an executor, sent as one JSON line. The executor sends back an empty line after each event. */
+/** A request to an executor, sent as one JSON line. The executor announces each new event with an empty line. */
 export type ExecutorOrder =
   | (PreparedTask & { readonly kind: 'launch' })
   /** Launches a task group. The executor exits once the tasks in all of its groups have exited. */

@@ -26,7 +26,7 @@ export function withDefaults(given: GivenOptions): SchedulerOptions {
   };
 }
 
-/** The default path of the order signing key. If the key is kept in ZooKeeper, this file holds a copy. */
+/** The default path of the key that signs orders. If the key is kept in ZooKeeper, this file holds a copy. */
 export function orderKeyFileIn(stateDir: string): string {
   return `${stateDir.replace(/\/+$/, '')}/order-key.pem`;
 }
@@ -41,10 +41,10 @@ function roleOf(given: GivenOptions, folded: string): string {
   return parent === null || role.startsWith(`${parent}/`) ? role : `${parent}/${role}`;
 }
 
-/** Roles that do not belong to a group: the default role, and the role of public agents in DC/OS. */
+/** Roles that do not indicate a Marathon group. `slave_public` is the role of public agents in DC/OS. */
 const NO_GROUP: ReadonlySet<string> = new Set(['*', 'slave_public']);
 
-/** Returns the Marathon group's role if reservations should use it. DC/OS passes this role to all Marathon tasks. */
+/** Returns the Marathon group's role as passed by DC/OS, or `null` if reservations should not use that role. */
 export function groupRoleOf({
   groupRole,
   enforceGroupRole,

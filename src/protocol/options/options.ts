@@ -28,7 +28,7 @@ const ROLE = /^(?!\*$|\.\.?$|-|\/)(?!.*\/\/)(?!.*\/$)[^\s\\]{1,200}$/;
 /**
  * All scheduler options. The flags, environment variables, options file keys, help text and `docs/reference/options.md`
  * are all derived from this table. `option-sources.ts` reads the values, and `option-rules.ts` checks them for
- * conflicts. The file is long because the order of this one table is the order of the help text.
+ * conflicts. The options are kept in one long table because the help text lists them in this order.
  */
 export const OPTIONS = {
   ...MASTER_OPTIONS,
@@ -37,7 +37,7 @@ export const OPTIONS = {
     kind: textKind(
       /^(?!.*__)(?!.*([^./]\/?){64})\/?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?(\/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)*$/,
       'letters, digits, dots, dashes and single underscores, optionally with folders, such as etcd or /team/etcd; ' +
-        'at most 63 characters between dots, not counting slashes (the DNS label limit)',
+        'DNS allows at most 63 characters between dots, not counting slashes',
     ),
     initial: 'etcd',
     about: 'Mesos framework name. It is also used in the cluster’s DNS names.',
@@ -56,10 +56,10 @@ export const OPTIONS = {
     kind: oneOfNumbersKind(CLUSTER_SIZES),
     initial: null,
     mayBeAbsent: true,
-    otherwise: `${DEFAULT_CLUSTER_SIZE} for a new cluster, else the current number`,
+    otherwise: `${DEFAULT_CLUSTER_SIZE} for a new cluster; an existing cluster keeps its size`,
     about:
-      'Number of members. If it changes, members are added or removed one at a time; `etcd-mesos ' +
-      'scale` does the same.',
+      'Number of members. Changing it adds or removes members one at a time, just like ' +
+      '`etcd-mesos scale`.',
     changes: 'restart',
     aliases: [variable('CLUSTER_SIZE'), variable('NODE_COUNT'), key('node.count'), key('etcd.cluster-size')],
   }),
@@ -214,7 +214,7 @@ export const OPTIONS = {
     initial: null,
     mayBeAbsent: true,
     otherwise: 'http://<hostname>:<port>',
-    about: 'URL of the scheduler that Mesos and DC/OS show to users.',
+    about: 'Scheduler URL that Mesos and DC/OS show to users.',
     changes: 'restart',
     aliases: [flag('framework-weburi'), variable('WEBURI')],
   }),
@@ -341,7 +341,7 @@ export const OPTIONS = {
     kind: placementKind,
     initial: [],
     about:
-      'Marathon’s placement constraints on hostname, @zone, @region and agent attributes: ' +
+      'Marathon-style placement constraints on hostname, @zone, @region and agent attributes, such as ' +
       '[["rack","GROUP_BY","3"]] or rack:GROUP_BY:3. All constraints must be met. By default, members ' +
       'run on separate hosts in the master’s region and are spread across zones.',
     changes: 'new members',
@@ -359,7 +359,7 @@ export const OPTIONS = {
     initial: 'serve',
     about:
       '`serve`: agents download a tarball with Node.js, etcd-mesos and etcd from the scheduler. ' +
-      '`checkout`: members run this installation, which must have the same path on all agents.',
+      '`checkout`: members run the scheduler’s installation, which must exist at the same path on all agents.',
     changes: 'update',
   }),
   artifactUri: option({
@@ -368,7 +368,7 @@ export const OPTIONS = {
     initial: null,
     mayBeAbsent: true,
     otherwise: 'the scheduler serves the tarball',
-    about: 'URL from which agents download the tarball, instead of from the scheduler.',
+    about: 'External URL from which agents download the tarball.',
     changes: 'update',
   }),
   artifactSha256: option({
@@ -387,7 +387,7 @@ export const OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'read from the tarball that the scheduler serves',
     about:
-      'Version of etcd in the tarball at --artifact-uri. Required for updating running members to ' +
+      'Version of etcd in the tarball at --artifact-uri. You must set this to update an existing cluster to ' +
       'that tarball.',
     changes: 'update',
   }),
@@ -425,7 +425,7 @@ export const OPTIONS = {
     kind: choiceKind(['serial', 'canary']),
     initial: 'serial',
     about:
-      'How changes are rolled out, one member at a time. `serial` applies new resources and etcd ' +
+      'Controls when a rolling update starts. `serial` applies new resources and etcd ' +
       'options immediately, but a new version waits for `etcd-mesos update start`. With `canary`, all ' +
       'changes wait for `update start`, and the rollout pauses after the first member.',
     changes: 'restart',
@@ -474,7 +474,7 @@ export const OPTIONS = {
     kind: durationKind(0, 10 * MINUTE_MS),
     initial: 5 * SECOND_MS,
     about:
-      'How long a new cluster waits for all members before starting with a majority. The rest join later.',
+      'How long a new cluster waits for all members. It then starts with a majority, and the rest join later.',
     changes: 'restart',
   }),
   unreachableTimeoutMs: option({
@@ -488,8 +488,7 @@ export const OPTIONS = {
     name: 'volume-timeout',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 15 * MINUTE_MS,
-    about:
-      'How long to wait for Mesos to offer a terminated member’s volume again before replacing the member.',
+    about: 'A member whose task has exited is replaced if Mesos does not offer its volume within this time.',
     changes: 'restart',
   }),
   launchTimeoutMs: option({
@@ -549,7 +548,7 @@ export const OPTIONS = {
 export type OptionKey = keyof typeof OPTIONS;
 type ValueOf<S> = S extends OptionSpec<infer T> ? T : never;
 type Given = { readonly [K in OptionKey]: ValueOf<(typeof OPTIONS)[K]> | null };
-/** The values from all sources, without defaults that depend on other options. */
+/** The option values before `withDefaults` fills in the defaults that depend on other options. */
 export type GivenOptions = Given;
 /** The options with all defaults applied. Property names include the unit, as in `memMb`. */
 export type SchedulerOptions = {

@@ -20,11 +20,11 @@ import { type Objection, objectionToStoppingVoter } from '../quorum.ts';
 
 /*
  * A disruption is a planned stop, restart or defragmentation of a member. Only one member is disrupted at a time, and
- * only while the other members form a quorum (S9). The cluster record stores the goal and whether work has started. The
- * next step is derived from the observed state.
+ * only while the other members form a quorum (invariant S9). The cluster record stores the kind of disruption and
+ * whether it has started. The next step is derived from the observed state.
  */
 
-/** Returns why the seat's member must not be stopped temporarily, or `null` if stopping it is safe (S9). */
+/** Returns the reason why it is unsafe to stop the seat's member, or `null` if it is safe (invariant S9). */
 export function objectionToDisruption(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   return conflictingOperation(pass, seat) ?? riskToQuorum(pass, membership, seat);
 }
@@ -55,7 +55,7 @@ export function riskToQuorum(pass: Pass, membership: Membership | null, seat: Dr
   return member === undefined ? null : objectionToStoppingVoter(membership.set, member.id);
 }
 
-/** Records a disruption, which starts in the next pass. The caller must have checked that it is allowed. */
+/** Schedules a disruption for the next pass. The caller must first check that the disruption is allowed. */
 export function openDisruption(
   pass: Pass,
   seat: DraftSeat,
@@ -113,7 +113,7 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
   } else if (isBack(pass, membership, seat)) pass.record.disruption = null;
 }
 
-/** Returns why a paused member's etcd must not be stopped now (S9). Checked before every stop order. */
+/** Returns the reason why it is unsafe to stop etcd for a pause, or `null` if it is safe (invariant S9). */
 export function objectionToPausing(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   const { disruption } = pass.record;
   if (disruption?.seat === seat.id && disruption.forced) return null;
@@ -146,7 +146,7 @@ function isBack(pass: Pass, membership: Membership | null, seat: DraftSeat): boo
 }
 
 function isServingAgain(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
-  // Without a quorum no member can become healthy, so it is enough that etcd is running.
+  // Without a quorum, no member can become healthy. In that case, only check that etcd is running.
   if (membership === null) return freshStatus(pass, seat)?.phase === 'running';
   const member = memberOf(membership, seat);
   if (member === undefined) return freshStatus(pass, seat) !== null;
@@ -216,7 +216,7 @@ function defragmentLimitMs(dbSizeBytes: number): number {
   return Math.min(DEFRAGMENT_MS_MAX, 60_000 + Math.ceil(dbSizeBytes / 20_000));
 }
 
-/** Cancel a disruption that is delayed for this long, because operators no longer expect it to happen. */
+/** A disruption is cancelled if it is delayed for this long, so that it does not surprise the operator later. */
 const GIVE_UP_MS = 600_000;
 
 /** Uses wall-clock time. A clock jump only makes the timeout shorter or longer, which is safe. */
@@ -242,7 +242,7 @@ function objectionNow(
   return forced ? null : riskToQuorum(pass, membership, seat);
 }
 
-/** Transfers leadership before the leader is stopped. If this times out, etcd transfers leadership on shutdown. */
+/** Moves leadership off a member that is about to be stopped. Returns `true` while the transfer is pending. */
 function waitsForHandover(
   pass: Pass,
   membership: Membership | null,
@@ -258,5 +258,5 @@ function waitsForHandover(
   return true;
 }
 
-/** Timeout for a leadership transfer. An order takes at most 10 s, so this leaves time to start a retry. */
+/** Timeout for a leadership transfer. One attempt takes at most 10 s, which leaves time to start a second. */
 export const HANDOVER_MS_MAX = 15_000;

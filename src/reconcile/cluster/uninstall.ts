@@ -6,9 +6,9 @@ import { block, type DraftSeat, evidenceOf, type Pass, retire, wakeWithin } from
 import { releaseLeavingSeats } from './running-members.ts';
 
 /*
- * An uninstall has three stages: wait for an operator to confirm that the data may be destroyed, stop the members, and
- * destroy the volumes and reservations. The uninstall can be cancelled until the third stage removes the seats from the
- * cluster record.
+ * An uninstall has three stages. First, an operator confirms that the data may be destroyed. Next, the members are
+ * stopped. Finally, the volumes and reservations are destroyed. The uninstall can be cancelled until the final stage
+ * starts.
  */
 
 export const REASON = 'the service is being uninstalled';
@@ -34,7 +34,7 @@ export function pendingRequest({ uninstall, cancelledUninstall }: ClusterRecord)
   return uninstall?.confirmed === false ? HOW_TO_CONFIRM : null;
 }
 
-/** Reports an unconfirmed or cancelled uninstall, and how much data is archived. The cluster keeps running. */
+/** Tells the operator that an uninstall is waiting for confirmation or has been cancelled. */
 export function explainRequest(pass: Pass, membership: Membership | null): void {
   const { uninstall } = pass.record;
   const message = pendingRequest(pass.record);
@@ -59,8 +59,9 @@ function describeArchive({ seen, record }: Pass, membership: Membership | null):
 }
 
 /**
- * Advances a confirmed uninstall, and returns whether it is complete. Each volume is destroyed when its agent offers
- * it. Agents that are gone, or unreachable for `unreachableTimeoutMs`, are skipped and noted in the cluster record.
+ * Advances a confirmed uninstall, and returns whether it is complete. Each volume is destroyed as soon as Mesos offers
+ * it. An agent is skipped if it is gone or has been unreachable for `unreachableTimeoutMs`. The cluster record lists
+ * the skipped seats.
  */
 export function continueUninstall(pass: Pass): boolean {
   pass.record.disruption = null;
@@ -85,7 +86,10 @@ export function continueUninstall(pass: Pass): boolean {
   return mesos.subscribed && left === 0;
 }
 
-/** Whether all members have stopped, and either a volume can be destroyed now or all agents are unreachable. */
+/**
+ * Whether volume destruction can start. All members must have stopped. In addition, at least one volume must be on
+ * offer, unless all agents are unreachable.
+ */
 function canDestroy(pass: Pass): boolean {
   const { seats } = pass.record;
   if (!pass.seen.mesos.subscribed) return false;
@@ -113,7 +117,7 @@ function stopMembers(pass: Pass): void {
   block(pass, 'uninstall-stops-members', null, `the members are being stopped. ${HOW_TO_CANCEL}`);
 }
 
-/** Returns why the seat cannot be released and must be skipped, or `null` to keep waiting for an offer. */
+/** Returns the reason to skip a seat that cannot be released, or `null` to keep waiting for an offer. */
 function whyOutOfReach(pass: Pass, seat: DraftSeat): string | null {
   const { agentsGone, offered } = pass.seen.mesos;
   if (agentsGone.has(seat.agentId)) return 'the agent and its volumes are gone';

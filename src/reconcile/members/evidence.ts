@@ -8,7 +8,7 @@ import { findLoss } from './find-loss.ts';
 import { dataProblemOf, type Membership, memberOf, membershipOf } from './membership.ts';
 import { hasTimedOut, relaunchWaitMs } from './timeouts.ts';
 
-/** To reduce writes, the log position stored in the cluster record may lag by up to this many entries. */
+/** To reduce writes, a member's stored log position may lag behind the actual position by this many entries. */
 const FLOOR_LAG_ENTRIES = 5_000n;
 
 /** Updates the cluster record with the latest state of tasks, agents and volumes. */
@@ -20,8 +20,8 @@ export function recordEvidence(pass: Pass): void {
     recordStatus(pass, seat);
     reinstateIfIntact(pass, membership, seat);
     const mayAbandon = mayBeAbandoned(pass, membership, seat);
-    // Restart a timeout that expired while there was no quorum. Otherwise, the last member to return after a full
-    // outage would be replaced as soon as the quorum recovers.
+    // If the seat's absence timer expired while there was no quorum, reset the timer. Otherwise, the last member to
+    // return from an outage would be replaced as soon as quorum is restored.
     const isSpared = mayAbandon && hadTimedOut && evidenceOf(pass, seat.task)?.kind !== 'alive';
     if (isSpared) seat.absentMs = 0;
     abandonIfLost(pass, mayAbandon, seat);
@@ -36,8 +36,8 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
   if (!mesos.subscribed || evidence === undefined || mesos.unanswered.has(seat.task)) return;
   switch (evidence.kind) {
     case 'alive':
-      // A termination is final only if the executor or the agent reported it. Even a launch that was reported as
-      // rejected may have succeeded, if the master received the call twice.
+      // The task is alive, so forget any termination that its executor or agent did not confirm. For example, the
+      // master may have received the launch twice and rejected only the duplicate.
       if (seat.taskEnd?.standing !== 'ended') seat.taskEnd = null;
       if (seat.taskEnd === null) {
         recordPresence(pass, seat);
@@ -53,8 +53,8 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
         seat.taskEnd = evidence.end;
         raiseFloor(pass, seat, 0n);
       }
-      // A seat does not count as absent while its entire reservation is offered. The relaunch backoff is not counted
-      // either, because the scheduler requests no offers during that time.
+      // The seat is not absent if Mesos offers its entire reservation. The absence timer pauses during the relaunch
+      // backoff, because the scheduler requests no offers then.
       if (mesos.offered.get(seat.id)?.complete === true) seat.absentMs = 0;
       else if (relaunchWaitMs(pass, seat, membership !== null) === 0) seat.absentMs += elapsedMs;
       if (mesos.offered.get(seat.id)?.volume === true) reinstateIfReturned(pass, seat);
@@ -62,7 +62,7 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
   }
 }
 
-/** A launch counts as successful only if etcd responded, however long the task took to fetch its tarball. */
+/** Whether the launch succeeded, meaning that etcd responded and the task did not exit right away. */
 function hasRun(pass: Pass, seat: DraftSeat, { atMs }: TaskEnd): boolean {
   const status = viewOf(pass, seat)?.status ?? null;
   const livedMs = atMs - seat.launchedAtMs;
@@ -87,15 +87,15 @@ function hasAnswered({ phase, probe, needsUser }: MemberStatus): boolean {
   return phase === 'running' && (probe !== null || needsUser !== null);
 }
 
-/** Reinstates a seat that was abandoned only for being absent. After failed launches, etcd must respond first. */
+/** Reinstates an abandoned seat whose task or volume has reappeared, unless its last launch failed. */
 function reinstateIfReturned(pass: Pass, seat: DraftSeat): void {
   if (consequencesOf(seat)?.takenBackOn !== 'return' || seat.quickEnds > 0) return;
   if (!isBeingReplaced(pass, seat)) reinstateSeat(seat);
 }
 
 /**
- * Reinstates a seat whose data is now reported as intact, unless its member has been replaced. This happens if the
- * problem was fixed, or if an older release mistook an unknown file for corruption.
+ * Reinstates an abandoned seat if its data turns out to be intact and its member has not been replaced. For example, an
+ * older supervisor may have mistaken an unknown file for corruption.
  */
 function reinstateIfIntact(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   if (consequencesOf(seat)?.takenBackOn !== 'sound-data' || pass.record.epoch.phase !== 'formed') return;
@@ -107,7 +107,7 @@ function reinstateIfIntact(pass: Pass, membership: Membership | null, seat: Draf
   if (!hasOther) reinstateSeat(seat);
 }
 
-/** Whether the volume contains the expected member's data, up to the last reported log position (S4). */
+/** Whether the volume holds this member's data, including every log entry reported so far (invariant S4). */
 function hasIntactData(pass: Pass, seat: DraftSeat): boolean {
   const { data } = seat;
   const status = freshStatus(pass, seat);
@@ -146,7 +146,7 @@ function recordStatus(pass: Pass, seat: DraftSeat): void {
   raiseFloor(pass, seat, FLOOR_LAG_ENTRIES);
 }
 
-/** Records the highest log position that the member has reported, if it advanced by more than `lag` (S4). */
+/** Stores the member's raft log position if it has advanced by more than `lag` entries (invariant S4). */
 function raiseFloor(pass: Pass, seat: DraftSeat, lag: bigint): void {
   const reported = viewOf(pass, seat)?.status?.floor ?? null;
   const { data } = seat;
@@ -160,8 +160,8 @@ function isAhead(next: LogPosition, previous: LogPosition, lag: bigint): boolean
 }
 
 /**
- * Whether a seat whose disk still exists may be abandoned. Without a quorum, the seat is kept because its member cannot
- * be replaced and its data may be needed. During adoption, the seat is kept because its contents are unknown.
+ * Whether a seat may be abandoned even though its disk still exists. Without a quorum, members cannot be replaced and
+ * their data may be needed. While an existing cluster is being adopted, the contents of its volumes are unknown.
  */
 function mayBeAbandoned(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { phase } = pass.record.epoch;

@@ -7,7 +7,7 @@ import { hasTimedOut } from './timeouts.ts';
 
 /**
  * A seat is lost if its agent or volume is gone, its data is unusable, or it has been unavailable for too long.
- * @param mayAbandon if `false`, only a permanently lost disk counts, because the cluster may still need the data.
+ * @param mayAbandon if `false`, the seat is reported as lost only if its agent or volume is permanently gone.
  * @returns the cause of the loss, or `null` if the seat is not lost.
  */
 export function findLoss(pass: Pass, seat: DraftSeat, mayAbandon: boolean): Loss | null {
@@ -40,14 +40,14 @@ function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
   if (problem !== null) {
     const cause = problem === 'data-foreign' ? 'foreign-data' : 'data';
     const message = status.problem ?? `volume problem: ${problem}`;
-    // A running etcd has confirmed that its log ends before the position recorded on the volume.
+    // If etcd is running, then etcd itself has confirmed that entries are missing from the end of its log.
     const isTruncated = problem === 'data-rolled-back' && status.phase === 'running';
     return { cause, message: isTruncated ? `${PROVEN.cut}: ${message}` : message };
   }
   if (status.phase === 'removed') {
     return { cause: 'data', message: PROVEN.removed };
   }
-  // An empty volume means that the member is lost, because a started seat is never prepared again (S5).
+  // Once etcd has run on a volume, the volume is never reinitialized, even if it is empty (invariant S5).
   if (seat.data.started && status.phase === 'idle' && status.identity === null) {
     return { cause: 'data', message: 'the volume is empty although etcd has run on it before' };
   }
@@ -68,7 +68,7 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
     if (silentMs < timeoutMs) return null;
     return {
       cause: 'never-launched',
-      message: `no supervisor came up on ${seat.hostname} in ${Math.round(silentMs / 1000)} s`,
+      message: `the supervisor on ${seat.hostname} did not start within ${Math.round(silentMs / 1000)} s`,
     };
   }
   if (record.epoch.phase !== 'formed' && seat.taskEnd === null) return null;
@@ -86,9 +86,9 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
 }
 
 /**
- * How long to wait for an offer after the task of a seat without data has terminated. If the task ran, the reservation
- * exists and will be offered soon. If the task never ran, the reservation may not exist, so the timeout is shorter. A
- * reservation that is offered after the timeout is released.
+ * How long to wait for Mesos to offer an empty seat again after its task has terminated. The timeout is shorter if the
+ * task never ran, because the reservation may never have been created. If the offer arrives too late, the scheduler
+ * releases the reservation.
  */
 function offerTimeoutMs({ standing }: TaskEnd): number {
   return standing === 'ended' ? 10_000 : 3_000;

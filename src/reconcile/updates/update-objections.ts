@@ -24,7 +24,7 @@ export function objectionToTarget(pass: Pass, target: Target): string | null {
   return objectionToMixing(pass, etcd);
 }
 
-/** The first etcd 3 minor version that replicates passwords as hashes. */
+/** From etcd 3.5 on, passwords are replicated as hashes. */
 const FIRST_WITH_HASHES = 5;
 
 /**
@@ -45,6 +45,6 @@ function objectionToMixing(pass: Pass, etcd: string | null): Objection {
   return wanted
     ? `${on}and passwords changed in a mixed 3.4/3.5 cluster become empty. Disable authentication ` +
         '(`etcdctl auth disable`), update all members without changing any users, then enable it again'
-    : `${on}and etcd 3.4 reads passwords in a 3.5 log as empty. Disable authentication (\`etcdctl auth disable\`), ` +
-        'delete all users, run the update, then recreate the users';
+    : `${on}and passwords set under etcd 3.5 become empty in 3.4. Disable authentication ` +
+        '(`etcdctl auth disable`), delete all users, run the update, then recreate the users';
 }

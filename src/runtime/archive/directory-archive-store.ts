@@ -18,7 +18,7 @@ import { syncDirectory } from '../../member/durable-file.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { GrowingFile, readFileParts, writeNewFile } from './object-file.ts';
 
-/** The directory for temporary files ("drafts"). Its name cannot clash with a key, as no key starts with a dot. */
+/** The directory for temporary files. Object keys never start with a dot, so this name cannot clash with a key. */
 const DRAFTS = '.drafts';
 /** A temporary file that has not been modified for this long is assumed to be left over from a crash. */
 const DRAFT_AGE_MS_MAX = 24 * 60 * 60 * 1000;
@@ -168,7 +168,7 @@ class ObjectDirectory {
     try {
       await name();
     } catch (error) {
-      // The caller will rely on the existing file, but the file's writer may not have synced the directory.
+      // Make the existing file durable, because the process that wrote it may not have synced the directory.
       if (hasCode(error, 'EEXIST')) await syncDirectory(directory);
       if (!hasCode(error, 'ENOENT')) throw error;
       // Another process has removed the directory in the meantime.
@@ -178,7 +178,7 @@ class ObjectDirectory {
     await syncDirectory(directory);
   }
 
-  /** Creates the parent directories and syncs them all, because existing ones may never have been synced. */
+  /** Creates the parent directories. Existing parents are synced too, in case their creator did not sync them. */
   async #makeParentOf(file: string): Promise<void> {
     const directory = path.dirname(file);
     if (this.#synced.has(directory)) return;
@@ -229,7 +229,7 @@ async function* listFiles(
 const entriesOf = async (directory: string): Promise<readonly Dirent[]> =>
   (await unlessAbsent(readdir(directory, { withFileTypes: true }))) ?? [];
 
-/** `null` if a file or directory does not exist. */
+/** Returns the result of `work`, or `null` if it fails because a path does not exist. */
 async function unlessAbsent<T>(work: Promise<T>): Promise<T | null> {
   try {
     return await work;
@@ -265,7 +265,7 @@ function storeError(root: string, failure: string, cause: unknown): ArchiveStore
   if (hasCode(cause, 'EACCES', 'EPERM', 'EROFS')) {
     return new ArchiveStoreError('denied', message, {
       cause,
-      hint: 'This user needs read access. Writing also requires write access and a file system with hard links.',
+      hint: 'Check the directory’s permissions. For writing, the file system must also support hard links.',
     });
   }
   return new ArchiveStoreError('unavailable', message, { cause });

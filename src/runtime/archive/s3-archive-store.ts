@@ -15,8 +15,8 @@ export interface S3ArchiveStore extends ArchiveStore {
 }
 
 /**
- * The size of every part of a multipart upload except the last. Cloudflare R2 requires equal part sizes. S3 allows
- * 10,000 parts per upload, which is enough for the largest etcd database.
+ * The part size for multipart uploads. It is fixed because Cloudflare R2 requires parts of equal size. S3 allows 10,000
+ * parts per upload, which is enough for the largest etcd database.
  */
 const PART_BYTES = 8 * 1024 * 1024;
 
@@ -85,7 +85,7 @@ async function supportsConditionalWrites(
     const code = error instanceof ArchiveStoreError ? error.code : null;
     if (code === 'exists') return true;
     if (code !== 'unsuitable') throw error;
-    // Servers reject `If-None-Match` with various errors. Retry without the header to confirm that it was the cause.
+    // The error may mean that `If-None-Match` is unsupported. To confirm this, retry without the header.
     await uploads.put(key, new Uint8Array([3]), { ...options, ifAbsent: false });
     return false;
   } finally {

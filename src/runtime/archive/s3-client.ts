@@ -5,7 +5,6 @@ import { trustedContext } from '../http/trusted-certificates.ts';
 import { readAwsSettings } from './aws-settings.ts';
 import { isCredentialsError, regionNamedBy } from './s3-errors.ts';
 
-/** The location of an archive in S3. */
 export interface S3Location {
   readonly bucket: string;
   /** The key prefix, without a trailing slash. It may be empty. */
@@ -52,7 +51,7 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
     ...(place.credentials === null ? {} : { credentials: place.credentials }),
     // Retries are handled by `S3Bucket`.
     maxAttempts: 1,
-    // Some servers do not support the newer checksums, and archive objects already have their own hashes.
+    // Some servers do not support the SDK's default checksums. Archive objects have their own hashes anyway.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     requestHandler: {
@@ -76,7 +75,7 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
         return true;
       }
       if (place.credentials !== null || !isCredentialsError(error)) return false;
-      // Bypass the client's cache, because the files may now contain renewed temporary credentials.
+      // Re-read the AWS credential files, because temporary credentials may have been renewed.
       await readAwsSettings();
       await loadSharedConfigFiles({ ignoreCache: true });
       await client.config.credentials({ forceRefresh: true });
@@ -85,7 +84,7 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
   };
 }
 
-/** Amazon's default. Most other servers accept it too. */
+/** Amazon's default region, which most other S3 servers also accept. */
 const REGION = 'us-east-1';
 
 /** Reads the region from the environment or the user's profile, with the same precedence as the AWS CLI. */

@@ -4,7 +4,7 @@ import { describeError } from '../../base/errors.ts';
 import { isUntrusted } from '../http/trusted-certificates.ts';
 import { problemsOfAwsSettings } from './aws-settings.ts';
 
-/** Translates the errors of S3 servers. */
+/** Converts S3 errors to archive store errors. */
 
 type Code = ArchiveStoreError['code'];
 
@@ -79,7 +79,7 @@ export function codeOf(error: unknown): Code {
   const known = CODES[error.name];
   const status = statusOf(error);
   if (known !== undefined || status === null) return known ?? 'unavailable';
-  // A retry of the same request would be rejected again.
+  // A 3xx or 4xx status normally means that retrying will not help.
   const isRejected = status >= 300 && status < 500;
   return STATUS_CODES[status] ?? (isRejected ? 'unsuitable' : 'unavailable');
 }
@@ -102,7 +102,7 @@ function hintFor(error: unknown): string | null {
   return codeOf(error) === 'unavailable' && statusOf(error) === null ? NOT_REACHED : null;
 }
 
-/** Errors caused by expired or rotated credentials. HEAD errors have no body, so they appear as `Unknown`. */
+/** Errors caused by expired or rotated credentials. `Unknown` covers HEAD responses, which have no error body. */
 const CREDENTIALS_ERRORS: ReadonlySet<string> = new Set([
   'ExpiredToken',
   'InvalidToken',
@@ -117,7 +117,7 @@ export function isCredentialsError(error: unknown): boolean {
   return (status === 400 || status === 403) && error instanceof Error && CREDENTIALS_ERRORS.has(error.name);
 }
 
-/** The bucket's region, if the server rejected a request because it was for another region. */
+/** Returns the bucket's actual region if the request was sent to the wrong region. */
 export function regionNamedBy(error: unknown): string | null {
   const status = statusOf(error);
   if (!(error instanceof S3ServiceException) || status === null || status >= 500) return null;

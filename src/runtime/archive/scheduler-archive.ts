@@ -95,7 +95,7 @@ async function verifyIn(
   );
 }
 
-/** Rejects a path that is not a directory. A missing path is allowed, because it may be mounted later. */
+/** Rejects if the path exists but is not a directory. A missing directory may still be mounted later. */
 async function assertNoFile(archive: string): Promise<void> {
   if (isInS3(archive) || !existsSync(archive)) return;
   try {

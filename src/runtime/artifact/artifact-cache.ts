@@ -18,7 +18,7 @@ export interface CachedTarball {
   readonly sizeBytes: number;
 }
 
-/** Only this many of the newest tarballs are served. A seven-member cluster needs at most two. */
+/** The maximum number of cached tarballs to serve. The newest tarballs take priority. */
 const SERVED_MAX = 64;
 /** Reading the manifest is fast because it is the first file in the tarball. */
 const MANIFEST_TIMEOUT_MS = 20_000;

@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 
-/** Returns the bytes available to this process, or infinity if a network file system does not report its size. */
+/** Returns the free disk space in bytes. Returns `Infinity` for network file systems that report no size. */
 export async function freeBytesAt(directory: string): Promise<number> {
   const { blocks, bavail, bfree, bsize } = await statfs(directory);
   if (blocks === 0) return Number.POSITIVE_INFINITY;

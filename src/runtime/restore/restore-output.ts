@@ -62,13 +62,13 @@ export async function openOutput(
     if (isNew) {
       await withRestoreErrors(path.dirname(home), async () => await mkdir(home, { mode: 0o700 }));
     }
-    // Several snapshots may be written to one directory at the same time.
+    // The name must be unique, because concurrent restores may write snapshots to the same directory.
     const uniqueName = `${TEMPORARY_NAME}-${shortHash(place.path)}`;
     const besideResult = await claim(home, isDirectory ? TEMPORARY_NAME : uniqueName);
     const workHome = await withRestoreErrors(workDirectory, async () => await realpath(workDirectory));
     const temporary = workHome === home ? besideResult : await claim(workHome, uniqueName);
     const { owner, notes } = await chooseOwner(place, given, besideResult);
-    // Set the owner now, so that it is correct even if the restore is killed.
+    // Set the owner early, so that an interrupted restore does not leave a directory with the wrong owner.
     if (isNew && owner !== null) await chown(home, owner.uid, owner.gid);
     const work = createWorkDirectory(temporary);
     const results = isDirectory ? work : createWorkDirectory(besideResult);

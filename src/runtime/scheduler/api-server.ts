@@ -7,7 +7,7 @@ import { limitConnections } from '../../member/connection-limit.ts';
 import { StartError } from '../start-error.ts';
 
 const HEADER_BYTES_MAX = 16 * 1024;
-/** How long a client may take to send the headers and the entire request, respectively. */
+/** Timeouts for receiving the request headers and the entire request. */
 const HEADERS_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 30_000;
 /** How often the header and request timeouts are checked. */

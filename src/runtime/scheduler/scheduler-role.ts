@@ -89,7 +89,7 @@ async function runWith(
   if (etcd !== null) {
     const { path, version, warnings } = etcd;
     if (warnings.length === 0) log.info('etcd found', { path, version });
-    else log.warn('etcd with known defects found', { path, version, defects: warnings });
+    else log.warn('this etcd version has known defects', { path, version, defects: warnings });
   }
   const token =
     options.apiTokenFile === null
@@ -103,7 +103,7 @@ async function runWith(
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
   try {
     if (etcd !== null) await assertFitForNewCluster(options, etcd, state);
-    // With no election, this scheduler is always active. Check its key now, before the slow tarball build.
+    // Without an election, the signing key can be loaded now, so a bad key is found before the slow tarball build.
     if (state.election === null) await state.orderKey();
     await serve({ options, log, wrapPorts, token, access, archive, state, clock }, etcd, signal);
   } finally {
@@ -144,7 +144,7 @@ async function serve(
 ): Promise<void> {
   const { options, log, state, clock } = parts;
   const memberTransport = createHttpTransport();
-  // --master-ca-file applies only to connections to masters, so they get a separate transport.
+  // Use a separate transport for the masters, because --master-ca-file must not apply to other connections.
   const masterTransport = createHttpTransport({ ca: parts.access.ca });
   const front = createApiFront({
     isElected: state.election !== null,
@@ -198,8 +198,8 @@ async function serve(
 }
 
 /**
- * Keeps the API up after an uninstall, because DC/OS polls the plan until it is complete and then stops the scheduler.
- * If the process exited on its own, it would be restarted and would create a new cluster.
+ * Keeps the API up after an uninstall. DC/OS polls the API until the uninstall is complete, and then stops the
+ * scheduler. If the scheduler exited on its own, it would be restarted and would create a new cluster.
  */
 async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
   log.info('uninstalled; the api remains available until the scheduler is stopped');

@@ -16,7 +16,7 @@ export interface ClusterSource {
 
 export interface Snapshot {
   readonly view: PublishedView;
-  /** etcd's own member list. */
+  /** The member list as reported by etcd. */
   readonly listed: readonly EtcdMember[];
 }
 

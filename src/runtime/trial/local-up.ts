@@ -41,7 +41,7 @@ export interface LocalTrial {
 /** The port that CLI commands try first when they look for a scheduler. */
 const DEFAULT_PORT = 23_400;
 const POLL_MS = 250;
-/** An agent has room for a member and for its replacement. */
+/** Each agent is large enough for two members, so that it can also host a replacement. */
 const MEMBER = { cpus: 0.1, mem: 256, disk: 1024 } as const;
 const AGENT = { cpus: 1, memMb: 1024, diskMb: 4096 } as const;
 

@@ -92,7 +92,7 @@ function reregisterAgent(master: Master, link: string, message: Message<'reregis
   if (master.recoveredAgents.size === 0) master.recoveredDueMs = null;
   if (known === undefined) removeAtSameAddress(master, message.agent);
   const agent = known ?? addAgent(master, agentId, message);
-  // If the connection is unchanged, earlier messages may still reach the agent. After a reconnect, they are lost.
+  // Messages in flight can still reach the agent only if it is using the same connection as before.
   const isSameLink = agent.link === link;
   connect(master, agent, link);
   agent.total = mergeResources(message.totalResources);

@@ -7,7 +7,7 @@ import { type MasterStatus, sendTaskUpdate, sendToAgent } from '../state/sending
 import { sum } from '../state/usage.ts';
 import { executorProblem, taskProblem } from './launch-validation.ts';
 
-/** The state of an ACCEPT call in progress. Each operation updates `remaining` for the next operation. */
+/** The state of an ACCEPT call. `remaining` holds the resources that are left after the operations so far. */
 export interface Acceptance {
   readonly framework: Framework;
   readonly agent: Agent;
@@ -21,7 +21,7 @@ export interface TaskGroup {
   readonly tasks: readonly TaskInfo[];
 }
 
-/** Launches a task, or sends TASK_ERROR. */
+/** Launches a task. Sends TASK_ERROR if the task is invalid or unauthorized. */
 export function launchTask(master: Master, acceptance: Acceptance, task: TaskInfo): void {
   const { framework, agent, role } = acceptance;
   const refusal = launchRefusal(master.config.authorize, framework.info, task);
@@ -41,7 +41,7 @@ export function launchTask(master: Master, acceptance: Acceptance, task: TaskInf
   sendToAgent(master, agent, { kind: 'launch', framework: framework.info, role, task });
 }
 
-/** Launches a task group, or sends TASK_ERROR for every task. Reuses a running executor that has the same ID. */
+/** Launches a task group, reusing its executor if possible. If the group is rejected, all tasks get TASK_ERROR. */
 export function launchGroup(master: Master, acceptance: Acceptance, group: TaskGroup): void {
   const { framework, agent, role } = acceptance;
   const { executor, tasks } = group;
