@@ -26,7 +26,7 @@ import { type EtcdClient, EtcdError, type KvClient, type KvHash } from './port.t
 export interface EtcdEndpoint {
   /** The member's client URL: `http://` or `https://`, followed by host and port. */
   readonly url: string;
-  /** PEM data for `https`. By default, the system's root certificates are used, without a client certificate. */
+  /** PEM data for `https`. By default, the client trusts the system's CAs and sends no certificate. */
   readonly credentials?: {
     readonly rootCertificates?: Buffer;
     readonly privateKey?: Buffer;
@@ -34,7 +34,7 @@ export interface EtcdEndpoint {
   };
 }
 
-/** The default deadline of a call. etcd's own request timeout is 5 s plus two election timeouts. */
+/** The default call deadline. It exceeds etcd's own request timeout, which is 5 s plus two election timeouts. */
 const ETCD_CALL_MS_MAX = 15_000;
 /** The deadline for calls that process the entire database. Callers set a tighter limit with their signal. */
 const LONG_CALL_MS_MAX = 3_600_000;
@@ -45,11 +45,11 @@ const CHANNEL_OPTIONS: ChannelOptions = {
   // Retries are left to the caller, because a retried MemberAdd could add two members.
   'grpc.enable_retries': 0,
   'grpc.service_config_disable_resolution': 1,
-  // The default initial backoff of one second is longer than an etcd restart takes.
+  // Reconnect quickly. gRPC waits one second by default, but etcd restarts faster than that.
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 500,
-  // etcd disconnects clients that ping while idle, or more often than every 5 s (--grpc-keepalive-min-time).
+  // etcd disconnects a client that pings while idle or pings more than once in 5 s (--grpc-keepalive-min-time).
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 3_000,
   'grpc.keepalive_permit_without_calls': 0,
@@ -121,7 +121,7 @@ export async function requestHashKv(call: Call, revision: string, signal: AbortS
     return hashOf(await hashAt(revision));
   } catch (error) {
     if (!(error instanceof EtcdError && error.code === 'compacted')) throw error;
-    // If the store is compacted up to the current revision, HashKV works only without an explicit revision.
+    // HashKV rejects a compacted revision, even if it is the current revision. Passing 0 (current) still works.
     const current = await hashAt('0');
     if (current.presentRevision !== revision) throw error;
     return hashOf(current);

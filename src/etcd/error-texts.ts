@@ -52,9 +52,8 @@ export function etcdErrorOf(call: string, code: number, detail: string, cause: u
 }
 
 /**
- * Whether a read error proves that the cluster has a quorum. etcd checks authentication and the CORRUPT alarm only
- * after a quorum has confirmed the read index. `etcdctl endpoint health` likewise treats "permission denied" as
- * healthy.
+ * Whether a failed read still proves that the cluster has a quorum. etcd returns authentication and corruption errors
+ * only after a quorum has confirmed the read. `etcdctl endpoint health` also treats "permission denied" as healthy.
  */
 export function provesQuorum(detail: string): boolean {
   return ['permission denied', EMPTY_USER_NAME, 'corrupt cluster'].some((text) => detail.includes(text));

@@ -57,7 +57,7 @@ function timeLeftMs({ config, clock, mesos }: LoopParts, startMs: number): numbe
 export interface Wake {
   /** Requests a pass. Multiple calls before the next pass are coalesced. */
   mark(): void;
-  /** Resolves when `mark` is called, `waitMs` elapses or `signal` aborts. Keeps passes {@link SPACING_MS} apart. */
+  /** Resolves when `mark` is called, `waitMs` elapses or `signal` aborts. The minimum wait is {@link SPACING_MS}. */
   next(waitMs: number, signal: AbortSignal): Promise<void>;
 }
 

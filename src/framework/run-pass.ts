@@ -66,7 +66,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
     const taken = commands.take(observed.record, { spec: config.spec, seen });
     const decision = decide(config.spec, taken.record, seen);
 
-    // On a first start, launch nothing until we are sure that no cluster with this name exists.
+    // On its first start, the scheduler launches tasks only after confirming that the cluster name is not in use.
     const checkMs = firstStartCheck.check({ ...observed, record: taken.record, signal });
     const wants = view.subscribed && firstStartCheck.isConfirmed ? decision.wants : [];
     const match = matcher.match({ ...observed, wants, record: decision.record }, signal);
@@ -97,7 +97,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
   };
 }
 
-/** Stores the cluster record, then completes the operator commands that were applied to it. */
+/** Stores the cluster record, then responds to the operator commands that this pass has processed. */
 async function store(
   { keeper, audit }: PassParts,
   record: ClusterRecord,

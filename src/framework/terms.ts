@@ -19,15 +19,15 @@ export interface TermsOptions {
   readonly clock: Clock;
   readonly log: Logger;
   /**
-   * Runs the scheduler until its term ends, the process shuts down or the service is uninstalled. Settles only after
-   * all operations that it started have finished. Rejects if an error stops the scheduler early.
+   * Runs the scheduler until its term ends, the process shuts down or the service is uninstalled. The promise settles
+   * only after all pending operations have finished. Rejects if an error stops the scheduler early.
    */
   readonly act: (time: ActingTime) => Promise<SchedulerEnd>;
   /** Runs while this process is a standby, until `signal` aborts. Never rejects. */
   readonly standBy: (signal: AbortSignal) => Promise<void>;
-  /** Whether another scheduler has taken over, meaning that the stored record has a newer generation or is gone. */
+  /** Whether another scheduler has taken over. If so, the cluster record has a newer generation or was deleted. */
   readonly isOvertaken: () => Promise<boolean>;
-  /** Whether this framework has ever registered with Mesos. If so, an unreachable master is expected to return. */
+  /** Whether this framework has ever registered with Mesos. If so, failing to reach a master is not fatal. */
   readonly isRegistered: () => boolean;
   /** Called with the new term when this process becomes active, and with `null` when it becomes a standby. */
   readonly onTerm: (term: LeadershipTerm | null) => void;
@@ -38,7 +38,7 @@ const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
 /** The backoff is reset if the scheduler was active for at least this long. */
 const STEADY_MS = 60_000;
-/** How long to wait for the previous scheduler to disconnect from Mesos before treating it as a fatal conflict. */
+/** If the previous scheduler is still connected to Mesos after this long, this scheduler exits with an error. */
 const RIVAL_MS = 60_000;
 const RESIGN_TIMEOUT_MS = 5_000;
 
@@ -70,7 +70,7 @@ export async function actInTerms(options: TermsOptions, signal: AbortSignal): Pr
   return 'stopped';
 }
 
-/** How a term ended. `over` is a normal end. `failed` and `rival` indicate errors that may be temporary. */
+/** How a term ended. `over` is a normal end. After `failed` or `rival`, the scheduler rejoins the election. */
 type TermEnd =
   | { readonly kind: 'over' | 'failed'; readonly reason: string }
   | { readonly kind: 'rival'; readonly reason: string; readonly error: unknown }
@@ -121,7 +121,7 @@ async function endOf(error: unknown, options: TermsOptions, term: LeadershipTerm
   if (error instanceof SchedulerError && error.code === 'no-master' && options.isRegistered()) {
     return { kind: 'failed', reason };
   }
-  // The previously active scheduler may be about to disconnect.
+  // Retry, because the previously active scheduler may be about to disconnect from Mesos.
   if (error instanceof SchedulerError && error.code === 'already-running') {
     return { kind: 'rival', reason, error };
   }

@@ -33,7 +33,7 @@ export async function changeCluster(
       return null;
     case 'move-leader': {
       const { leaderId, memberId } = await client.status(signal);
-      // There is nothing to transfer unless this member is the leader.
+      // Only the current leader can transfer leadership.
       if (leaderId === memberId && memberId !== args.memberId) {
         await ignoring('not-leader', async () => await client.moveLeader(args.memberId, signal));
       }
@@ -48,7 +48,7 @@ export async function changeCluster(
   }
 }
 
-/** Returns a member list that includes every committed change. This requires a quorum, as does any change. */
+/** Returns a member list that includes every committed change. Fails if the cluster has no quorum. */
 async function confirmedMembers(client: EtcdClient, signal: AbortSignal): Promise<readonly EtcdMember[]> {
   await client.confirmQuorum(signal);
   return await client.members(signal);
@@ -66,7 +66,7 @@ export class VotersError extends Error {
   override readonly name = 'VotersError';
 }
 
-/** Checks the member list first, because a follower that is asked to promote an unknown member hangs until timeout. */
+/** Checks that the member exists first. On a follower, a request to promote an unknown member would time out. */
 async function promote(
   client: EtcdClient,
   { memberId, voters }: { readonly memberId: string; readonly voters: readonly string[] },
@@ -81,7 +81,7 @@ async function promote(
   await ignoring('not-a-learner', async () => await client.memberPromote(memberId, signal));
 }
 
-/** Adds a learner unless a member with this peer URL already exists, so retries are safe (invariant S2). */
+/** Adds a learner. Retries are safe, because nothing is added if the peer URL is already in use (invariant S2). */
 async function add(
   client: EtcdClient,
   { peerUrl, voters }: { readonly peerUrl: string; readonly voters: readonly string[] },

@@ -10,7 +10,7 @@ import { loginToken, type ServiceAccount, tokenExpiryMs } from './service-accoun
 /** The default DC/OS login URL, used if the secret has no `login_endpoint`. */
 export const DCOS_LOGIN_URL = 'http://master.mesos/acs/api/v1/auth/login';
 
-/** The login timeout. It is shorter than the timeout of a master request, which includes the login. */
+/** The login timeout is shorter than the master request timeout, because logging in counts towards that timeout. */
 export const LOGIN_DEADLINE_MS = 8_000;
 /** A token is renewed this many milliseconds before it expires. */
 export const RENEW_AHEAD_MS = 30_000;
@@ -20,7 +20,7 @@ const LIFE_MS_MAX = 7 * 86_400_000;
 const LIFE_MS_DEFAULT = 300_000;
 /** Minimum delay before a failed login is retried. */
 export const LOGIN_RETRY_MS = 1_000;
-/** A rejected token is not renewed if it is younger than this, because a new token would be rejected too. */
+/** If the master rejects a token this soon after login, logging in again would not help, so the token is kept. */
 export const RENEW_INTERVAL_MS_MIN = 10_000;
 const RESPONSE_BYTES_MAX = 64 * 1024;
 /** With more clock skew than this, the server may consider a login request expired or not yet valid. */
@@ -44,8 +44,8 @@ export interface IamOptions {
 
 /**
  * Logs in to DC/OS with a service account and provides headers that carry the resulting token. Concurrent requests
- * share one login. If a token cannot be renewed, it stays in use until it expires. The returned function rejects with a
- * `MesosError`: `login-failed` if a retry may help, otherwise `refused-login`.
+ * share one login. If a token cannot be renewed, it stays in use until it expires. If the login fails, the returned
+ * function rejects with a `MesosError`. The code is `login-failed` if a retry may help, and `refused-login` otherwise.
  */
 export function createIamHeaders({ transport, clock, account }: IamOptions): MasterHeaders {
   let token: Token | null = null;
@@ -115,7 +115,7 @@ async function requestToken(
 ): Promise<string> {
   const url = account.loginUrl ?? DCOS_LOGIN_URL;
   let answer = await postLogin({ transport, clock, account, url }, clock.wallMs());
-  // A login request is valid for only two minutes, so retry with the server's time if the local clock is off.
+  // A login request expires two minutes after its timestamp. If the local clock is wrong, retry with the server's time.
   const isOurClockWrong = Math.abs(answer.serverMs - clock.wallMs()) > SKEW_MS_MAX;
   if (isRefusal(answer.status) && isOurClockWrong) {
     answer = await postLogin({ transport, clock, account, url }, answer.serverMs);
@@ -176,7 +176,7 @@ function tokenIn(text: string, url: string): string {
 }
 
 function loginFailed(message: string, cause?: unknown): MesosError {
-  return new MesosError('login-failed', `the login of the service account failed: ${message}`, {
+  return new MesosError('login-failed', `the service account could not log in: ${message}`, {
     ...(cause === undefined ? {} : { cause }),
     hint: 'Check login_endpoint in the credentials. If it uses https with your own CA, set --master-ca-file.',
   });

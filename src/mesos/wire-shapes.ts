@@ -1,8 +1,8 @@
 import { anyOf, flag, isRecord, listOf, number, oneOf, record, text } from './shape.ts';
 
 /**
- * Validators for the `wire.ts` types that masters send. A master omits an enum field, even a required one, if its v1
- * API does not define the value. For example, Mesos 1.9 to 1.11 omit `QUOTA_V2`.
+ * Validators for the `wire.ts` types that masters send. Even a required enum field can be missing, because a master
+ * omits values that its v1 API does not define. For example, Mesos 1.9 to 1.11 omit the value `QUOTA_V2`.
  */
 
 export const valueShape = record({ required: { value: text } });
@@ -35,8 +35,8 @@ const resource = record({
 });
 
 /**
- * Drops malformed resources, unless they may belong to a member. Dropping a member's volume would make its data appear
- * to be lost.
+ * Drops a malformed resource only if it cannot belong to a member. If a member's volume were dropped, the scheduler
+ * would conclude that the data was lost.
  */
 export const resourcesShape = listOf(resource, (value) => !mayBeOurs(value));
 

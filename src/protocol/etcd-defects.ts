@@ -8,7 +8,7 @@ export interface EtcdDefect {
   readonly affected: Readonly<Record<number, PatchRange>>;
   /**
    * `refuse` blocks affected versions for new clusters and updates. `compare` makes the scheduler check the members'
-   * data for divergence. It replaces a warning for bugs that affect nearly all versions.
+   * data for divergence. `compare` is used instead of `warn` if a bug affects nearly all versions.
    */
   readonly answer: 'refuse' | 'warn' | 'compare';
   /** Set if the bug can make a watch drop or alter events, which could leave the archive incomplete. */
@@ -35,7 +35,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 13766,
-    effect: 'after a crash under load, the data of a member may silently differ from the others',
+    effect: 'after a crash under load, a member’s data may silently diverge from the rest of the cluster',
     affected: { 5: { fixedIn: 3 } },
     answer: 'refuse',
   },
@@ -53,14 +53,14 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 11652,
-    effect: 'with authentication enabled, the data of a restarted member may differ from the others',
+    effect: 'with authentication enabled, a member’s data may diverge after a restart',
     affected: { 4: { fixedIn: 8 } },
     answer: 'warn',
   },
   {
     issue: 14648,
     effect:
-      'with authentication enabled, a member that received a snapshot may reject writes that the others accept, so that their data differs',
+      'with authentication enabled, a member may reject valid writes after receiving a snapshot, so its data diverges',
     affected: { 4: { from: 20, fixedIn: 22 }, 5: { from: 5, fixedIn: 6 } },
     answer: 'warn',
   },
@@ -72,7 +72,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 14382,
-    effect: 'a member may fail to restart after a power failure that follows an alarm list request',
+    effect: 'if the power fails after alarms were listed, a member may be unable to restart',
     affected: { 5: { fixedIn: 5 } },
     answer: 'warn',
   },
@@ -103,7 +103,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 15220,
-    effect: 'a requested progress notification may arrive before earlier events of the watch',
+    effect: 'a watch may receive a requested progress notification before the events that it covers',
     affected: { 4: { fixedIn: 25 }, 5: { fixedIn: 8 } },
     answer: 'warn',
   },
@@ -122,14 +122,14 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 18089,
-    effect: 'a watch may lose a delete event when its revision is compacted',
+    effect: 'a watch may miss a delete event if etcd compacts at the event’s revision',
     affected: { 4: { fixedIn: 34 }, 5: { fixedIn: 16 } },
     answer: 'warn',
     affectsWatches: true,
   },
   {
     issue: 19179,
-    effect: 'a watch that starts at the revision of a compaction may lose its delete event',
+    effect: 'a watch that starts at the compaction revision may miss a delete event at that revision',
     affected: { 4: { fixedIn: 36 }, 5: { fixedIn: 18 } },
     answer: 'warn',
     affectsWatches: true,
@@ -150,7 +150,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 20650,
-    effect: 'defragmentation while a snapshot is applied may corrupt the data',
+    effect: 'defragmenting a member while it applies a snapshot may corrupt the data',
     affected: { 4: { fixedIn: 38 }, 5: { fixedIn: 23 }, 6: { fixedIn: 5 } },
     answer: 'warn',
   },

@@ -12,9 +12,8 @@ export const logPosition = z.strictObject({ term: uint64Text, index: uint64Text 
 export const wallMs = z.number();
 /** The self-reported name of the user or program behind a request. It is unverified and only for display. */
 export const operatorName = z.string().min(1).max(200);
-/** Only odd sizes are allowed because, for example, 4 members tolerate no more failures than 3. */
+/** Only odd sizes are allowed. An even size adds no fault tolerance over the next smaller odd size. */
 export const CLUSTER_SIZES = [1, 3, 5, 7] as const;
-/** The size of a new cluster if none is configured. */
 export const DEFAULT_CLUSTER_SIZE = 3;
 
 /** Builds a member's task ID. Mesos allows up to 255 characters and no slashes or whitespace. */
@@ -27,7 +26,6 @@ export function nameTaskIdOf(slot: string, freshId: string): string {
   return `${slot}-client__${freshId}`;
 }
 
-/** Whether the ID belongs to a name task (which only provides a DNS name) rather than a member task. */
 export function isNameTaskId(task: string): boolean {
   return NAME_TASK_ID.test(task);
 }

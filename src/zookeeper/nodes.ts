@@ -15,7 +15,6 @@ export interface FrameworkNodes {
   readonly endpoints: string;
   /** Whether the scheduler has ZooKeeper credentials. If so, other users cannot access these nodes. */
   readonly isProtected: boolean;
-  /** The ACL for all of these nodes. */
   readonly acl: readonly Permission[];
 }
 

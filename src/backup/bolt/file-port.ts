@@ -5,7 +5,7 @@ export interface ReadableFile {
   readAt(target: Uint8Array, offset: number): Promise<number>;
 }
 
-/** A file that can be written at any offset. The owner is responsible for calling fsync. */
+/** A file that can be written at any offset. The code that opened the file must call fsync. */
 export interface WritableFile {
   /** Writes all of `bytes`. The caller must not modify `bytes` until the promise resolves. */
   writeAt(bytes: Uint8Array, offset: number): Promise<void>;

@@ -11,21 +11,22 @@ export interface Batch {
   readonly revisions: readonly ArchivedRevision[];
 }
 export interface ArchivedRevision extends RevisionEvents {
-  /** When the revision was received. Defaults to the batch's `atMs` and is never earlier than that time. */
+  /** When the revision was received, which is never before the batch's `atMs`. Defaults to the batch's `atMs`. */
   readonly atMs?: number;
 }
 export interface LeaseGrant {
   readonly id: bigint;
-  /** `null` if the lease expired before its TTL was fetched. In that case, etcd is about to delete its keys. */
+  /** `null` if the lease expired before its TTL was fetched. etcd will then delete the keys attached to the lease. */
   readonly ttlSeconds: bigint | null;
 }
 
 const EXPIRED = -1n;
 
 /*
- * time f64 · leases u32 · (id u64 · ttl i64)* · first revision u64 · revisions u32
+ * Batch layout: time f64 · leases u32 · (id u64 · ttl i64)* · first revision u64 · revisions u32
  *     · (events u32 · (length u32 · event)*)*
- * If the arrival times differ, one u32 per revision follows, holding its offset from `time` in milliseconds.
+ * If the revisions arrived at different times, the batch ends with one u32 per revision. Each value is the number of
+ * milliseconds between `time` and the revision's arrival.
  */
 const HEAD_BYTES = 12;
 const LEASE_BYTES = 16;
@@ -69,7 +70,6 @@ export function batchSizeBytes(batch: Batch): number {
   return HEAD_BYTES + batch.leases.length * LEASE_BYTES + REVISIONS_BYTES + revisions + times;
 }
 
-/** When a revision of a batch was received. */
 export const receivedAtMs = (batch: Batch, revision: ArchivedRevision): number => revision.atMs ?? batch.atMs;
 
 const laterMs = (batch: Batch, revision: ArchivedRevision): number =>
@@ -77,12 +77,11 @@ const laterMs = (batch: Batch, revision: ArchivedRevision): number =>
 const hasTimes = (batch: Batch): boolean =>
   batch.revisions.some((revision) => laterMs(batch, revision) !== 0);
 
-/** Returns the encoded size of one revision's events. */
 export function eventsSizeBytes(events: readonly Uint8Array[]): number {
   return events.reduce((sum, event) => sum + 4 + event.byteLength, 4);
 }
 
-/** The returned events are views into `bytes`. @throws {@link ArchiveError} `corrupt` if the batch is invalid */
+/** The returned events share memory with `bytes`. @throws {@link ArchiveError} `corrupt` if the batch is invalid */
 export function decodeBatch(name: string, bytes: Buffer): Batch {
   let offset = 0;
   const take = (count: number): number => {

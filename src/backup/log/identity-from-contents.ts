@@ -18,12 +18,12 @@ export interface Identity {
   readonly lineage: Lineage;
 }
 
-/** The maximum number of objects of each kind (full backups and segments) to try. */
+/** At most this many full backups, and this many segments, are searched for the archive's identity. */
 const READ_MAX = 16;
 
 /**
- * Recovers the contents of a lost `epoch.json` or `archive.json` from the copy that is stored in every full backup and
- * segment. Returns `null` if no readable copy is found.
+ * Recovers the contents of a lost `epoch.json` or `archive.json`. Every full backup and segment stores a copy of this
+ * data. Returns `null` if no readable copy is found.
  */
 export async function identityFromContents(
   store: ArchiveStore,

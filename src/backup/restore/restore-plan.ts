@@ -8,7 +8,7 @@ import type { RestoreProgram } from './data-directory.ts';
 import { RestoreError } from './restore-error.ts';
 import { type RestoreTarget, timeText } from './restore-target.ts';
 
-/** The inputs for a restore. Planning reads very little, so the restore can still run into unreadable data. */
+/** The inputs for a restore. Planning does not verify the backups, so the restore may still find corrupt data. */
 export interface RestorePlan {
   readonly ancestry: Ancestry;
   /** The revision to restore to. */
@@ -30,7 +30,7 @@ export interface SkippedFull {
 export interface RestorableRange {
   readonly from: bigint;
   readonly to: bigint;
-  /** The corresponding range of restorable times. Either bound is `null` if unknown. */
+  /** The earliest and latest times in this range that can be restored. Each is `null` if unknown. */
   readonly fromMs: number | null;
   readonly toMs: number | null;
   /** The number of full backups in the range. */
@@ -38,8 +38,8 @@ export interface RestorableRange {
 }
 
 /**
- * Plans a restore to `target`. Rejects with a {@link RestoreError}: `bad-target` for an unknown epoch or a future time,
- * or `unreachable` if the archive does not cover the target. An `unreachable` error lists the restorable ranges.
+ * Plans a restore to `target`. Rejects with a {@link RestoreError} (`bad-target`) for an unknown epoch or a future
+ * time. If the archive does not cover the target, the code is `unreachable` and the hint lists the restorable ranges.
  * @param options.epoch defaults to the latest epoch
  * @param options.nowMs the current wall-clock time
  */
@@ -71,8 +71,8 @@ export async function planRestore(
 }
 
 /**
- * Restricts a plan to the full backups that `program` can read, namely those from the same or an older minor version.
- * If no backup remains, throws {@link EtcdBinaryError} (`refused`) that states the required version.
+ * Removes the full backups that come from a newer etcd minor version than `program`, because it cannot read them. If no
+ * backup remains, throws an {@link EtcdBinaryError} (`refused`) that states the required version.
  */
 export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): RestorePlan {
   const minorOf = ({ document }: Full): number => readEtcdVersion(document.etcdVersion)?.minor ?? 0;
@@ -150,14 +150,14 @@ function fullsFor({ runs, fulls }: Ancestry, revision: bigint): readonly Full[] 
 }
 
 /**
- * Users and roles are not versioned, so a full backup contains them as of its start time. A point-in-time restore
- * therefore never uses a backup that started after the target time.
+ * etcd keeps no history of users and roles, so they cannot be rolled back to a time before the backup started. A
+ * point-in-time restore therefore never uses a backup that started after the target time.
  */
 function hasUsersOf(full: Full, target: RestoreTarget): boolean {
   return target.kind !== 'time' || usersReadAtMs(full) <= target.atMs;
 }
 
-/** A synthesized full backup inherits the users and roles of its source backup. */
+/** If a full backup was built from an older backup and the log, its users and roles come from the older backup. */
 function usersReadAtMs({ document }: Full): number {
   return document.madeFrom === null ? document.startedAtMs : startOfFull(document.madeFrom);
 }
@@ -175,7 +175,7 @@ function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
     'bad-target',
     `${timeText(atMs)} is ambiguous: the clock of the scheduler that wrote the archive jumped around that time`,
     {
-      hint: `Specify a revision instead of a time. The cluster was at or between these revisions: ${shown}.`,
+      hint: `Specify a revision instead of a time. The matching revision is one of these, or lies between them: ${shown}.`,
     },
   );
 }
@@ -209,13 +209,13 @@ function whyUnreachable(ancestry: Ancestry, target: RestoreTarget, revision: big
   if (target.kind === 'time' && fullsFor(ancestry, revision).length > 0) {
     return (
       `the cluster was at revision ${revision} at that time, ` +
-      'but all suitable full backups started later and may have different users and roles'
+      'but all usable full backups started after that time, so their users and roles may differ'
     );
   }
   const at = target.kind === 'time' ? ` (the time corresponds to revision ${revision})` : '';
   return isLogged(ancestry, revision)
-    ? `no full backup is followed by a gap-free log up to that revision${at}`
-    : `the revision is in a log gap and matches no full backup${at}`;
+    ? `no full backup has a complete log leading up to that revision${at}`
+    : `the log is missing that revision, and no full backup was taken at that revision${at}`;
 }
 
 /** Formats a range, for example `11 (2026-03-01T09:30:00.000Z) to 60 (…)`. */

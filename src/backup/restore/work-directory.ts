@@ -1,6 +1,6 @@
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 
-/** The scratch directory for a restore and the etcd tools that it runs. The caller must delete it afterwards. */
+/** The scratch directory for a restore, also used by the etcd tools. The caller must delete the directory. */
 export interface WorkDirectory {
   /** Creates an empty file. Use `full` for a copy of a full backup and `result` for the restored snapshot. */
   newFile(purpose: 'full' | 'result'): Promise<WorkFile>;

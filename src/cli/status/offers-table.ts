@@ -6,7 +6,7 @@ import { countOf } from '../common/output.ts';
 /** The maximum number of recent offers to show per member. `--json` prints all offers. */
 const SHOWN_MAX = 20;
 
-/** Renders each member's most frequent rejection reasons, followed by its most recent offers. */
+/** For each member, shows the most common reasons for rejecting offers, followed by the most recent offers. */
 export function renderOffers(answer: DebugOffers, paint: Paint): string {
   const { summary, offers } = printableAll(answer);
   if (summary.length === 0) return 'no member has needed an offer recently\n';
@@ -19,7 +19,7 @@ export function renderOffers(answer: DebugOffers, paint: Paint): string {
       return [
         ...summaryLines(entry, paint),
         ...shown.flatMap((offer) => offerLines(offer, paint)),
-        ...(hidden === 0 ? [] : [`  … and ${hidden} older ones: use --json`]),
+        ...(hidden === 0 ? [] : [`  … and ${hidden} older offers (use --json to see them)`]),
       ]
         .map((line) => `${line}\n`)
         .join('');

@@ -16,7 +16,7 @@ export interface RelayedRequest {
   readonly body: AsyncIterable<Uint8Array> | null;
   readonly signal: AbortSignal;
 }
-/** Sends a request. Resolves and rejects like `HttpTransport.request`. */
+/** Sends a request. Results and errors are the same as for `HttpTransport.request`. */
 export type Relay = (request: RelayedRequest) => Promise<HttpResponse>;
 
 export interface StandbyApiOptions {
@@ -40,7 +40,7 @@ const RETRY_AFTER_SECONDS = 2;
 
 /**
  * Creates the API of a standby scheduler, which forwards requests to the active scheduler. The active scheduler treats
- * every forwarded request as remote, so even the standby's loopback clients need a token.
+ * every forwarded request as remote. Clients therefore need a token even if they reach the standby through localhost.
  */
 export function createStandbyApi(options: StandbyApiOptions): Hono<ApiEnvironment> {
   const app = new Hono<ApiEnvironment>();
@@ -55,7 +55,7 @@ export function createStandbyApi(options: StandbyApiOptions): Hono<ApiEnvironmen
     if (inFlight >= RELAYED_MAX) {
       return retryLater(
         context,
-        `${RELAYED_MAX} requests are being forwarded already`,
+        `${RELAYED_MAX} requests are already being forwarded`,
         'Try again in a moment.',
       );
     }
@@ -87,7 +87,7 @@ interface Leader {
 
 function leaderFor(context: ApiContext, options: StandbyApiOptions): Leader | Response {
   if (context.req.header(FORWARDED_BY) !== undefined) {
-    const hint = 'The schedulers do not agree yet which of them is active. Try again in a moment.';
+    const hint = 'The schedulers do not yet agree on which of them is active. Try again in a moment.';
     return retryLater(context, 'the request was forwarded to a scheduler that is not active', hint);
   }
   const { leader: url } = options.liveness();
@@ -97,7 +97,7 @@ function leaderFor(context: ApiContext, options: StandbyApiOptions): Leader | Re
   return retryLater(context, 'no scheduler is active now', hint);
 }
 
-/** @param leader.onEnd called when the exchange has finished. It may be called more than once. */
+/** @param leader.onEnd called at least once when the forwarded request has completed or failed */
 async function forward(
   context: ApiContext,
   leader: Leader & { readonly onEnd: () => void },
@@ -186,7 +186,7 @@ function streamOf(
 
 const BODILESS: ReadonlySet<number> = new Set([204, 205, 304]);
 
-/** Headers that are not forwarded: hop-by-hop headers (RFC 9110, 7.6.1) and headers that each sender sets itself. */
+/** Hop-by-hop headers (RFC 9110, 7.6.1) are not forwarded. Neither are `host` and `expect`. */
 const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'connection',
   'expect',
@@ -240,9 +240,9 @@ function unanswered(context: ApiContext, leader: string, error: unknown, isLate:
     context,
     status,
     message,
-    'The request may have been executed. Check before you send it again.',
+    'The request may have been executed. Check whether it took effect before you retry.',
   );
 }
 
 const UNREACHABLE_HINT =
-  'If that scheduler has exited, a standby takes over once the ZooKeeper session expires. Try again.';
+  'If the active scheduler has exited, a standby takes over once the ZooKeeper session expires. Try again.';

@@ -3,7 +3,7 @@ import type { TaskEnd } from '../../protocol/record/seat.ts';
 
 /**
  * The conclusion that the scheduler draws from a status update. Only the executor and the agent can confirm that a
- * process has exited, so a terminal state from the master is only `asserted`. An `ignored` update has no effect.
+ * process has exited. `asserted` means that an exit was reported but not confirmed. An `ignored` update has no effect.
  */
 export type Standing = 'alive' | 'unreachable' | TaskEnd['standing'] | 'ignored';
 
@@ -17,9 +17,9 @@ export interface TaskStateRow {
   /** `none` matches an update without a reason. `any` is the fallback if no other row matches. */
   readonly reason: Reason | 'none' | 'any';
   readonly standing: Standing;
-  /** The cause of the status update, as shown on the reference page. */
+  /** The cause of the status update, as shown in `docs/reference/task-states.md`. */
   readonly when: string;
-  /** The scheduler's reaction, as shown on the reference page. */
+  /** The scheduler's reaction, as shown in `docs/reference/task-states.md`. */
   readonly does: string;
 }
 
@@ -30,20 +30,20 @@ const EA = ['SOURCE_EXECUTOR', 'SOURCE_AGENT'] as const;
 const ALL = SOURCES;
 
 const WAITS = 'waits up to `--launch-timeout` for the supervisor to start';
-const NOTHING = 'nothing, because it gets the member’s health directly from the supervisor';
+const NOTHING = 'takes no action, because the supervisor reports the member’s health directly';
 const MARK_ALIVE = 'discards any unconfirmed report that the task has terminated';
 const RELAUNCH =
-  'relaunches the task as soon as its reservation is offered, or replaces the member if its data is lost';
+  'relaunches the task as soon as Mesos offers its reservation. If the data is lost, replaces the member instead';
 const NEW_TASK = 'retries the launch with a new task ID, on another agent if necessary';
 const VOLUME_GONE = 'treats the volume as lost and replaces the member immediately';
 const MAY_RETURN = 'replaces the member unless the task returns within `--unreachable-timeout`';
 const MARKED_GONE = 'an operator has marked the agent gone';
 const AGENT_SILENT = 'the agent has stopped responding, but the task may still be serving clients';
 const FORBIDDEN = `${NEW_TASK}. To fix the error, authorize the principal or change the task user`;
-const ONLY_ASSERTED = `${NEW_TASK}. If the task has already run, the update is treated as *asserted* instead`;
+const ONLY_ASSERTED = `${NEW_TASK}. If the task has already run, the update counts as an unconfirmed exit (*asserted*)`;
 const RECONCILE =
-  'reconciles the task every few seconds and relaunches it if its entire reservation is offered. Otherwise, replaces ' +
-  'the member after `--unreachable-timeout`. This update alone never causes the cluster to be re-created';
+  'polls the task state every few seconds. If Mesos offers the entire reservation, relaunches the task. Otherwise, ' +
+  'replaces the member after `--unreachable-timeout`. This status update alone never re-creates the cluster';
 
 /** Covers every task state in Mesos 1.12 and every source that can send it. The first matching row wins. */
 export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
@@ -70,7 +70,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_TASK_CHECK_STATUS_UPDATED',
       'alive',
       'the result of the task’s general-purpose check has changed',
-      'nothing, because etcd-mesos tasks define no such check',
+      'takes no action, because etcd-mesos tasks have no general-purpose check',
     ],
     [M, 'REASON_RECONCILIATION', 'alive', 'the master reports that the task is running', MARK_ALIVE],
     [M, 'REASON_AGENT_REREGISTERED', 'alive', 'the agent is reachable again', MARK_ALIVE],
@@ -86,7 +86,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
     [E, 'none', 'ended', 'the process exited with code 0', RELAUNCH],
     [EA, 'any', 'ended', 'the process exited with code 0', RELAUNCH],
     [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
-    [M, 'any', 'asserted', 'the master reports an exit that it did not observe', RECONCILE],
+    [M, 'any', 'asserted', 'the master reports that the task has exited, but cannot confirm it', RECONCILE],
   ]),
   ...rowsOf('TASK_FAILED', [
     [E, 'none', 'ended', 'the process exited with a non-zero code or was killed by a signal', RELAUNCH],
@@ -95,7 +95,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_CONTAINER_LAUNCH_FAILED',
       'ended',
       'the agent could not fetch the task’s files or create its container',
-      `${RELAUNCH}. Retries with backoff, and tries another agent if the task has never run on this agent`,
+      `${RELAUNCH}. Retries with backoff. If the task has never run on this agent, tries another agent`,
     ],
     [
       A,
@@ -136,7 +136,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
     ],
     [EA, 'any', 'ended', 'the task terminated abnormally', RELAUNCH],
     [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
-    [M, 'any', 'asserted', 'the master reports an exit that it did not observe', RECONCILE],
+    [M, 'any', 'asserted', 'the master reports that the task has exited, but cannot confirm it', RECONCILE],
   ]),
   ...rowsOf('TASK_KILLED', [
     [E, 'none', 'ended', 'the task was killed on request', RELAUNCH],
@@ -145,7 +145,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_AGENT_DRAINING',
       'ended',
       'the agent is being drained. The volume still exists, but Mesos does not offer it',
-      'replaces the member if its volume is not offered within `--volume-timeout`, but does not treat the data as lost',
+      'waits up to `--volume-timeout` for the volume, then replaces the member. The data is not considered lost',
     ],
     [A, 'REASON_TASK_KILLED_DURING_LAUNCH', 'never-ran', 'killed before reaching the executor', NEW_TASK],
     [EA, 'any', 'ended', 'the task was killed on request', RELAUNCH],
@@ -158,7 +158,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'loses its subscription, registers as a new framework and adopts the remaining reservations',
     ],
     [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
-    [M, 'any', 'asserted', 'the master reports an exit that it did not observe', RECONCILE],
+    [M, 'any', 'asserted', 'the master reports that the task has exited, but cannot confirm it', RECONCILE],
   ]),
   ...rowsOf('TASK_ERROR', [
     [
@@ -166,7 +166,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_TASK_INVALID',
       'never-ran',
       'the launch was rejected because of insufficient resources, a duplicate task ID or an invalid `TaskInfo`',
-      `${NEW_TASK}. If the task has already run, the update refers to a duplicate launch and is ignored`,
+      `${NEW_TASK}. If the task has already run, Mesos only rejected a duplicate launch, so the update is ignored`,
     ],
     [M, 'REASON_TASK_GROUP_INVALID', 'never-ran', 'the task group is invalid', NEW_TASK],
     [M, 'REASON_TASK_UNAUTHORIZED', 'never-ran', 'the master’s ACLs deny the launch', FORBIDDEN],
@@ -181,7 +181,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       A,
       'REASON_RECONCILIATION',
       'never-ran',
-      'the agent has re-registered and never received the task',
+      'the agent re-registered without having received the task',
       ONLY_ASSERTED,
     ],
     [M, 'REASON_AGENT_DISCONNECTED', 'never-ran', 'the agent was disconnected at launch time', NEW_TASK],
@@ -230,7 +230,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_AGENT_REMOVED',
       'asserted',
       'the agent has unregistered, or a new agent has registered at the same address',
-      `${RECONCILE}. The member is replaced immediately if a new agent at that address does not offer the volume`,
+      `${RECONCILE}. If a new agent at the same address does not offer the volume, the member is replaced immediately`,
     ],
     [ALL, 'any', 'asserted', 'Mesos has lost track of the task, which may still be running', RECONCILE],
   ]),
@@ -267,7 +267,7 @@ export function rowOf(state: string, source: Source, reason: string): TaskStateR
   return rows.find((one) => one.reason === own) ?? rows.find((one) => one.reason === 'any') ?? null;
 }
 
-/** Describes every status reason in Mesos 1.12. If a reason has no row, only the task state is considered. */
+/** Describes every status reason in Mesos 1.12. Reasons not listed in {@link TASK_STATE_ROWS} are ignored. */
 export const REASONS = {
   REASON_COMMAND_EXECUTOR_FAILED: 'not sent by any supported Mesos version',
   REASON_CONTAINER_LAUNCH_FAILED: 'the agent could not fetch the task’s files or create its container',
@@ -328,12 +328,12 @@ export function renderTaskStates(): string {
     '| never-ran | The task did not start and never will. |',
     '| ignored | The update has no effect. |',
     '',
-    '- *ended* is final. An *asserted* or *never-ran* update is discarded if the task is later reported alive.',
-    '- If a task has already run, `TASK_DROPPED` indicates an inconsistent agent and is treated as *asserted*.',
-    '- If a task has already run, `TASK_ERROR` refers to a rejected duplicate launch and is ignored.',
+    '- *ended* is final. If a task is reported alive, any earlier *asserted* or *never-ran* update is discarded.',
+    '- If a task has already run, `TASK_DROPPED` cannot be correct, so it counts as an unconfirmed exit (*asserted*).',
+    '- If a task has already run, `TASK_ERROR` only means that Mesos rejected a duplicate launch, so it is ignored.',
     '- An update without a source is treated as coming from the master.',
-    '- An update with an unknown state, from a newer Mesos version, is acknowledged, counted and otherwise ignored.',
-    '- If the reason is unknown, only the state is considered.',
+    '- A newer Mesos version may send an unknown state. The scheduler only acknowledges and counts such updates.',
+    '- If an update has an unknown reason, the scheduler ignores the reason and acts on the task state.',
     '- A *relaunched* task keeps its agent and volume. A *replaced* member gets a new reservation and volume.',
     '',
     '## States',

@@ -7,12 +7,12 @@ import type { AgentOffer } from './agent-offers.ts';
 import { labelledFor } from './offered-seats.ts';
 
 /**
- * Removes a seat from `record.leaving` when its reservation no longer exists. That is the case if UNRESERVE succeeded,
- * RESERVE failed, or the reservation has been missing from the agent's offers for a while. Removing a seat too early is
- * harmless, because unknown seats in later offers are also released. Pure.
+ * Pure logic that removes a seat from `record.leaving` when its reservation is gone. A reservation is gone if UNRESERVE
+ * succeeded, RESERVE failed, or the agent's offers have omitted it for a while. Removing a seat too early is harmless.
+ * If the reservation is offered again, the scheduler releases it because it is not in the cluster record.
  */
 export interface ReleaseState {
-  /** When each seat first went missing from its agent's offers, in monotonic time, keyed by seat ID. */
+  /** Maps each seat ID to the monotonic time at which the seat disappeared from its agent's offers. */
   readonly missingSinceMs: ReadonlyMap<string, number>;
 }
 export const NOTHING_MISSING: ReleaseState = { missingSinceMs: new Map() };

@@ -4,7 +4,7 @@ import type { AgentOffer } from './agent-offers.ts';
 import { fillSeat, labelledFor } from './offered-seats.ts';
 import { atLeast, minusScalar, rounded, scalarResource, sumOf, upTo } from './resources.ts';
 
-/** Changes a seat's cpus and memory at relaunch, by reserving more resources or unreserving the excess. Pure. */
+/** The resources to reserve or unreserve when a member is relaunched with different CPU or memory settings. */
 export interface ResizedSeat {
   readonly unreserve: readonly Resource[];
   readonly reserve: readonly Resource[];
@@ -31,7 +31,7 @@ export function resizedSeat(
     const pieces = held.filter((resource) => resource.name === name);
     const reservations = pieces[0]?.reservations ?? [];
     const top = reservations.at(-1);
-    // Resources that were pre-reserved for our role have no label. `fillSeat` allocates them by amount.
+    // Skip resources that were pre-reserved for the role. They have no seat label, and `fillSeat` allocates them later.
     if (top === undefined) continue;
     const missing = missingOf(name, { seat, wanted, held: sumOf(pieces, name) });
     if (missing < 0) {
@@ -57,8 +57,9 @@ export function resizedSeat(
 }
 
 /**
- * Returns the amount to reserve, or a negative amount to unreserve. If a crash left the cluster record out of sync with
- * the reservation, the reservation wins. `held` includes the name task's share only while that share is not in use.
+ * Returns the amount to reserve, or a negative amount to unreserve. After a crash, the cluster record may differ from
+ * the actual reservation. The result is then based on the actual reservation. `held` is the reserved amount in the
+ * offer, so it excludes the resources of a running name task.
  */
 function missingOf(
   name: (typeof SHARES)[number],

@@ -18,10 +18,10 @@ export interface MemberTaskInput {
   readonly artifact: Artifact;
   readonly owner: Ownership;
   readonly seat: Seat;
-  /** Base64 SPKI of the schedulers' public key. */
+  /** The schedulers' public key in SPKI format, encoded as base64. */
   readonly schedulerKey: string;
   readonly killGraceMs: number;
-  /** The member task's share of the reserved resources, including the volumes. */
+  /** The reserved resources that the member task uses, including the volumes. */
   readonly resources: readonly Resource[];
 }
 
@@ -87,7 +87,7 @@ function commandOf(input: MemberTaskInput): CommandInfo {
   }
   return {
     ...common,
-    // Mesos must not unpack the tarball, because the command verifies the SHA-256 checksum first.
+    // The task's command unpacks the tarball itself, so that it can verify the SHA-256 checksum first.
     uris: [{ value: artifact.uri, extract: false, cache: false, output_file: TARBALL }],
     value: [
       `{ echo '${artifact.sha256}  ${TARBALL}' | sha256sum -c - >&2 || { rm -f ${TARBALL}; exit ${EXIT_ARTIFACT}; }; }`,
@@ -104,8 +104,8 @@ const TARBALL = 'etcd-mesos.tar.gz';
 const PROGRAM = 'etcd-mesos';
 /**
  * Mesos keeps old sandboxes for days, so a member that restarts often would fill the agent's disk. This command starts
- * a background process that deletes the binaries, but not the logs, when the task terminates. The process waits on a
- * pipe, which the kernel closes when the task's last process exits.
+ * a background process that deletes the binaries when the task terminates. The logs are kept. The background process
+ * waits on a pipe, which the kernel closes when the task's last process exits.
  */
 const CLEAN_UP_AT_THE_END = `mkfifo .task && { (trap '' TERM; read -r end <.task; rm -rf .task ${PROGRAM} ${TARBALL}) & exec 9>.task; }`;
 /** The task's exit code if the tarball checksum does not match. */
@@ -117,8 +117,8 @@ function quote(word: string): string {
 }
 
 /**
- * Returns the tarball or checkout that a seat is pinned to. If the pinned artifact is no longer available, returns the
- * current artifact, and the scheduler updates the pin at launch.
+ * Returns the tarball or checkout that is recorded for a seat. If it is no longer available, returns the scheduler's
+ * configured artifact instead. The scheduler then records that artifact for the seat at launch.
  */
 export function artifactOf(
   pinned: string,
@@ -155,9 +155,9 @@ export interface MemoryShares {
 /** The supervisor's total memory, including its heap and the Node.js overhead. */
 const SUPERVISOR_MB = 128;
 const SUPERVISOR_HEAP_MB = 64;
-/** Leaves 10% for memory that the kernel cannot reclaim immediately, such as dirty pages, stacks and sockets. */
+/** The other 10% is headroom for dirty pages, stacks and sockets, which the kernel cannot reclaim immediately. */
 const ETCD_PART = 0.9;
-/** Below this limit, Go's garbage collector would run constantly. Valid options always result in a higher limit. */
+/** With less memory, Go's garbage collector would run constantly. A valid configuration always gives etcd more. */
 const ETCD_MB_MIN = 64;
 
 export function memorySharesOf(memMb: number): MemoryShares {

@@ -4,7 +4,7 @@ import type { AgentDrain } from './agent-checkpoint.ts';
 /** Mesos's default grace period between SIGTERM and SIGKILL. */
 const GRACE_MS_DEFAULT = 3000;
 
-/** Returns the grace period before SIGKILL. `policy` overrides the task's kill policy. A drain can cap the result. */
+/** Returns the grace period before SIGKILL. `policy` overrides the task's policy, and `drain` may set a maximum. */
 export function killGraceMs(
   { kill_policy: own }: TaskInfo,
   policy: KillPolicy | null = null,

@@ -18,7 +18,7 @@ const ELECTION_MS_MAX = 60_000;
 const POLL_MS = 50;
 
 export interface LocalMastersOptions {
-  /** Holds the masters' shared files, and one subdirectory per master (`master/`, or `master-0/`, `master-1/` …). */
+  /** The directory for the masters' shared files. Each master also has a subdirectory, such as `master-0/`. */
   readonly directory: string;
   /** The number of masters. Defaults to 1. Multiple masters require {@link zookeeper}. */
   readonly masters?: number;

@@ -44,7 +44,6 @@ export function resourcesOf(operation: ResourceOperation): Resources {
   }
 }
 
-/** Returns a copy of the operation with its resources replaced. */
 export function withResources(operation: ResourceOperation, resources: Resources): ResourceOperation {
   switch (operation.type) {
     case 'RESERVE':

@@ -19,7 +19,7 @@ const archiveRecordSchema = z.strictObject({
 });
 export type ArchiveRecord = z.infer<typeof archiveRecordSchema>;
 
-/** The full backup that was taken before the last change of etcd minor version. */
+/** The full backup that was taken before etcd's minor version was last changed. */
 const upgradeFullSchema = z.strictObject({
   /** The rollout ID. */
   rollout: z.string().min(1),
@@ -35,7 +35,7 @@ export const PLAN_NAMES = ['deploy', 'recovery', 'update', 'decommission'] as co
 export type PlanName = (typeof PLAN_NAMES)[number];
 
 const plansSchema = z.strictObject({
-  /** A paused plan starts no new steps. A step in progress still finishes if interrupting it would be riskier. */
+  /** A paused plan starts no new steps. A step in progress continues if finishing it is safer than stopping. */
   paused: z.array(z.strictObject({ plan: z.enum(PLAN_NAMES), by: operatorName, atMs: wallMs })).max(8),
   /** The most recent steps that an operator has force-completed. */
   forced: z
@@ -55,21 +55,21 @@ const epochSchema = z.strictObject({
     z.strictObject({ kind: z.literal('adopted') }),
   ]),
   /**
-   * The `go` phase is persisted before the first start order is sent (invariant S5). The phase becomes `formed` once
-   * a quorum reports the same cluster ID. `adopting` means that existing volumes were found without tasks. No member is
-   * prepared or started until new supervisors have read the cluster ID from those volumes.
+   * The scheduler stores the `go` phase before it starts any member (invariant S5). The phase becomes `formed` once a
+   * quorum reports the same cluster ID. `adopting` means that existing volumes were found without tasks. In that phase,
+   * new supervisors must read the cluster ID from the volumes before any member is prepared or started.
    */
   phase: z.enum(['adopting', 'preparing', 'go', 'formed']),
   openedAtMs: wallMs,
   /**
-   * The time spent waiting in the current phase. In `adopting`, the scheduler waits for the remaining volumes to be
-   * read. In `preparing`, it waits for the remaining members once a quorum is prepared. In `go`, the entire phase
-   * counts as waiting. In `formed`, the value is 0.
+   * The time spent waiting in the current phase. In `adopting`, the scheduler waits for supervisors to read the
+   * remaining volumes. In `preparing`, the timer starts once a majority of the members are prepared. In `go`, the timer
+   * runs for the entire phase. In `formed`, the value is 0.
    */
   waitedMs: z.number().min(0),
   /**
-   * How long etcd's member list has included members that have no seat. This happens if some agents of an adopted
-   * cluster were not found. The field has a default because some unreleased builds did not write it.
+   * How long etcd's member list has included members that have no seat. This happens if the scheduler adopts a cluster
+   * but cannot find all its agents. The field has a default because some unreleased builds did not write it.
    */
   withoutSeatMs: z.number().min(0).default(0),
   /** The initial members of the cluster. The list is fixed once the phase is `go`. */
@@ -91,25 +91,25 @@ export const recordSchema = z.strictObject({
   /** The target number of members. */
   size: z.number().int().min(1).max(7),
   /**
-   * The `--cluster-size` value that an operator has overridden by scaling, or `null` if there is no override. The
-   * option takes effect again only when it is set to a different value.
+   * The value of `--cluster-size` when an operator scaled the cluster manually. The scheduler ignores the option until
+   * its value changes. `null` if the option has not been overridden.
    */
   sizeOption: z.number().int().min(1).max(7).nullable(),
   /** The resize in progress, or `null` if there is none. */
   scaling: z
     .strictObject({
-      /** Slots below this number may still have a member. */
+      /** Slots `etcd-0` to `etcd-<from - 1>` may still have members during the resize. */
       from: z.number().int().min(1).max(7),
       by: operatorName,
       atMs: wallMs,
-      /** How long the scheduler has waited for the effect of a membership order that it must not resend. */
+      /** How long the scheduler has waited for a membership order to take effect, if resending the order is unsafe. */
       waitedMs: z.number().min(0),
-      /** How long a scale-down has been waiting for a lost member's replacement to be placed on an agent. */
+      /** How long a scale-down has been waiting for an agent on which to replace a lost member. */
       standInMs: z.number().min(0),
     })
     .nullable(),
   epoch: epochSchema,
-  /** Each slot has at most one active seat. A lost seat is kept while its data or member may still be needed. */
+  /** Each slot has at most one active seat. An abandoned seat stays here while its data or member may be needed. */
   seats: z.array(seatSchema).max(32),
   leaving: z.array(leavingSchema).max(256),
   intent: intentSchema.nullable(),
@@ -124,15 +124,17 @@ export const recordSchema = z.strictObject({
     .strictObject({
       askedAtMs: wallMs,
       by: z.enum(['environment', 'operator']),
-      /** An operator has confirmed that the data may be destroyed. Until then the request changes nothing. */
+      /**
+       * Whether an operator has confirmed that the data may be destroyed. The uninstall waits for this confirmation.
+       */
       confirmed: z.boolean(),
-      /** Human-readable descriptions of the reservations that could not be released, and why. */
+      /** One message for each reservation that could not be released, including the reason. */
       skipped: z.array(z.string().min(1)).max(256),
     })
     .nullable(),
   /**
-   * Set if an operator cancelled an uninstall that was requested through scheduler options. This keeps a restart with
-   * the same options from uninstalling again. The field is cleared when the scheduler starts without those options.
+   * Set if the scheduler's options requested an uninstall and an operator cancelled it. While this field is set, a
+   * restarted scheduler ignores that request. The field is cleared when the scheduler starts without those options.
    */
   cancelledUninstall: z.strictObject({ by: operatorName, atMs: wallMs }).nullable(),
 });

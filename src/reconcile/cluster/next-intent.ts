@@ -29,8 +29,9 @@ export function nextIntent(pass: Pass, membership: Membership): Draft<Intent> | 
 }
 
 /**
- * Resumes promoting a learner that has a usable seat but no intent. Either the learner was added late, or the member
- * list is stale and the learner is already a voter. Promoting is safe in both cases, whereas removing is not.
+ * Resumes promoting a learner that has a usable seat but no intent. A delayed request may have added the learner. It is
+ * also possible that the member list is stale and the learner is already a voter. Promoting the member is safe in both
+ * cases, but removing it is not.
  */
 function promotionOfLearner(pass: Pass, membership: Membership): Change | undefined {
   const seat = pass.record.seats.find(
@@ -54,7 +55,7 @@ function removalOfUnknownMember(pass: Pass, membership: Membership): Change | un
   if (unknown === undefined) return undefined;
   const slots = slotsOf(pass.record.size);
   const matchingSeat = pass.record.seats.find((seat) => unknown.peerUrls.includes(peerUrlOf(seat)));
-  // A member that has never started has no name.
+  // etcd lists an unstarted member without a name, so the name may not identify a slot.
   const slot = matchingSeat?.slot ?? slots.find((name) => name === unknown.name) ?? slots[0] ?? 'etcd-0';
   return {
     slot,
@@ -64,7 +65,7 @@ function removalOfUnknownMember(pass: Pass, membership: Membership): Change | un
   };
 }
 
-/** Whether the member is a learner without an intent, or has never started and has no seat. */
+/** Whether the member is unexpected: either a learner with no intent, or an unstarted voter with no seat. */
 function isUnexplained(pass: Pass, membership: Membership, member: EtcdMember): boolean {
   const { id, name } = member;
   if (member.isLearner) return true;
@@ -139,7 +140,7 @@ function additionOf(seat: DraftSeat): NonNullable<Change['add']> {
   return { seat: seat.id, peerUrl: peerUrlOf(seat), memberId: null };
 }
 
-/** Finds a prepared replacement seat with a running supervisor, which is required before removing a voter (S1). */
+/** Finds a prepared replacement seat. Its supervisor must be running before a voter is removed (invariant S1). */
 function successorOf(pass: Pass, membership: Membership, slot: string): DraftSeat | undefined {
   return seatsOf(pass, slot).find(
     (seat) =>
@@ -155,7 +156,7 @@ interface LostVoter {
   readonly member: EtcdMember;
 }
 
-/** Returns the voters whose seats were abandoned, excluding slots that a scale-down removes. */
+/** Returns the voters whose seats were abandoned. Skips voters that a scale-down will remove anyway. */
 function lostVoters(pass: Pass, membership: Membership): LostVoter[] {
   return pass.record.seats.flatMap((seat) => {
     if (seat.lost === null || seat.data?.started !== true || isSurplus(pass, seat.slot)) return [];
@@ -169,7 +170,7 @@ export function deadVoters(pass: Pass, membership: Membership): LostVoter[] {
   return lostVoters(pass, membership).filter(({ member }) => !membership.set.healthy.has(member.id));
 }
 
-/** Returns the members of an adopted cluster whose seats had disappeared before the adoption. */
+/** Returns the members whose seats were already gone when the scheduler adopted the cluster. */
 export function membersWithoutSeat(pass: Pass, membership: Membership): EtcdMember[] {
   if (pass.record.epoch.source.kind !== 'adopted') return [];
   const slots = slotsOf(pass.record.size);

@@ -20,7 +20,7 @@ import { assert } from '../../base/assert.ts';
 import type { S3Connection, S3Location } from './s3-client.ts';
 import { codeOf, storeError } from './s3-errors.ts';
 
-/** The maximum number of retries per request. With backoff, they take several seconds in total. */
+/** The maximum number of retries per request. The backoff delays add up to several seconds. */
 const RETRIES = 5;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5_000;

@@ -15,12 +15,12 @@ export interface ClaimedDirectory {
 /** The process that owns the directory updates this file periodically. */
 const HEARTBEAT = 'in-use';
 const BEAT_MS = 500;
-/** The owner is considered dead if its heartbeat file does not change for this long. */
+/** The process that owns the directory is considered dead if the heartbeat file is unchanged for this long. */
 const SILENCE_MS_MAX = 5_000;
 
 /**
  * Creates a directory after removing any leftovers from a killed process. A heartbeat file shows whether the previous
- * owner is still running, which works across containers and machines regardless of clock skew. Rejects with a
+ * owner is still running. This check works across containers and machines, regardless of clock skew. Rejects with a
  * {@link RestoreError} (`bad-output`) if the directory is in use. System errors are passed through.
  * @param name the directory name. Any entry in `parent` that starts with this name is treated as a leftover.
  */
@@ -41,7 +41,7 @@ export async function claimDirectory(parent: string, name: string): Promise<Clai
   let beats = 0;
   const beat = (): void => {
     beats += 1;
-    // Ignore write errors, because a full disk makes the restore itself fail.
+    // Ignore heartbeat write errors. If the disk is full, the restore fails with its own error.
     void heartbeat.write(String(beats % 10), 0).catch(() => undefined);
   };
   beat();

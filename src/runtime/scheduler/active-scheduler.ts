@@ -10,10 +10,10 @@ import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluste
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import type { SchedulerState } from '../state/scheduler-state.ts';
 
-/** Runs a new scheduler instance for each term, the period during which this process is the active scheduler. */
+/** Runs a new scheduler instance each time this process becomes the active scheduler. */
 export interface ActiveScheduler
   extends Pick<TermsOptions, 'act' | 'standBy' | 'isOvertaken' | 'isRegistered'> {
-  /** Returns the current term's scheduler, or `null` between terms. It remains available after an uninstall. */
+  /** Returns the current term's scheduler, or `null` between terms. After an uninstall, returns the last scheduler. */
   current(): Pick<Scheduler, 'snapshot' | 'submit' | 'measure' | 'fullNow'> | null;
 }
 
@@ -21,7 +21,7 @@ export interface ActiveSchedulerOptions {
   readonly config: SchedulerConfig;
   readonly ports: Omit<SchedulerPorts, 'store' | 'orderKey'>;
   readonly state: Pick<SchedulerState, 'store' | 'orderKey' | 'rememberOrderKey'>;
-  /** The ZooKeeper node for publishing the cluster's endpoints. If `null`, only the API publishes them. */
+  /** The ZooKeeper node that lists the cluster's endpoints. If `null`, they are available only through the API. */
   readonly endpointsNode: EndpointsNode | null;
   readonly wrapPorts: (ports: SchedulerPorts) => SchedulerPorts;
 }

@@ -21,9 +21,9 @@ export interface MasterAccess {
 type AccessOptions = Pick<SchedulerOptions, 'principal' | 'secretFile' | 'serviceAccount' | 'masterCaFile'>;
 
 /**
- * Reads the credential and CA files specified in the options. Rejects with a `StartError` or a `ServiceAccountError`,
- * or with an `OptionsError` if the principal differs from the service account.
- * @param sandbox the sandbox of the scheduler's own Mesos task. DC/OS may pass paths that are relative to it.
+ * Reads the credential and CA files specified in the options. Rejects with a `StartError` or a `ServiceAccountError` if
+ * a file is unusable. Rejects with an `OptionsError` if the principal differs from the service account.
+ * @param sandbox the scheduler's own Mesos sandbox. DC/OS may pass paths that are relative to this directory.
  */
 export async function openMasterAccess(
   options: AccessOptions,

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { open, rm, stat, truncate } from 'node:fs/promises';
 import { hasCode } from '../../base/errors.ts';
 
-/** A file that reserves disk space, so that a small file can still be written when the disk is full. */
+/** A placeholder file that reserves disk space. When the disk is full, it shrinks to make room for small writes. */
 export interface DiskReserve {
   /**
    * Calls `write`. If the disk is full, frees part of the reserve and retries until `write` succeeds or the reserve is
@@ -12,14 +12,14 @@ export interface DiskReserve {
   remove(): Promise<void>;
 }
 
-/** The reserve is freed in small steps of this size, because other processes may take the freed space. */
+/** The reserve file shrinks by only this much at a time, so that other processes cannot take all of its space. */
 const PART_BYTES = 64 * 1024;
 
 /** @param path the reserve file, which is created after the first successful write */
 export function createDiskReserve(path: string, sizeBytes: number): DiskReserve {
   let isFilled = false;
 
-  /** Returns `false` if the reserve is used up. */
+  /** Shrinks the reserve file. Returns `false` if there is no space left to free. */
   const free = async (): Promise<boolean> => {
     isFilled = false;
     const found = await sizeOf(path);
@@ -50,7 +50,7 @@ export function createDiskReserve(path: string, sizeBytes: number): DiskReserve 
       for (;;) {
         try {
           const result = await write();
-          // If the reserve cannot be refilled now, the next write retries.
+          // If the reserve file cannot be refilled now, try again after the next write.
           await fill().catch(() => undefined);
           return result;
         } catch (error) {

@@ -16,10 +16,10 @@ import { bootId, type FormerHolder, isFormerHolderAlive, startOf } from './forme
 
 /**
  * Uses flock(2) to ensure that only one scheduler uses a state directory. The kernel releases the lock when the process
- * exits or crashes. The lock works across containers that share the directory, and child processes do not inherit it.
+ * exits or crashes. The lock works across containers that share the directory. Child processes do not inherit the lock.
  *
- * The lock file's content identifies the holder. The content is used in error messages, and by schedulers from the
- * first etcd-mesos release, which do not use flock.
+ * The lock file identifies the process that holds the lock, so that error messages can show it. The first etcd-mesos
+ * release does not use flock and relies on the file's content instead.
  */
 export interface StateLock {
   release(): Promise<void>;
@@ -32,10 +32,10 @@ interface LockHolder extends FormerHolder {
   readonly lock?: 'flock';
 }
 
-/** Locking is retried because another scheduler can replace the file after we open it but before we lock it. */
+/** Locking is retried because another scheduler can replace the file between `open` and `flock`. */
 const TRIES_MAX = 5;
 
-/** If the lock is already held, rejects with a {@link StateStoreError} (`unavailable`) that identifies the holder. */
+/** If another process holds the lock, rejects with a {@link StateStoreError} (`unavailable`) naming that process. */
 export async function takeStateLock(path: string): Promise<StateLock> {
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
     // Use a raw descriptor, because the garbage collector could close a `FileHandle` and so release the lock.
@@ -66,8 +66,8 @@ export async function takeStateLock(path: string): Promise<StateLock> {
 const HELD_CODE = 1;
 
 /**
- * Node.js has no flock(2), so this runs flock(1), which inherits the open file and locks it. The lock lasts until this
- * process closes the file.
+ * Node.js does not expose flock(2), so this function runs the `flock` command on an inherited file descriptor. The lock
+ * lasts until the scheduler closes the file.
  */
 async function lockFile(file: number, path: string): Promise<boolean> {
   const child = spawn('flock', ['-x', '-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', file] });
@@ -132,7 +132,7 @@ function parseHolder(text: string): LockHolder | null {
 }
 
 async function release(path: string, file: number): Promise<void> {
-  // Remove the file, because the first etcd-mesos release treats an existing lock file as a held lock.
+  // Remove the file. Otherwise, a scheduler from the first etcd-mesos release would assume the lock is still held.
   if (isStillAt(path, file)) await unlink(path).catch(() => undefined);
   closeSync(file);
 }
@@ -140,6 +140,6 @@ async function release(path: string, file: number): Promise<void> {
 function inUse(path: string, holder: LockHolder | null): StateStoreError {
   const who = holder === null ? 'another process' : `process ${holder.pid} on ${holder.host}`;
   return new StateStoreError('unavailable', `the state directory is in use by ${who} (lock ${path})`, {
-    hint: 'Stop that scheduler to release the lock. Do not delete any files.',
+    hint: 'Stop the other scheduler to release the lock. Do not delete any files.',
   });
 }

@@ -94,12 +94,12 @@ async function followLeader(options: LocalElectionOptions, follower: Follower): 
     } finally {
       iteration.abort();
     }
-    // If the session may have expired, another master may have been elected.
+    // Report the leader as unknown, because the session may have expired and triggered a new election.
     if (last !== null && isUncertain(last, clock)) report(null);
   }
 }
 
-/** Returns the leading master and a watch for changes. If `self` is set, it first joins the election. */
+/** Returns the leading master and a watch for changes. If `self` is set, first enters `self` in the election. */
 async function readLeader(session: ZooKeeperSession, path: string, self: LocalMasterInfo | null) {
   if (self !== null) await joinElection(session, path, self);
   const { names, changed } = await session.watchChildren(path);
@@ -111,7 +111,7 @@ async function readLeader(session: ZooKeeperSession, path: string, self: LocalMa
 
 async function joinElection(session: ZooKeeperSession, path: string, self: LocalMasterInfo): Promise<void> {
   await ensureNode(session, childPath(path, OTHER_NODE), { base: path, acl: OPEN_ACL });
-  // An earlier attempt may have created the node even though its response was lost.
+  // Look for an existing node first. An earlier create request may have succeeded without returning a response.
   for (const name of masterNodes(await session.children(path))) {
     const stat = await session.stat(childPath(path, name));
     if (stat?.owner === session.id) return;
@@ -135,7 +135,7 @@ function isUncertain(session: ZooKeeperSession, clock: Clock): boolean {
   return session.ended.aborted || clock.monotonicMs() >= session.certainUntilMs();
 }
 
-/** Resolves when the session has ended, or when ZooKeeper has been silent for so long that it may have expired. */
+/** Resolves when the session has ended, or may have expired because ZooKeeper has not responded for too long. */
 async function whenUncertain(session: ZooKeeperSession, clock: Clock, done: AbortSignal): Promise<void> {
   const over = AbortSignal.any([session.ended, done]);
   while (!over.aborted && !isUncertain(session, clock)) {

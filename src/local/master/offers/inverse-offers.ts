@@ -87,7 +87,7 @@ export function rescindInverseOffers(master: Master, agentId: string): void {
   }
 }
 
-/** Discards a framework's inverse offers and filters, so that its next scheduler receives new inverse offers. */
+/** Discards a framework's inverse offers and filters, so that it gets new inverse offers when it resubscribes. */
 export function forgetInverseOffers(master: Master, framework: Framework): void {
   framework.inverseFilters.clear();
   for (const [id, { frameworkId }] of master.inverseOffers) {

@@ -31,8 +31,8 @@ export type MasterInput =
   | { readonly kind: 'agent-message'; readonly link: string; readonly message: AgentToMaster }
   | { readonly kind: 'agent-link-lost'; readonly link: string }
   /**
-   * This master has won the election, and recovers from the stored registry (`null` if nothing is stored). This input
-   * is ignored if the master is already the leader.
+   * This master has won the election and restores its state from `registry`, which is `null` if nothing was stored.
+   * This input is ignored if the master is already the leader.
    */
   | { readonly kind: 'elected'; readonly registry: Registry | null }
   /** Another master is now the leader, or there is no leader (`null`). Used only with multiple masters. */
@@ -60,7 +60,7 @@ export type MasterOutput =
   | { readonly kind: 'record'; readonly exchange: string; readonly json: string }
   | { readonly kind: 'close-stream'; readonly exchange: string }
   | { readonly kind: 'send'; readonly link: string; readonly message: MasterToAgent }
-  /** The registry must be durable before any later output is executed. Used only with multiple masters. */
+  /** The caller must persist the registry before handling the next output. Used only with multiple masters. */
   | { readonly kind: 'store'; readonly registry: Registry }
   /** The master has lost leadership, so its process must exit. All further input is ignored. */
   | { readonly kind: 'exit'; readonly message: string };
