@@ -28,7 +28,7 @@ export function parseDurationMs(text: string): number | null {
 
 const ROUND_MS = [604_800_000, 86_400_000, 3_600_000, 60_000, 1000] as const;
 
-/** Formats a duration rounded down to its two largest units (`3d4h`, `2m5s`), or in ms if under a second. */
+/** Formats a duration using its two largest units, rounded down (`3d4h`). Uses milliseconds below one second. */
 export function formatAge(durationMs: number): string {
   if (durationMs < 1000) return formatDuration(Math.max(0, Math.round(durationMs)));
   const largest = ROUND_MS.findIndex((unitMs) => durationMs >= unitMs);

@@ -20,7 +20,7 @@ export interface Clock {
 
 /** A source of random numbers for jitter and random selection. Do not use it for secrets. */
 export interface Random {
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   next(): number;
 }
 
@@ -112,15 +112,15 @@ export interface LeadershipTerm {
   /** Aborts as soon as another scheduler could have become active. Do not start any new work after the abort. */
   readonly over: AbortSignal;
   /**
-   * Uses the clock to check that the term has not expired. Call this immediately before any action that only the active
-   * scheduler may take, because a process that resumes after a pause can run briefly before {@link over} aborts.
+   * Checks the clock and returns whether the term is still valid. Call this immediately before any action that only the
+   * active scheduler may take. The {@link over} signal is not enough, because it fires late if the process was
+   * suspended.
    */
   holds(): boolean;
   /** Ends the term, so that a standby can take over without waiting for the session to expire. */
   resign(): Promise<void>;
 }
 
-/** Starts operating system processes. */
 export interface Processes {
   /** Resolves once the process is running. Rejects with a `ProcessError` if the process cannot be started. */
   start(spec: ProcessSpec): Promise<RunningProcess>;

@@ -20,7 +20,7 @@ export type ReplayOperation =
 /** The timeout is long because a single revision can be very large. */
 const WRITE_MS_MAX = 600_000;
 
-/** Creates a client for a single member, which must have no other writers. */
+/** Creates a client for a single member. No other client may write to that member. */
 export function createReplayClient(endpoint: EtcdEndpoint, clock: Clock): ReplayClient {
   // Disable the size limits, because a transaction can be very large and its response has one entry per write.
   const { call, close } = openChannel(endpoint, clock, {

@@ -43,13 +43,13 @@ export type Work =
     }
   /** Stop etcd if it is running, create an empty data directory, then store the identity. */
   | { readonly kind: 'create-data'; readonly identity: StoredIdentity }
-  /** Store the identity with `started` set, and only then start etcd. */
+  /** Set `started` in the stored identity before starting etcd. */
   | {
       readonly kind: 'start';
       readonly identity: StoredIdentity;
       readonly mode: 'bootstrap' | 'join' | 'resume';
       readonly initialCluster: readonly InitialMember[];
-      /** Skip etcd's initial check of its data against its peers, for this run only. */
+      /** Whether to skip etcd's initial corruption check. Applies to this start only. */
       readonly unchecked: boolean;
     }
   /** A restart is already scheduled, so skip the delay and start etcd now. */
@@ -94,7 +94,10 @@ function prepare(view: MemberView, order: Order & { kind: 'prepare' }): Work {
   if (order.attempt > identity.attempt) {
     if (identity.clusterId === null) return { kind: 'create-data', identity: fresh };
     // Never overwrite the data of a cluster that has already formed (invariant S5).
-    return refuse('already-started', `epoch ${identity.epoch} has already formed, so its data is kept`);
+    return refuse(
+      'already-started',
+      `epoch ${identity.epoch} has already formed a cluster, so its data cannot be overwritten`,
+    );
   }
   if (identity.token !== order.args.token) {
     return refuse('wrong-epoch', 'the data directory was prepared with a different cluster token');
@@ -122,7 +125,7 @@ function start(view: MemberView, order: Order & { kind: 'start' }): Work {
   const foreign = foreignTo(identity, args);
   if (foreign !== null) return refuse('data-foreign', foreign, 'data-foreign');
   if (view.etcd === 'running') return { kind: 'nothing', message: 'etcd is already running' };
-  // A join fails if etcd's arguments contain a stale member list, so restart with the list from the new order.
+  // The previous join may have failed because its member list was stale. Retry with the list from the new order.
   const retriesJoin = view.etcd === 'backing-off' && args.mode === 'join' && view.data === 'empty';
   if (view.etcd === 'backing-off' && !retriesJoin && args.unchecked !== true) return { kind: 'retry-now' };
   const started: StoredIdentity = {
@@ -143,7 +146,7 @@ function resume(
   { floor, unchecked }: StartArgs,
 ): Work {
   if (!identity.started) {
-    // If the member has ever reported a log position, then this volume has lost data.
+    // The volume is unused. If the member has reported a log position before, its data must have been lost.
     const lost = floor === null ? null : 'data-missing';
     return refuse('data-missing', 'etcd was never started on this volume’s data', lost);
   }
@@ -158,7 +161,7 @@ function resume(
   if (view.dataProblem !== null) {
     return refuse(REFUSAL_OF[view.dataProblem], `the data is unusable: ${view.dataProblem}`);
   }
-  // List only this member. With cluster state `existing`, etcd cannot bootstrap a new cluster if the WAL is lost.
+  // A restart needs no peer list. The cluster state is `existing`, so etcd cannot accidentally form a new cluster.
   const initialCluster = [{ name: view.slot, peerUrl: view.peerUrl }];
   return { kind: 'start', identity: started, mode: 'resume', initialCluster, unchecked: unchecked === true };
 }
@@ -190,7 +193,7 @@ export const REFUSAL_OF: Readonly<Record<DataProblem, OrderProblem>> = {
   corrupt: 'volume-error',
 };
 
-/** Returns a rejection unless etcd is running and its data matches the order's epoch and attempt. */
+/** Returns `null` if etcd is running with data from the order's epoch and attempt. Otherwise returns a rejection. */
 function refusalToAsk(view: MemberView, order: Order): Work | null {
   const { identity } = view;
   if (identity === null || view.etcd !== 'running')
@@ -217,9 +220,10 @@ function refuse(problem: OrderProblem, message: string, dataProblem: DataProblem
 }
 
 /**
- * Whether a log position is behind a previously reported position (invariant S4). A member's term and commit index
- * never decrease, and a position is always stored before it is reported. A lower value therefore proves that the volume
- * was restored from an old copy. {@link checkPollResult} detects the case in which only the WAL was truncated.
+ * Whether `known` is behind the log position that the member reported earlier (invariant S4). The supervisor stores
+ * each position on the volume before reporting it, and positions never decrease. A lower stored position therefore
+ * means that the volume was restored from an old copy. A truncated WAL is detected separately, by
+ * {@link checkPollResult}.
  */
 export function isBehind(known: LogPosition | null, reported: LogPosition): boolean {
   if (known === null) return true;
@@ -259,15 +263,14 @@ export type PollVerdict =
   | { readonly kind: 'fine' }
   /** etcd reported its cluster ID and member ID for the first time. The caller must store them. */
   | { readonly kind: 'learned'; readonly identity: StoredIdentity }
-  /** etcd belongs to another cluster and must be stopped, so that it does not serve at this address. */
+  /** The local etcd belongs to another cluster. Stop it so that clients cannot reach the wrong cluster. */
   | { readonly kind: 'foreign'; readonly message: string }
   /** etcd is serving, but the cluster has lost log entries that were reported earlier. */
   | { readonly kind: 'rolled-back'; readonly message: string };
 
 /**
- * Checks a poll result from the local etcd against the stored identity and log position.
- * @param look.confirmed true if a linearizable read has succeeded, which rules out replication lag as the cause of a
- * low log position.
+ * Compares the local etcd's status with the stored identity and log position.
+ * @param look.confirmed true if a linearizable read has succeeded, which proves that the member has caught up
  */
 export function checkPollResult(
   view: MemberView,
@@ -289,7 +292,7 @@ export function checkPollResult(
     // The response may come from an unrelated etcd process that is using our port.
     const own = look.members.find((member) => member.id === status.memberId);
     if (own?.peerUrls.includes(view.peerUrl) === false) return { kind: 'fine' };
-    // etcd derives the IDs from its flags, so only a quorum read proves that the cluster has formed (invariant S5).
+    // etcd reports IDs even before the cluster has formed, so wait for a successful quorum read (invariant S5).
     if (identity.clusterId === null && !look.confirmed) return { kind: 'fine' };
     const { clusterId, memberId } = status;
     return { kind: 'learned', identity: { ...identity, clusterId, memberId } };

@@ -14,13 +14,13 @@ export const CALL_DEADLINE_MS = 10_000;
 const UNREADABLE_REFUSED_S = 3600;
 
 /**
- * Matches the error that a master returns when it no longer knows our subscription. A proxy can keep the stream open in
- * that case, for example after a master failover behind the same address. A takeover by another scheduler is reported
- * with an ERROR event instead.
+ * Matches the error that a master returns if it does not recognize the subscription. This error may be the only sign of
+ * a master failover, because a proxy can keep the event stream open. A takeover by another scheduler is reported with
+ * an ERROR event instead.
  */
 const NOT_SUBSCRIBED = /^Framework (is not subscribed|cannot be found)/;
 
-/** An accepted subscription. All calls carry its stream ID and go to the master that accepted it. */
+/** A subscription to a Mesos master. Every call is sent to that master with the subscription's stream ID. */
 export class Subscription {
   readonly #link: MasterLink;
   readonly #master: string;
@@ -29,7 +29,7 @@ export class Subscription {
   readonly #session: Session;
   readonly #lifetime: AbortSignal;
 
-  /** Closing the session does not cancel pending calls. `accepted.lifetime` cancels them on scheduler shutdown. */
+  /** Pending calls outlive the session. They are cancelled only when `accepted.lifetime` aborts at shutdown. */
   constructor(
     link: MasterLink,
     accepted: {
@@ -97,7 +97,7 @@ export class Subscription {
         throw new MesosError('connection-lost', `${call.type}: ${base} is no longer the leading master`);
       }
       if (NOT_SUBSCRIBED.test(body)) {
-        this.drop(new MesosError('connection-lost', `${base} no longer knows the subscription`));
+        this.drop(new MesosError('connection-lost', `${base} no longer recognizes the subscription`));
       }
       throw refusalOf(base, response.status, body);
     } finally {

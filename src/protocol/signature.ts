@@ -11,9 +11,9 @@ import { CodedError } from '../base/errors.ts';
 import { type Order, orderSchema, type SignedOrder } from './orders.ts';
 
 /**
- * The key for signing orders. Only schedulers hold the private key. Tasks receive only the public key, because a task's
- * environment is widely readable. The Ed25519 signature covers the exact UTF-8 bytes of {@link SignedOrder.order}, so
- * the receiver does not have to re-serialize the order.
+ * The key for signing orders. Only schedulers hold the private key. Tasks receive only the public key, because other
+ * Mesos users can read a task's environment. The Ed25519 signature covers the exact UTF-8 bytes of
+ * {@link SignedOrder.order}, so the receiver does not have to re-serialize the order.
  */
 export interface OrderKey {
   readonly privateKey: KeyObject;
@@ -21,7 +21,7 @@ export interface OrderKey {
   readonly publicKey: string;
 }
 
-/** Generates a key. `pem` is the PKCS #8 private key, which must be stored in a file only its owner can read. */
+/** Generates a signing key. Store `pem`, the PKCS #8 private key, in a file with owner-only permissions. */
 export function createOrderKey(): { readonly key: OrderKey; readonly pem: string } {
   const { privateKey } = generateKeyPairSync('ed25519');
   return { key: keyOf(privateKey), pem: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString() };
@@ -65,7 +65,7 @@ export function parsePublicOrderKey(publicKey: string): KeyObject {
   throw new OrderKeyError('malformed', 'the schedulers’ public key is not an ed25519 key');
 }
 
-/** Signs an order. Throws if it does not match the schema, which is a bug. */
+/** Signs an order. Throws if the order is invalid, which indicates a bug in the caller. */
 export function signOrder(order: Order, key: OrderKey): SignedOrder {
   const text = JSON.stringify(orderSchema.parse(order));
   return { order: text, signature: sign(null, Buffer.from(text, 'utf8'), key.privateKey).toString('base64') };

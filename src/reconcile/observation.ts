@@ -6,13 +6,13 @@ import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
 export interface Spec {
   /** The desired number of members, or `null` to keep the current size. */
   readonly size: number | null;
-  /** Whether to create an empty cluster if there is nothing left to adopt (`--bootstrap=new`). Default false. */
+  /** Whether to create an empty cluster if no existing members are found (`--bootstrap=new`). Default false. */
   readonly beginsAnew?: boolean;
-  /** How long to wait for all members to be prepared before bootstrapping with only a quorum. Default 5 s. */
+  /** How long bootstrap waits for all members to be ready. After that, a majority is enough. Default 5 s. */
   readonly bootstrapWindowMs: number;
-  /** How long a member's task may be unreachable before it is replaced. Default 20 min. */
+  /** How long to wait before replacing a member whose task is unreachable. Default 20 min. */
   readonly unreachableTimeoutMs: number;
-  /** How long to wait for Mesos to offer a volume after its task has terminated. Default 15 min. */
+  /** How long to wait for Mesos to offer a member's volume again after the task exits. Defaults to 15 minutes. */
   readonly volumeTimeoutMs: number;
   /** How long to wait for a newly launched supervisor to respond. Default 5 min. */
   readonly launchTimeoutMs: number;
@@ -35,8 +35,8 @@ export interface Spec {
 }
 
 /**
- * With `serial`, changes to etcd options and resources roll out automatically, but a new tarball requires a command.
- * With `canary`, every change requires one command to update the first member and a second command to continue.
+ * With `serial`, changes to etcd options and resources roll out automatically, but the operator must start the rollout
+ * of a new tarball. With `canary`, the operator starts every rollout and confirms it after the first member is updated.
  */
 export type UpdateStrategy = 'serial' | 'canary';
 
@@ -52,7 +52,7 @@ export type TaskEvidence =
   | { readonly kind: 'unreachable'; readonly state: string; readonly agentId: string | null }
   | { readonly kind: 'over'; readonly end: TaskEnd; readonly agentId: string | null };
 
-/** A reservation that is not in the record. Its volume may hold the data of a member of that slot. */
+/** A reservation that is missing from the cluster record. Its volume may still hold a member's data. */
 export interface Stray {
   readonly seat: string;
   readonly slot: string;
@@ -86,15 +86,15 @@ export interface Observation {
   /** A new UUID, from which all IDs created in this pass are derived. */
   readonly freshId: string;
   readonly mesos: {
-    /** The event stream is connected. */
+    /** Whether the scheduler is connected to the Mesos event stream. */
     readonly subscribed: boolean;
-    /** Recorded tasks whose state is unknown because the master has not reported them in this subscription. */
+    /** Tasks in the cluster record that the master has not reported since the scheduler last subscribed. */
     readonly unanswered: ReadonlySet<string>;
     /** Every task that the master has reported, keyed by task ID. Includes tasks that are not in the record. */
     readonly tasks: ReadonlyMap<string, TaskEvidence>;
     /** Keyed by seat ID. */
     readonly offered: ReadonlyMap<string, OfferedSeat>;
-    /** Agents that were marked gone, or whose address now belongs to a new agent that lacks the volume. */
+    /** Agents that were marked gone, or were replaced by an agent at the same address without the member's volume. */
     readonly agentsGone: ReadonlySet<string>;
     /** The start time (Unix milliseconds) of upcoming or ongoing maintenance, keyed by agent ID. */
     readonly maintenance: ReadonlyMap<string, number>;
@@ -105,11 +105,10 @@ export interface Observation {
   readonly members: ReadonlyMap<string, MemberView>;
   /** `null` if no archive is configured. */
   readonly archive: ObservedArchive | null;
-  /** The newest revision outside the retention period, or `null` if it is unknown or all history is kept. */
+  /** The newest revision that is old enough to compact. `null` if unknown or if periodic compaction is off. */
   readonly expiredRevision: string | null;
 }
 
-/** The observed state of the cluster's archive. */
 export interface ObservedArchive {
   /** The last archived revision, or `0` if unknown. Later revisions must not be compacted. */
   readonly archivedRevision: string;
@@ -119,7 +118,7 @@ export interface ObservedArchive {
 
 export interface VerifiedFull {
   readonly finishedAtMs: number;
-  /** The rollout that was in progress when the backup was requested. Unlike a time, an ID survives clock jumps. */
+  /** The ID of the rollout during which the backup was requested. Matching by ID is safe even if the clock jumps. */
   readonly rollout: string | null;
 }
 

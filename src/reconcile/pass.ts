@@ -6,7 +6,7 @@ import type { Action, Blocked, Decision, Want } from './decision.ts';
 import { FRESH_MS, type MemberView, type Observation, type Spec, type TaskEvidence } from './observation.ts';
 import type { Objection } from './quorum.ts';
 
-/** The input and accumulated results of one call to `decide`. Each step modifies `record`, which is a private copy. */
+/** The inputs and results of one call to `decide`. The pass works on its own mutable copy of the cluster record. */
 export interface Pass {
   readonly spec: Spec;
   readonly seen: Observation;
@@ -26,7 +26,7 @@ export type Draft<T> = T extends readonly (infer U)[]
     : T extends object
       ? { -readonly [K in keyof T]: Draft<T[K]> }
       : T;
-/** Only `abandonSeat` and `reinstateSeat` in losses.ts change `lost`. */
+/** `lost` is read-only here. To change it, use `abandonSeat` or `reinstateSeat` from losses.ts. */
 export type DraftSeat = Draft<Omit<Seat, 'lost'>> & { readonly lost: Seat['lost'] };
 
 /** The interval between passes while the scheduler is idle. */
@@ -108,7 +108,7 @@ export function slotIndexOf(slot: string): number {
   return Number(slot.replace(/^etcd-/, ''));
 }
 
-/** Whether the slot is not needed at the desired cluster size. */
+/** Whether the slot is beyond the desired cluster size. */
 export function isSurplus({ record }: Pass, slot: string): boolean {
   return slotIndexOf(slot) >= record.size;
 }

@@ -75,7 +75,7 @@ export function nameLaunched(
   };
 }
 
-/** Removes a retired seat from the record after its reservation is released or its agent is gone. */
+/** Removes a seat from `record.leaving` once its reservation has been released or its agent is gone. */
 export function seatReleased(record: ClusterRecord, seatId: string): ClusterRecord {
   const leaving = record.leaving.filter((entry) => entry.seat.id !== seatId);
   return leaving.length === record.leaving.length ? record : { ...record, leaving };

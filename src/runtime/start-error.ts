@@ -1,6 +1,6 @@
 import { CodedError } from '../base/errors.ts';
 
-/** The scheduler or a supervisor cannot start. Invalid options and module-specific failures use other classes. */
+/** The scheduler or a supervisor cannot start. Invalid options are reported with a different error class. */
 export class StartError extends CodedError<
   /** The --config file cannot be read or parsed. */
   | 'config-unreadable'

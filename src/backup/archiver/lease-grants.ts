@@ -3,7 +3,7 @@ import type { LeaseGrant } from '../format/batch.ts';
 
 /** The maximum number of concurrent TTL requests. */
 const REQUESTS_MAX = 16;
-/** The maximum number of cached leases. Evicted leases are fetched and logged again. */
+/** The maximum number of cached leases. After eviction, a lease's TTL is fetched and archived again. */
 const KNOWN_MAX = 100_000;
 /** How long a lease is cached. The limit is needed because a lease can expire and its ID can be reused. */
 const KNOWN_MS = 60_000;
@@ -11,14 +11,14 @@ const KNOWN_MS = 60_000;
 /** Fetches lease TTLs from a member, because watch events do not include TTLs. */
 export class LeaseGrants {
   readonly #clock: Clock;
-  /** Maps each logged lease ID to the monotonic time at which its TTL was fetched. */
+  /** Maps the ID of each archived lease to the monotonic time at which its TTL was fetched. */
   readonly #known = new Map<bigint, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Fetches the TTL of each of the given leases that has not been logged recently. */
+  /** Fetches the TTLs of the given leases. Skips leases whose TTL was recently written to the archive. */
   async missingOf(
     leases: readonly bigint[],
     readTtl: (id: bigint) => Promise<bigint | null>,
@@ -30,11 +30,11 @@ export class LeaseGrants {
       const some = unknown.slice(at, at + REQUESTS_MAX);
       grants.push(...(await Promise.all(some.map(async (id) => ({ id, ttlSeconds: await readTtl(id) })))));
     }
-    // Skip logged leases that have since expired, so that the log keeps their original TTL.
+    // An expired lease has no TTL. Skip the lease if its TTL is already archived, so that the TTL is not overwritten.
     return grants.filter(({ id, ttlSeconds }) => ttlSeconds !== null || !this.#known.has(id));
   }
 
-  /** Marks the leases as logged. */
+  /** Remembers that these lease grants have been written to the archive's log. */
   remember(grants: readonly LeaseGrant[]): void {
     if (this.#known.size + grants.length > KNOWN_MAX) this.#known.clear();
     for (const { id } of grants) this.#known.set(id, this.#clock.monotonicMs());

@@ -12,7 +12,6 @@ import { newSegmentHeader, type SegmentAuthor } from '../log/log-segments.ts';
 import type { LogEntry } from '../log/log-writer.ts';
 import { type ArchiveStore, ArchiveStoreError, type GrowingObject } from '../store/store-port.ts';
 
-/** The storage that backs a spool. */
 export interface SpoolStorage {
   /** A dedicated local store that supports appending. The store is encrypted if the archive is encrypted. */
   readonly store: ArchiveStore;
@@ -34,7 +33,7 @@ export interface SpoolFile {
 
 /** The size at which a spool file is rotated. Each file is deleted as soon as it has been read. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
-/** The space reserved for file overhead when checking whether an entry fits. */
+/** Bytes added to an entry's size to allow for file overhead when checking the spool's size limit. */
 const FILE_ROOM_BYTES = 4096;
 
 interface OpenFile {
@@ -59,7 +58,7 @@ export class Spool {
   #readBytes = 0;
   #head: LogEntry | null = null;
 
-  /** @param files the files left by a previous archiver, which end at `lastRevision` */
+  /** @param files the spool files left by a previous archiver. `lastRevision` is the newest revision in them. */
   constructor(options: SpoolOptions, files: readonly SpoolFile[], lastRevision: bigint | null) {
     this.#options = options;
     this.#files = [...files];
@@ -213,7 +212,7 @@ const NEVER = new AbortController().signal;
 
 function encode(encoder: SegmentEncoder, entry: LogEntry): Buffer {
   if (entry.kind === 'batch') return encoder.batch(entry.batch);
-  // A gap needs no record because it is stored in the file header.
+  // Encode nothing for a gap, because gaps are stored in the file header.
   return entry.kind === 'proof' ? encoder.proof(entry.proof) : Buffer.alloc(0);
 }
 

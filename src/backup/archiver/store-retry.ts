@@ -64,8 +64,8 @@ export class StoreRetry {
 }
 
 /**
- * Calls `onProblem` unless the `answered` signal fires within `silenceMsMax`. A store request can hang for minutes
- * before it fails, and a mounted file system can hang forever.
+ * Calls `onProblem` if the store has not responded within `silenceMsMax`. Waiting for an error is not enough, because a
+ * request can hang for minutes, or forever on a mounted file system.
  */
 export async function reportIfUnresponsive(
   clock: Clock,

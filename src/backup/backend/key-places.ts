@@ -1,16 +1,16 @@
-/** A sentinel value for a key that has no position. */
+/** Marks a key that has no position assigned. */
 export const NO_PLACE = 0xffff_ffff;
 
-/** A compact map from keys to positions. A `Map` with millions of strings would use several times more memory. */
+/** Maps etcd keys to their record positions in the database. Uses far less memory than a `Map` of strings. */
 export class KeyPlaces {
   /** The bytes of all keys, concatenated. */
   #bytes = Buffer.allocUnsafeSlow(64 * 1024);
   #count = 0;
-  /** Parallel arrays that hold each key's end offset in `#bytes`, its hash and its position. */
+  /** Parallel arrays with one entry per key: the end offset in `#bytes`, the hash and the record position. */
   #ends = new Uint32Array(1024);
   #hashes = new Uint32Array(1024);
   #places = new Uint32Array(1024);
-  /** A linear-probing hash table that is at most half full. A slot holds a key's index plus one, or 0 if empty. */
+  /** A linear-probing hash table, at most half full. Entries are key indexes plus one, so that 0 can mean empty. */
   #slots = new Uint32Array(2048);
 
   /** The total size of all keys. */
@@ -18,7 +18,7 @@ export class KeyPlaces {
     return this.#end(this.#count - 1);
   }
 
-  /** Returns the key's index, adding the key with no position if it is new. Equal keys must have equal hashes. */
+  /** Returns the key's index. A new key is added with {@link NO_PLACE}. Equal keys must have equal hashes. */
   add(key: Buffer, hash: number): number {
     const slot = this.#slotOf(key, hash);
     const known = this.#slots[slot] ?? 0;
@@ -49,7 +49,7 @@ export class KeyPlaces {
     this.#places[number] = place;
   }
 
-  /** Returns the slot that holds the key, or the empty slot in which to insert it. */
+  /** Finds the hash table entry for the key. If the key is absent, finds the empty entry in which to insert it. */
   #slotOf(key: Buffer, hash: number): number {
     const last = this.#slots.length - 1;
     let slot = slotOfHash(hash, this.#slots.length);

@@ -5,8 +5,8 @@ import { BoltError } from './bolt-error.ts';
  *
  *     id u64 | flags u16 | count u16 | overflow u32
  *
- * A page extends over `overflow` additional pages. Pages 0 and 1 are meta pages, which transactions write alternately.
- * A meta page points to the root bucket, which holds the top-level buckets. Each bucket is a B+ tree.
+ * `overflow` is the number of extra pages that the content occupies. Transactions alternate between two meta pages, 0
+ * and 1. A meta page points to the root bucket, which holds the top-level buckets. Each bucket is a B+ tree.
  */
 export const PAGE_HEADER_BYTES = 16;
 /** The size of an element header, which is the same in branch and leaf pages. */
@@ -78,7 +78,7 @@ export interface PageHeader {
   readonly id: number;
   readonly flags: number;
   readonly count: number;
-  /** The number of additional pages that this page spans. */
+  /** The number of extra pages that the content occupies after this page. */
   readonly overflow: number;
 }
 
@@ -109,7 +109,7 @@ export const nameText = (name: Uint8Array): string => JSON.stringify(Buffer.from
 
 export function corrupt(what: string): BoltError {
   return new BoltError('corrupt', `the database is corrupt: ${what}`, {
-    hint: 'Use another copy of the database, preferably a snapshot, whose hash reveals any modification.',
+    hint: 'Use another copy of the database. Prefer a snapshot, because snapshots include an integrity hash.',
   });
 }
 

@@ -11,20 +11,19 @@ import {
 interface ElementLayout {
   readonly position: number;
   readonly keyBytes: number;
-  /** `null` if no value follows the key. */
+  /** `null` for branch pages, which store no values. */
   readonly valueBytes: number | null;
 }
 const LEAF: ElementLayout = { position: 4, keyBytes: 8, valueBytes: 12 };
 const BRANCH: ElementLayout = { position: 0, keyBytes: 4, valueBytes: null };
 
 /**
- * The elements of a leaf page in key order. Parsing verifies that the elements are sorted, lie within the page and do
- * not overlap, so the accessors need no further checks. Keys and values are views into the page buffer, so copy them if
- * you need to keep them for long.
+ * The elements of a leaf page in key order. The page is validated when it is parsed, so the accessors need no checks.
+ * Keys and values share memory with the page buffer. Copy a key or value before storing it long-term.
  */
 export class Leaf {
   readonly #page: Buffer;
-  /** The index within the page at which this view starts. */
+  /** The number of leading elements that {@link after} has skipped. */
   readonly #first: number;
   readonly count: number;
 
@@ -40,7 +39,7 @@ export class Leaf {
     return new Leaf(page.subarray(0, usedBytes), 0, count);
   }
 
-  /** The used bytes of the page, or `null` if {@link after} has skipped any elements. */
+  /** The page without its unused tail, or `null` if this leaf is a partial view created by {@link after}. */
   get wholePage(): Buffer | null {
     return this.#first === 0 ? this.#page : null;
   }
@@ -64,7 +63,7 @@ export class Leaf {
     return (this.#page.readUInt32LE(this.#element(index)) & BUCKET_ELEMENT) !== 0;
   }
 
-  /** Index of the first element whose key is not less than `key`; `count` if there is none. */
+  /** Returns the index of the first element whose key is at least `key`, or `count` if there is none. */
   indexFrom(key: Uint8Array): number {
     let [low, high] = [0, this.count];
     while (low < high) {

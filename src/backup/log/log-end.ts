@@ -49,13 +49,14 @@ interface SegmentEnd {
   readonly position: LogPosition;
   readonly header: SegmentHeader;
   readonly tornTail: TornTail | null;
-  /** Whether the segment contains no revisions, proofs or gap. */
+  /** `true` unless the segment records a revision, a proof or a gap. */
   readonly isEmpty: boolean;
 }
 
 /**
- * Returns the end of the previous segment if that segment grew during a takeover, or `null` otherwise. The old writer
- * can append revisions just before it is fenced. Those revisions stay valid while the new segment is empty.
+ * Returns the end of the previous segment if it is longer than the new segment's header states, or `null` otherwise.
+ * This happens if the old archiver appends revisions while a new archiver is taking over. The extra revisions remain
+ * part of the log as long as the new segment is empty.
  */
 async function grownBefore(
   archive: Archive,
@@ -68,7 +69,7 @@ async function grownBefore(
   return before !== null && before.position.lastRevision > BigInt(previous.lastRevision) ? before : null;
 }
 
-/** `null` if the header is unreadable. */
+/** Returns `null` if the segment's header is unreadable. */
 async function readSegmentEnd(
   archive: Archive,
   epoch: Epoch,

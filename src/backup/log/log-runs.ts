@@ -17,8 +17,8 @@ export interface LogRun {
 }
 
 /**
- * Lists the log's contiguous revision ranges up to `end`, oldest first. Only a few headers are read per gap, even in a
- * long log. A segment with an unreadable header also splits a range.
+ * Lists the log's contiguous revision ranges up to `end`, oldest first. A range ends at a gap or at an unreadable
+ * segment header. Reads only a few headers per range, even in a long log.
  */
 export async function listRuns(
   archive: Archive,
@@ -31,7 +31,7 @@ export async function listRuns(
   const bounds = { first: found.first, last: end.sequence };
   const runs: LogRun[] = [];
   let [sequence, last] = [end.sequence, end.lastRevision];
-  /** Gaps can be recorded out of order, so each range is capped at the start of any gap that was recorded later. */
+  /** A newer segment can record a gap that covers older revisions. `ceiling` keeps earlier ranges below that gap. */
   let ceiling = end.lastRevision;
   while (sequence >= bounds.first) {
     const newest = await headerOf(archive, epoch, sequence, signal);
@@ -47,7 +47,7 @@ export async function listRuns(
     if (last > after) runs.unshift({ after, last });
     sequence = previous.sequence;
     if (sequence < bounds.first) break;
-    // Exclude logged revisions that fall inside the gap, because they are incomplete.
+    // A revision inside the gap may have been logged only in part, so end the preceding range before the gap.
     if (gap !== null) ceiling = lower(ceiling, BigInt(gap.from) - 1n);
     const before =
       gap === null ? await lastRevisionOf(archive, epoch, sequence, signal) : BigInt(previous.lastRevision);
@@ -65,13 +65,13 @@ export async function baseOfLog(
   signal: AbortSignal,
 ): Promise<bigint> {
   const runs = await listRuns(archive, epoch, end, signal);
-  // The header accounts for a gap at the very end of the log, and `runs` accounts for pruned segments.
+  // Only the header reveals a gap at the very end of the log. Only `runs` reveals that old segments were pruned.
   return higher(BigInt(header.base), runs.at(-1)?.after ?? 0n);
 }
 
 /**
- * Returns the last revision up to `limit` that was archived at or before `atMs`, or `null` if there is none. The result
- * is only as accurate as the schedulers' clocks.
+ * Returns the newest revision that had been archived by `atMs`, or `null` if there is none. The result never exceeds
+ * `limit`. Its accuracy depends on the schedulers' clocks.
  */
 export async function revisionAt(
   archive: Archive,
@@ -114,7 +114,7 @@ export async function timeOf(
   return null;
 }
 
-/** Returns the header of the first segment in the gap-free, readable range that ends at `newest`. */
+/** Searches backwards from `newest` until a gap or unreadable segment. Returns the oldest header reached. */
 async function firstOfRun(
   archive: Archive,
   epoch: Epoch,
@@ -126,7 +126,7 @@ async function firstOfRun(
   const within = { ...bounds, last: newest.sequence };
   const begins = await segmentOf(archive, epoch, within, BigInt(base) + 1n, signal);
   let header = await headerOf(archive, epoch, begins, signal);
-  // If the binary search hit a segment that is not part of the chain, walk back from `newest` instead.
+  // The binary search may land on a segment from a different range. If so, walk backwards from `newest` instead.
   if (header?.base !== base) header = newest;
   while (header.gap === null && header.previous.sequence >= bounds.first) {
     const before = await headerOf(archive, epoch, header.previous.sequence, signal);

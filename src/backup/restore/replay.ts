@@ -16,7 +16,7 @@ const REPLAY_TTL_SECONDS = 1_000_000_000n;
 export type LeaseTimes = Map<bigint, bigint>;
 
 /**
- * Copies a database of any schema into a snapshot, replacing the lease TTLs.
+ * Copies a database into a snapshot and replaces the lease TTLs. Works with any etcd storage version.
  * @param ttlOf returns a lease's new TTL in seconds
  */
 export async function copyWithLeases(
@@ -49,7 +49,7 @@ export async function copyWithLeases(
   await sealSnapshot(to);
 }
 
-/** Reads the lease TTLs from a database of any schema. */
+/** Reads the lease TTLs from a database, regardless of its etcd storage version. */
 export async function leaseTimes(database: BoltDatabase): Promise<LeaseTimes> {
   const times: LeaseTimes = new Map();
   const bucket = await database.root.bucket(BUCKETS.lease);
@@ -61,7 +61,7 @@ export async function leaseTimes(database: BoltDatabase): Promise<LeaseTimes> {
   return times;
 }
 
-/** Writes the starting snapshot for a replay, which is a copy of the full backup with very long lease TTLs. */
+/** Writes the snapshot that a replay starts from. The snapshot is the full backup with very long lease TTLs. */
 export async function writeReplayBase(
   to: ReadableFile & WritableFile,
   database: BoltDatabase,
@@ -114,7 +114,7 @@ export async function replay(
       }
       const written = await client.write(operations, signal);
       if (written !== next) {
-        throw new BackendError('gap', `revision ${next} became ${written} when it was replayed`);
+        throw new BackendError('gap', `replaying revision ${next} produced revision ${written} instead`);
       }
       revision = next;
       count += events.length;

@@ -51,7 +51,7 @@ export interface Restorable {
   readonly proofs: ProofReport | null;
 }
 export interface VerifyOptions {
-  /** If set, each intact full backup is test-restored with its log and checked against all recorded hashes. */
+  /** The directory for test restores. If set, each intact full backup is restored, replayed and checked by hash. */
   readonly work?: WorkDirectory;
   readonly onProgress?: (progress: VerifyProgress) => void;
   /** Called immediately for each finding, so that findings are not lost if the verification fails later. */
@@ -84,7 +84,7 @@ export async function verifyArchive(archive: Archive, options: VerifyOptions): P
   const { place } = archive.store;
   if (epochs.sound.length > 0) await verifier.verifyNewestRevision();
   else if (verifier.problems.length === 0) {
-    verifier.addProblems([{ object: place, problem: 'nothing was archived yet' }]);
+    verifier.addProblems([{ object: place, problem: 'nothing has been archived yet' }]);
   }
   return { place, archiveId: archive.id, epochs: verifier.epochs, problems: verifier.problems };
 }
@@ -139,7 +139,7 @@ class Verifier {
     await this.#check('the newest revision', async () => {
       const plan = await planRestore(this.#archive, { kind: 'head' }, { nowMs: 0, signal });
       const [full] = plan.fulls;
-      // `verifyEpoch` has already test-restored the latest epoch's own full backups.
+      // Skip a full backup from the latest epoch, because `verifyEpoch` has already tested it.
       if (full === undefined || full.document.epoch === plan.ancestry.epoch.document.epoch) return;
       await this.#restore(fullKey(full.document.epoch, full.name), plan);
     });

@@ -8,7 +8,7 @@ import type { Schedule } from '../../protocol/options/schedule.ts';
 export interface ArchiveAccess {
   /** The archive location for use in messages. It contains no credentials. */
   readonly place: string;
-  /** The ID of a permanently lost archive that may be replaced (`--archive-given-up`), or `null`. */
+  /** The ID from `--archive-given-up`, or `null`. This option lets a new archive replace a permanently lost one. */
   readonly givenUp: string | null;
   /** Opens the store for writing. Rejects with an `ArchiveStoreError`. Safe to call repeatedly. */
   open(signal: AbortSignal): Promise<ArchiveStore>;

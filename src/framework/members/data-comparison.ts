@@ -11,21 +11,20 @@ import type { Observation } from '../../reconcile/observation.ts';
 import type { OrderSender } from './order-sender.ts';
 
 /**
- * Periodically compares the members' data, because in nearly every etcd version members can diverge without etcd
- * noticing (etcd-io/etcd#18667). The members hash their keys at a common revision, one member at a time. A comparison
- * runs only while all members are healthy and no other operation is in progress.
+ * Periodically compares the members' data. In nearly every etcd version, members can diverge undetected
+ * (etcd-io/etcd#18667). The members hash their keys at a common revision, one member at a time. A comparison runs only
+ * while all members are healthy and no other operation is in progress.
  */
 export interface DataComparison {
   /** Called after every pass. */
   passed(pass: ComparisonPass): void;
   /** Returns the result of the latest comparison, or `null` if no comparison has finished yet. */
   newest(): ComparedData | null;
-  /** Returns how long etcd's history has gone without compaction, as observed by the comparisons. */
+  /** Returns the time since etcd last compacted its history. Compactions are detected only during comparisons. */
   uncompactedMs(): number;
 }
 
 export interface ComparisonPass {
-  /** The stored cluster record. */
   readonly record: ClusterRecord;
   readonly seen: Pick<Observation, 'members'>;
   readonly decision: Pick<Decision, 'members'>;
@@ -43,7 +42,7 @@ const FIRST_MS = 60_000;
 const INTERVAL_MS = 3_600_000;
 /** The delay before rechecking a mismatch. A mismatch is reported only if the recheck confirms it. */
 const RECHECK_MS = 60_000;
-/** Members spend at most 1% of their time on comparisons. */
+/** The pause between comparisons is at least this many times as long as a comparison takes. */
 const REST_SHARE = 100;
 /** The delay before retrying a comparison that could not be completed. */
 const RETRY_MS = 300_000;
@@ -60,9 +59,9 @@ interface Voter {
 
 type Stage =
   | { readonly kind: 'resting'; readonly untilMs: number }
-  /** The revision to compare was taken from one voter. Waiting for that voter to report its applied index. */
+  /** One voter's current revision was chosen for the comparison. That voter must now report its applied index. */
   | { readonly kind: 'chosen'; readonly by: string; readonly revision: string; readonly atMs: number }
-  /** Waiting for all voters to apply this index. A voter that has done so but lacks the revision has diverged. */
+  /** All voters must now reach the index `applied`. A voter that is then still below `revision` has diverged. */
   | {
       readonly kind: 'levelling';
       readonly revision: string;

@@ -18,16 +18,16 @@ import { type OrderKey, signOrder } from '../../protocol/signature.ts';
 import type { Action } from '../../reconcile/decision.ts';
 
 /**
- * Sends orders to supervisors in the background. Each supervisor gets one order at a time, and only one cluster-wide
- * change is in flight at a time. A repeated order is suppressed until the original has had time to take effect. Failed
- * orders are retried with backoff. The sender's state does not need to be persisted.
+ * Sends orders to supervisors in the background. Each supervisor gets one order at a time. At most one order that
+ * affects the entire cluster is in flight. A duplicate order is dropped until the original has had time to take effect.
+ * Failed orders are retried with backoff. The sender's state does not need to be persisted.
  */
 export interface OrderSender {
   /** Returns `false` if the order cannot be sent yet. */
   send(action: OrderAction, by: Issuer): boolean;
   /** Sends a read-only order. Resolves with the receipt, or with an error message. */
   ask(question: Pick<OrderAction, 'seat' | 'body'>, by: ClusterRecord): Promise<Receipt | string>;
-  /** Returns the failure of each seat whose latest order did not succeed, keyed by seat ID. */
+  /** Returns an error for each seat whose latest order failed, keyed by seat ID. */
   problems(): ReadonlyMap<string, OrderProblemView>;
   counts(): Readonly<Record<string, number>>;
   /** Aborts all orders. */
@@ -60,16 +60,16 @@ export interface OrderResult {
   readonly repeated: boolean;
 }
 
-/** Order timeouts. A start order completes once etcd is running. For a stop order, the grace period is added. */
+/** The default order timeout. Stop orders get their grace period on top of this timeout. */
 const ORDER_MS = 10_000;
 const START_MS = 20_000;
 /** The timeout for orders that read the entire database. */
 const DATABASE_MS = 70_000;
-/** A successful order may be resent after this delay if it has had no visible effect. */
+/** If an order succeeds but has no visible effect, it may be resent after this delay. */
 const SETTLE_MS = 1_000;
 const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 10_000;
-/** Temporary etcd rejections are retried quickly, because retrying is the only way to detect that etcd is ready. */
+/** The retry delay after a temporary etcd error. It is short because etcd does not signal when it becomes ready. */
 const TRANSIENT_RETRY_MS = 100;
 const TRANSIENT_PROBLEMS: ReadonlySet<Receipt['problem']> = new Set<Receipt['problem']>([
   'unhealthy-cluster',
@@ -81,9 +81,9 @@ const TRIES_MAX = 256;
 interface Try {
   readonly failures: number;
   readonly message: string;
-  /** Monotonic time. */
+  /** The monotonic time at which the retry delay expires. */
   readonly notBeforeMs: number;
-  /** The seat that executed the order and its status sequence number at that time. `null` if the order failed. */
+  /** The supervisor's seat and status sequence number when the order succeeded. `null` if the order failed. */
   readonly settled: { readonly seat: string; readonly sequence: number | null } | null;
 }
 
@@ -103,7 +103,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     const before = tries.get(key);
     if (before === undefined || clock.monotonicMs() >= before.notBeforeMs) return false;
     const { settled } = before;
-    // Always wait the full delay after a cluster-wide change, because other members may not have seen it yet.
+    // Other members may be slow to see a cluster-wide change, so always wait the entire delay before resending.
     if (settled === null || isClusterChange(action.body)) return true;
     return settled.sequence === options.sequenceOf(settled.seat);
   };
@@ -189,7 +189,7 @@ function waitMsAfter({ outcome, problem }: Ending, failures: number): number {
   return backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
 }
 
-/** Returns the deduplication key. A cluster-wide change has the same key whichever member receives it. */
+/** Returns the key used to detect duplicate orders. For a cluster-wide change, the key omits the recipient. */
 function keyOf(action: OrderAction): string {
   const what = JSON.stringify(action.body);
   return isClusterChange(action.body) ? what : `${action.seat.task} ${what}`;

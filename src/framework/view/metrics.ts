@@ -6,7 +6,7 @@ import {
 } from '../../protocol/api/archive-view.ts';
 import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from '../../protocol/api/view.ts';
 
-/** The scheduler's metrics, which are computed from the published view on every scrape. */
+/** The scheduler's metrics. Every scrape computes them from the latest published cluster status. */
 export interface Metrics {
   /** Other modules may register additional metrics here, such as process metrics. */
   readonly registry: Registry;
@@ -104,7 +104,7 @@ export const SERIES: readonly Series[] = [
   one(
     'counter',
     'tasks_failed_total',
-    'Member tasks that ended unexpectedly.',
+    'Member tasks that terminated unexpectedly.',
     (view) => view.counters.tasksFailed,
   ),
   labelled('counter', 'task_updates_total', 'Status updates by task state.', ['state'], (view) =>
@@ -339,5 +339,5 @@ function archive(name: string, help: string, value: (archive: PublishedArchive) 
 
 const secondsOf = (wallMs: number | undefined): number => (wallMs ?? 0) / 1000;
 
-/** Prometheus values are floats, so revisions above 2^53 are rounded. The published view has the exact value. */
+/** Prometheus values are floats, so revisions above 2^53 are rounded. */
 const numberOf = (text: string | null): number | null => (text === null ? null : Number(text));

@@ -27,8 +27,8 @@ export interface LocalAgentOptions {
 
 export interface LocalClusterOptions extends LocalMastersOptions {
   /**
-   * The cluster directory, created if missing. If the directory of a previous cluster is reused, the agents recover
-   * their IDs, ports, reservations and volumes, and report their old tasks as failed.
+   * The cluster directory, created if missing. If a previous cluster used the directory, the agents recover their IDs,
+   * ports, reservations and volumes. Tasks from the previous cluster are reported as failed.
    */
   readonly directory: string;
   readonly agents: readonly LocalAgentOptions[];

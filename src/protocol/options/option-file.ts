@@ -63,7 +63,7 @@ function collectLeaves(value: unknown, path: string, leaves: Leaf[], depth: numb
     return;
   }
   const entries = Object.entries(value);
-  // An empty object is only valid as a group of options, not as a value.
+  // If an option is set to `{}`, keep that value so that validation rejects it.
   if (entries.length === 0 && findOption('file', path) !== null) leaves.push([path, value]);
   for (const [name, inner] of entries) {
     collectLeaves(inner, path === '' ? name : `${path}.${name}`, leaves, depth + 1);

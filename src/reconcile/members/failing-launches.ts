@@ -3,15 +3,15 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 
 /*
- * Detects launches that fail on a particular host, for example because a port is in use, a tool is missing, the disk is
- * full or glibc is too old. After several failures, the member is moved to another host.
+ * Moves a member to another host after several failed launches. Typical causes are a port conflict, a missing tool, a
+ * full disk or an outdated glibc.
  */
 
 /** A task that terminates within this time after launch counts as a failed launch. */
 export const QUICK_END_MS = 30_000;
 /** Number of failed launches before a seat without data is replaced (about 10 s, including backoff). */
 const WITHOUT_DATA_MAX = 3;
-/** Number of failed launches before a member with data is replaced (about 80 s). Replacing it copies all data. */
+/** Failed launches allowed for a member with data (about 80 s). The limit is high because replacement is costly. */
 const WITH_DATA_MAX = 8;
 /** Number of failed launches allowed for a port conflict (about 20 s). Such conflicts rarely resolve themselves. */
 const PORT_TAKEN_MAX = 5;
@@ -56,7 +56,7 @@ export function outlookOf(pass: Pass, seat: DraftSeat, hasQuorum: boolean): stri
 /** Whether the supervisor is running but cannot run etcd. */
 export function isDisabled({ phase, differs, portsTaken = [] }: MemberStatus): boolean {
   if (phase === 'running') return false;
-  // Ignore crash loops caused by a data mismatch with peers. A hash comparison decides which member is corrupt.
+  // If etcd crashes because its data differs from its peers', a peer may be the corrupt one. Ignore such crashes.
   const isFailing = phase === 'backing-off' && !differs;
   return portsTaken.length > 0 || phase === 'failed' || isFailing;
 }
@@ -73,8 +73,8 @@ function isPortConflict(message: string): boolean {
 }
 
 /**
- * Whether moving the member is likely to help. A port conflict is always specific to one host. For other failures, the
- * same tarball must already be running on another host.
+ * Whether moving the member to another host is likely to help. This is true after a port conflict, or if the same
+ * tarball already runs successfully on another host.
  */
 function wouldRunElsewhere(pass: Pass, seat: DraftSeat): boolean {
   if (isPortConflict(seat.taskEnd?.message ?? '')) return true;

@@ -5,9 +5,8 @@ import type { Membership } from './membership.ts';
 import { isServing, memberOf } from './membership.ts';
 
 /**
- * Removes this framework's tasks and reservations that are not in the cluster record. These are usually leftovers, but
- * they could be live members if the record is an old copy. They are therefore removed only when the record is known to
- * contain every member.
+ * Removes this framework's tasks and reservations if they are missing from the cluster record. An outdated record could
+ * omit live members, so nothing is removed until the record is known to list every member.
  */
 export function removeUnknown(pass: Pass, membership: Membership | null): void {
   const current = isRecordCurrent(pass, membership);
@@ -24,7 +23,7 @@ export function removeUnknown(pass: Pass, membership: Membership | null): void {
     const message = `${names}: reserved by this framework but not in the cluster record, which may be an old copy`;
     block(pass, 'unknown-reservations', null, message);
   }
-  // Kill unknown member tasks only if every voter is healthy and runs the task listed in the record.
+  // Kill unknown member tasks only if the cluster record is up to date and every voter is healthy.
   const isFullyHealthy = current && membership !== null && isEveryVoterHealthy(membership.set);
   for (const { task, agentId } of unknownTasks(pass)) {
     // Killing a name task cannot harm a member, so the cluster does not need to be fully healthy.
@@ -40,12 +39,12 @@ export function removeUnknown(pass: Pass, membership: Membership | null): void {
   }
 }
 
-/** Returns the unknown tasks that run members, which excludes name tasks. */
+/** Like {@link unknownTasks}, but excludes name tasks. */
 export function unknownMembers(pass: Pass): readonly UnknownTask[] {
   return unknownTasks(pass).filter(({ task }) => !isNameTaskId(task));
 }
 
-/** Tasks of our framework that are reported as running and are not in the record. */
+/** Returns this framework's running tasks that are missing from the cluster record. */
 export function unknownTasks(pass: Pass): readonly UnknownTask[] {
   const { seats, leaving } = pass.record;
   const known = new Set(
@@ -65,8 +64,8 @@ interface UnknownTask {
 }
 
 /**
- * Whether an unknown volume of this slot can safely be destroyed (S8). The slot must have another healthy voter. If the
- * slot is no longer part of the cluster, all voters must be healthy.
+ * Whether it is safe to destroy a slot's volume that is missing from the cluster record (invariant S8). The slot must
+ * have a healthy voter on another volume. If the slot was removed by scaling down, all voters must be healthy instead.
  */
 function isReplaced(pass: Pass, membership: Membership | null, slot: string): boolean {
   if (membership === null) return pass.record.epoch.phase !== 'formed';
@@ -75,9 +74,9 @@ function isReplaced(pass: Pass, membership: Membership | null, slot: string): bo
   return seatsOf(pass, slot).some((seat) => isServing(membership, seat));
 }
 
-/** Whether every member in the confirmed member list has a seat in the cluster record. */
+/** Whether every member in etcd's member list has a seat in the cluster record. */
 function isRecordCurrent(pass: Pass, membership: Membership | null): boolean {
-  // Until the cluster has formed, an unknown volume may contain data that needs to be adopted.
+  // Before the cluster has formed, an unknown volume may hold an existing cluster's data that must be preserved.
   if (pass.record.epoch.phase !== 'formed') return false;
   if (membership === null) return false;
   return membership.members.every((member) =>

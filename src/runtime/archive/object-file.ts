@@ -2,13 +2,13 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { assertWithin, type ReadOptions, throwIfAborted } from '../../backup/store/store-port.ts';
 
-/** Reads and writes the files that store an archive's objects. All functions reject with raw system errors. */
+/** Reads and writes the files that store an archive's objects. File system errors are passed on unchanged. */
 
 const FILE_MODE = 0o600;
 const READ_BYTES = 256 * 1024;
 /** Small chunks are buffered until they reach this size, and then written together. */
 const WRITE_BYTES = 1024 * 1024;
-/** Sync after this many bytes, because one large sync could stall etcd or the archive log on the same disk. */
+/** Bytes written between syncs. One large sync could stall other writers on the same disk, such as etcd. */
 const SYNC_BYTES = 16 * 1024 * 1024;
 
 /** Writes a new file, syncs it to disk and returns its size. */
@@ -33,7 +33,7 @@ export async function writeNewFile(
   return sizeBytes;
 }
 
-/** Writes and syncs in the background, while the next parts arrive. Errors are reported by a later call. */
+/** Writes a file in the background while more data arrives. A write error is thrown by a later method call. */
 class NewFile {
   readonly #file: FileHandle;
   #parts: Uint8Array[] = [];
@@ -136,7 +136,7 @@ export class GrowingFile {
     await this.#file.close();
   }
 
-  /** Throws if the file was removed or replaced (by a mount, for example), as appended data would be lost. */
+  /** Throws if the path no longer refers to the open file, because further appends would be lost. */
   async #assertSameFile(): Promise<void> {
     const [opened, onDisk] = await Promise.all([this.#file.stat(), stat(this.#path)]);
     if (opened.ino === onDisk.ino && opened.dev === onDisk.dev) return;

@@ -36,7 +36,7 @@ export interface BuiltArtifact {
 }
 
 export interface ArtifactOptions extends ArtifactParts {
-  /** The directory is created if missing. Old tarballs are kept for the members that were launched from them. */
+  /** The directory is created if missing. Old tarballs are kept because members may still be using them. */
   readonly cacheDirectory: string;
   /** Aborts the build and removes its temporary files. */
   readonly signal?: AbortSignal | undefined;
@@ -78,7 +78,7 @@ export async function buildArtifact(options: ArtifactOptions): Promise<BuiltArti
     const packed = await pack(staging, path.join(staging, 'archive'), signal);
     const name = `${ARTIFACT_FOLDER}-${contents.manifest.version}-${packed.sha256.slice(0, 16)}.tar.gz`;
     await rename(path.join(staging, 'archive'), path.join(cacheDirectory, name));
-    // The index is written last, so it never describes an incomplete tarball.
+    // Write the cache index last, so that it never points to an incomplete tarball.
     await writeFile(path.join(staging, 'index'), `${JSON.stringify({ name, ...packed })}\n`);
     await rename(path.join(staging, 'index'), indexFile);
     return describe(path.join(cacheDirectory, name), packed, contents.manifest);

@@ -55,7 +55,7 @@ export async function openTrialDirectory(options: {
   };
 }
 
-/** In the result, `firstMade` is the topmost directory that was created, or `null` if none was created. */
+/** In the result, `firstMade` is the topmost newly created directory, or `null` if the path already existed. */
 async function findDirectory(
   directory: string | null,
 ): Promise<{ readonly directory: string; readonly firstMade: string | null }> {

@@ -44,7 +44,7 @@ export function anyAuthenticator(authenticators: readonly Authenticator[]): Auth
   };
 }
 
-/** Returns `refused` if the credentials are missing or wrong. In an unauthenticated realm, the principal is `null`. */
+/** Returns `refused` for missing or wrong credentials. The principal is `null` if authentication is not required. */
 export function principalOf(
   authentication: MasterAuthentication | null,
   realm: Realm | null,
