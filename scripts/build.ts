@@ -24,7 +24,7 @@ const LAUNCHER = 'src/cli/launcher.sh';
 /** The files that determine the content of dist/. */
 const SOURCES = ['src/**/*.ts', LAUNCHER, 'package-lock.json', 'scripts/build.ts', 'scripts/bundle.ts'];
 
-/** Commands that must start quickly: the code that they load is compiled now. */
+/** These commands must start quickly, so the build precompiles their code. */
 const PRECOMPILED = ['run-member', 'scheduler'];
 
 const id = await buildId();
@@ -63,7 +63,7 @@ async function bundle(): Promise<void> {
   await rename(freshDirectory, outputDirectory);
 }
 
-/** Copies the official Node.js installed by npm to dist/, with its license. */
+/** Copies the Node.js binary and its license from node_modules to dist/. */
 async function packNode(): Promise<void> {
   const installed = path.join(root, 'node_modules/node');
   const packed = path.join(freshDirectory, `node-${machine()}`);
@@ -85,7 +85,7 @@ async function buildId(): Promise<string> {
   return hash.digest('hex').slice(0, 12);
 }
 
-/** The build ID of dist/; `null` if there is no complete build. */
+/** Returns the build ID of dist/, or `null` if there is no complete build. */
 async function readBuildId(): Promise<string | null> {
   try {
     const parsed: unknown = JSON.parse(await readFile(path.join(outputDirectory, 'package.json'), 'utf8'));
@@ -96,8 +96,8 @@ async function readBuildId(): Promise<string | null> {
 }
 
 /**
- * Node stores the compiled code of a process when the process ends. Without options and environment, a
- * command loads all its code, reports the missing options and exits.
+ * Fills Node's compile cache by running a command without options or environment variables. The command loads all its
+ * code and exits with a usage error. Node writes the cache on exit.
  */
 function precompile(command: string): void {
   spawnSync(process.execPath, [path.join(outputDirectory, 'etcd-mesos.js'), command], {

@@ -1,12 +1,12 @@
 import type { BuildOptions } from 'esbuild';
 
-/** CommonJS modules in the bundle load node's own modules with `require`, which ES modules do not have. */
+/** Defines `require` in the ES module bundle. Bundled CommonJS code needs it to load Node's built-in modules. */
 const REQUIRE_FOR_COMMONJS = [
   "import { createRequire as __createRequire } from 'node:module';",
   'const require = __createRequire(import.meta.url);',
 ].join('\n');
 
-/** The esbuild options for programs without dependencies outside of the bundle. */
+/** The esbuild options for a self-contained bundle. */
 export const BUNDLE = {
   bundle: true,
   splitting: true,

@@ -12,9 +12,9 @@ import { hasControlGroups } from '../test/real-mesos/agent-leftovers.ts';
  *     --changed   only lint, types, and the unit tests that uncommitted changes affect
  *     --require   skipped tests count as failed
  *
- * MESOS_DIR is the folder of an Apache Mesos, which contains sbin/, libexec/mesos and lib/; or several, separated by
- * colons. All tests for an Apache Mesos run on the first, and a short test on the others. Without MESOS_DIR, these
- * stages are skipped.
+ * MESOS_DIR is an Apache Mesos installation with sbin/, libexec/mesos and lib/. Separate several installations with
+ * colons. All real-Mesos tests run on the first installation, and one short test runs on the others. Without
+ * MESOS_DIR, those tests are skipped.
  *
  * With CI=true, a failed test with real processes is repeated once. If it then passes, it is listed as unstable.
  *
@@ -30,18 +30,14 @@ interface Stage {
   readonly command: readonly string[];
   /** Minutes after which the stage is stopped and counts as failed. */
   readonly limitMin: number;
-  /** The file to which vitest writes its results; absent for a static check. */
+  /** The file to which vitest writes its results. Static checks have no such file. */
   readonly resultsFile?: string;
-  /**
-   * Returns the reason why the stage cannot run here and is skipped, or `null` if it can. Default: it can
-   * always run.
-   */
+  /** Returns the reason to skip the stage on this machine, or `null` to run it. */
   readonly obstacle?: () => string | null;
-  /** The stage takes too long for every change and runs only if it is named. Default: no. */
+  /** Marks a slow stage that runs only if it is specified on the command line. */
   readonly onlyNamed?: true;
   /**
-   * Its tests mostly wait for real processes. These stages run one after the other, in parallel with the
-   * CPU-bound stages. Default: no.
+   * Marks a stage that mostly waits for real processes. Such stages run one at a time, alongside the CPU-bound stages.
    */
   readonly isMostlyWaiting?: true;
 }
@@ -66,7 +62,7 @@ interface VitestResults {
     readonly assertionResults: readonly {
       readonly status: string;
       readonly fullName: string;
-      /** For a test that passed: the failures of its first run. */
+      /** If the test passed on a retry, these are the failures of the first attempt. */
       readonly failureMessages: readonly string[];
     }[];
   }[];
@@ -178,7 +174,7 @@ function stagesOfChanges(): readonly Stage[] {
   ];
 }
 
-/** @param workers number of test files at the same time: more than two if tests mostly wait. */
+/** @param workers the number of test files to run in parallel. Use more than two if the tests mostly wait. */
 function tests(project: string, limitMin: number, workers = 2): Stage {
   const resultsFile = path.join(resultsDirectory, `${project}.json`);
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${resultsFile}`];
@@ -193,7 +189,7 @@ function tests(project: string, limitMin: number, workers = 2): Stage {
   };
 }
 
-/** Tests with real processes, which may fail once on a busy machine. */
+/** Creates a stage for tests with real processes. CI retries them once, because the machine may be busy. */
 function withProcesses(project: string, limitMin: number, workers?: number): Stage {
   const stage = tests(project, limitMin, workers);
   const retry = process.env['CI'] === 'true' ? ['--retry=1'] : [];
@@ -217,13 +213,13 @@ async function runStage(stage: Stage): Promise<Counts> {
   await rm(stage.resultsFile, { force: true });
   const succeeded = await run(stage);
   const counts = await readCounts(stage.resultsFile);
-  // An error outside of all tests fails the run, but no test.
+  // Count one failure if vitest failed even though no individual test did.
   return { ...counts, failed: Math.max(counts.failed, succeeded ? 0 : 1) };
 }
 
 /**
- * Runs the stage. Returns whether it ended with exit code 0 within its time limit. Its output is printed at
- * the end, because stages run in parallel.
+ * Runs the stage and returns whether it exited with code 0 within its time limit. Output is buffered until the stage
+ * finishes, because stages run in parallel.
  */
 async function run(stage: Stage): Promise<boolean> {
   const [program = '', ...args] = stage.command;
@@ -232,7 +228,7 @@ async function run(stage: Stage): Promise<boolean> {
     cwd: root,
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, PATH: `${path.join(root, 'node_modules/.bin')}:${process.env['PATH'] ?? ''}` },
-    // Use a separate process group, so that all its processes can be killed after the time limit.
+    // Use a separate process group, so that a timeout can kill all of the stage's processes.
     detached: true,
   });
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (bytes: Buffer) => output.push(bytes));

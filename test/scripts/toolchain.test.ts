@@ -6,8 +6,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { projectRoot } from '../tidy/project-files.ts';
 
 /*
- * scripts/lib/toolchain.sh on a machine that is made of fakes: PATH holds a few real tools and the programs that
- * each test puts there. Every fake writes what it was called with into `calls`.
+ * Tests scripts/lib/toolchain.sh with a PATH that contains only a few real tools and each test's fake programs. Every
+ * fake program logs its arguments to `calls`.
  */
 
 const TOOLS = ['cat', 'cut', 'dirname', 'env', 'head', 'mkdir', 'mv', 'rm', 'sed', 'sh', 'sha256sum', 'sort'];
@@ -52,7 +52,7 @@ async function fake(name: string, body: string): Promise<void> {
   await chmod(file, 0o755);
 }
 
-/** Programs of this name appear where npm puts them, and say which version they are. */
+/** A fake npm that installs stub programs. Each stub prints its version. */
 const npmInstalling = `
 case $1 in
 install | ci)
@@ -85,7 +85,7 @@ function prepare(): Promise<Outcome> {
 const calls = (): Promise<string> => readFile(path.join(folder, 'calls'), 'utf8').catch(() => '');
 
 describe('Debian’s packages', () => {
-  it('are asked of a person with the line to type, where nobody may install them', async () => {
+  it('are left to the user, with the install command, if the script lacks permission', async () => {
     await fake('id', 'echo 1000');
     await fake('apt-get', 'exit 100');
     const outcome = await prepare();
@@ -96,7 +96,7 @@ describe('Debian’s packages', () => {
     expect(await calls()).not.toContain('apt-get');
   });
 
-  it('are asked of a person where sudo wants a password', async () => {
+  it('are left to the user if sudo needs a password', async () => {
     await fake('id', 'echo 1000');
     await fake('apt-get', ':');
     await fake('sudo', 'exit 1');
@@ -104,7 +104,7 @@ describe('Debian’s packages', () => {
     expect(await calls()).not.toContain('apt-get');
   });
 
-  it('are installed by root, only those that are missing', async () => {
+  it('are installed as root, but only if they are missing', async () => {
     await fake('id', 'echo 0');
     await fake('npm', npmInstalling);
     await fake('etcdctl', ':');
@@ -114,7 +114,7 @@ describe('Debian’s packages', () => {
     expect(await calls()).toContain('apt-get install -y --no-install-recommends etcd-server\n');
   });
 
-  it('are installed through sudo where it asks for nothing', async () => {
+  it('are installed through sudo if it needs no password', async () => {
     await fake('id', 'echo 1000');
     await fake('npm', npmInstalling);
     await fake('etcd', ':');
@@ -124,7 +124,7 @@ describe('Debian’s packages', () => {
     expect(await calls()).toContain('apt-get install -y --no-install-recommends etcd-client\n');
   });
 
-  it('show what apt-get said when it fails, and the line to try', async () => {
+  it('are reported with the apt-get output and a command to try if installation fails', async () => {
     await fake('id', 'echo 0');
     await fake('apt-get', 'echo "E: no network" >&2; exit 100');
     const outcome = await prepare();
@@ -133,7 +133,7 @@ describe('Debian’s packages', () => {
     expect(outcome.stderr).toContain('apt-get update && apt-get install');
   });
 
-  it('are named where there is no apt-get', async () => {
+  it('are listed if apt-get is unavailable', async () => {
     const outcome = await prepare();
     expect(outcome.code).toBe(1);
     expect(outcome.stderr).toContain('npm etcd-server etcd-client');
@@ -144,16 +144,19 @@ describe('Debian’s packages', () => {
 describe('node', () => {
   beforeEach(haveEtcd);
 
-  it.for(['v18.20.4', 'v20.19.2', 'v22.21.9'])('%s is too old: ours is installed', async (version) => {
-    await fake('npm', npmInstalling);
-    await fake('node', `echo ${version}`);
-    expect(await prepare()).toMatchObject({ code: 0, stdout: `v${PINNED.node}\n` });
-    const toolchain = path.join(folder, '.cache/toolchain/package.json');
-    expect(JSON.parse(await readFile(toolchain, 'utf8'))).toMatchObject({
-      allowScripts: { node: true },
-      dependencies: PINNED,
-    });
-  });
+  it.for(['v18.20.4', 'v20.19.2', 'v22.21.9'])(
+    '%s is too old, so the pinned version is installed',
+    async (version) => {
+      await fake('npm', npmInstalling);
+      await fake('node', `echo ${version}`);
+      expect(await prepare()).toMatchObject({ code: 0, stdout: `v${PINNED.node}\n` });
+      const toolchain = path.join(folder, '.cache/toolchain/package.json');
+      expect(JSON.parse(await readFile(toolchain, 'utf8'))).toMatchObject({
+        allowScripts: { node: true },
+        dependencies: PINNED,
+      });
+    },
+  );
 
   it.for(['v22.22.0', 'v22.100.1', 'v24.0.0'])('%s is new enough', async (version) => {
     await fake('npm', npmInstalling);
@@ -162,14 +165,14 @@ describe('node', () => {
     expect(await calls()).not.toContain('npm install');
   });
 
-  it('says what npm said when it cannot be installed', async () => {
+  it('is reported with the npm output if installation fails', async () => {
     await fake('npm', 'echo "404 no such package" >&2; exit 1');
     const outcome = await prepare();
     expect(outcome.code).toBe(1);
     expect(outcome.stderr).toContain('404 no such package');
   });
 
-  it('is refused when what npm brought does not run', async () => {
+  it('is rejected if the binary installed by npm does not run', async () => {
     await fake('npm', 'mkdir -p node_modules');
     const outcome = await prepare();
     expect(outcome.code).toBe(1);
@@ -197,7 +200,7 @@ describe('the locked packages', () => {
     expect(await installs()).toBe(2);
   });
 
-  it('are installed again when they are gone', async () => {
+  it('are reinstalled if they were deleted', async () => {
     await prepare();
     await rm(path.join(folder, 'node_modules'), { recursive: true });
     await prepare();

@@ -5,7 +5,7 @@ import { readProject } from './project-files.ts';
 describe('docs/reference/errors.md', () => {
   const classes = collectErrors(readProject());
 
-  it('is what the sources say', async () => {
+  it('is up to date with the sources', async () => {
     await expect(renderErrors(classes)).toMatchFileSnapshot('../../docs/reference/errors.md');
   });
 
@@ -16,15 +16,15 @@ describe('docs/reference/errors.md', () => {
     expect(new Set(classes.map(({ name }) => name)).size).toBe(classes.length);
   });
 
-  it('has words for every class', () => {
+  it('has a description for every class', () => {
     for (const { name, about } of classes) expect(about, `the TSDoc of ${name}`).not.toBe('');
   });
 });
 
-describe('an error class is read', () => {
+describe('the error class parser', () => {
   const read = (text: string) => collectErrors([{ path: 'src/base/a.ts', text }]);
 
-  it('with its codes, their comments, messages and hints', () => {
+  it('extracts codes, comments, messages and hints', () => {
     const [found] = read(`
       /** What can go wrong. */
       export class AError extends CodedError<
@@ -45,7 +45,7 @@ describe('an error class is read', () => {
     });
   });
 
-  it('through named types', () => {
+  it('resolves type aliases', () => {
     const [found] = read(`
       type Codes = 'one' | Problem['code'];
       interface Problem { code: 'two' }
@@ -54,7 +54,7 @@ describe('an error class is read', () => {
     expect(found?.codes.map(({ code }) => code)).toEqual(['one', 'two']);
   });
 
-  it('or refused where its codes are not understood', () => {
+  it('rejects a class whose codes cannot be parsed', () => {
     expect(() => read('class AError extends CodedError<string> {}')).toThrow('AError');
   });
 });

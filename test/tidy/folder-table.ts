@@ -1,16 +1,16 @@
-/** What docs/contributing/architecture.md allows a folder of src/. */
+/** The rules for one folder of src/, from docs/contributing/architecture.md. */
 export interface FolderRule {
-  /** `src/mesos` */
+  /** For example, `src/mesos`. */
   readonly folder: string;
-  /** Folders of src/ by name, besides base. */
+  /** The names of the folders that may be imported. `base` is always allowed. */
   readonly mayImport: 'anything' | ReadonlySet<string>;
-  /** The one folder that is excepted from `anything`. */
+  /** A folder that must not be imported even if `mayImport` is `anything`. */
   readonly except: string | null;
   readonly mayTouch: 'everything' | ReadonlySet<Touch>;
 }
 export type Touch = 'files' | 'processes' | 'sockets';
 
-/** Reads the table under the heading "Folders". Throws when a row is not understood. */
+/** Parses the table under the heading "Folders". Throws if a row is invalid. */
 export function parseFolderTable(markdown: string): readonly FolderRule[] {
   const section = /^## Folders$([\s\S]*?)^## /m.exec(markdown)?.[1];
   if (section === undefined) throw new Error('docs/contributing/architecture.md has no section "Folders"');

@@ -9,7 +9,7 @@ describe('planted bugs', () => {
     expect(missingFunctions(mutant)).toEqual([]);
   });
 
-  test('have a name each, and so have their seeds', () => {
+  test('have unique names, and every saved seed belongs to a planted bug', () => {
     const names = MUTANTS.map(({ name }) => name);
     expect(new Set(names).size).toBe(names.length);
     expect(names).toEqual(expect.arrayContaining(Object.keys(savedSeeds())));

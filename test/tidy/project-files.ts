@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
 
-/** A file of the project by its path from the root, with slashes. */
+/** A project file. Its path is relative to the project root and uses forward slashes. */
 export interface ProjectFile {
   readonly path: string;
   readonly text: string;
@@ -11,13 +11,13 @@ export interface ProjectFile {
 export const projectRoot = path.resolve(import.meta.dirname, '../..');
 
 const TOP_FOLDERS = ['.ci', 'bench', 'docker', 'docs', 'package', 'scripts', 'src', 'test'];
-/** Files at the top that nobody writes; `.git` is one in a worktree. */
+/** Generated files in the project root. In a Git worktree, `.git` is a file. */
 const NOT_WRITTEN = ['package-lock.json', '.git'];
-/** Recorded by others, byte for byte. */
+/** This folder holds unmodified recordings of other programs. */
 const RECORDED = 'test/data';
 const BINARY = /\.(png|gz|db|snap|wal|bin)$/;
 
-/** Every text file that people write here, sorted by path. */
+/** Reads all hand-written text files in the project, sorted by path. */
 export function readProject(root = projectRoot): readonly ProjectFile[] {
   const paths = readdirSync(root, { withFileTypes: true })
     .flatMap((entry) => {

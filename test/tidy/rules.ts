@@ -3,10 +3,10 @@ import ts from 'typescript';
 import type { FolderRule, Touch } from './folder-table.ts';
 import { type ProjectFile, parse } from './project-files.ts';
 
-/** A place that breaks a rule. */
+/** A rule violation and its location. */
 export interface Finding {
   readonly path: string;
-  /** 1 is the first. */
+  /** Line numbers start at 1. */
   readonly line: number;
   readonly message: string;
 }
@@ -17,7 +17,7 @@ export const FUNCTION_LINES_MAX = 100;
 /** Each of these files is a single table, and explains at its top why it is not split. */
 const LONG_TABLES = ['src/protocol/options/options.ts', 'src/mesos/wire.ts'];
 
-/** Everything that is wrong with the files, in their order. */
+/** Returns all rule violations, in file order. */
 export function findViolations(
   files: readonly ProjectFile[],
   folders: readonly FolderRule[],
@@ -30,9 +30,9 @@ export function findViolations(
 
 // --- any text ----------------------------------------------------------------------------------------------
 
-/** Written in two halves, so that this file does not find itself. */
+/** Each word is split in two, so that this file does not violate the rule. */
 const UNFINISHED = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'X' + 'XX', 'HA' + 'CK'].join('|')})\\b`);
-/** Somebody's home, or where a build machine keeps its work. */
+/** Matches a path in a home directory or in a build machine's work directory. */
 const MACHINE_PATH = new RegExp(`(^|[\\s'"\`(=:])/(${['home/', 'Users/', 'root/', 'work/'].join('|')})\\w`);
 const MUTED = new RegExp(`\\b(it|test|describe)\\.(${['on' + 'ly', 'to' + 'do'].join('|')})\\b`);
 
@@ -73,7 +73,7 @@ function inCode(file: ProjectFile, folders: readonly FolderRule[]): readonly Fin
       for (const message of importProblems(file.path, specifier, rule)) findings.push(found(node, message));
     }
     if (isOurs && isWholeZod(node)) {
-      findings.push(found(node, "import * as z from 'zod': by name it brings every language to each start"));
+      findings.push(found(node, "import * as z from 'zod': a named import loads every locale at startup"));
     }
     if (isDefaultExport(node) && !/\.config\.[jt]s$/.test(file.path)) {
       findings.push(found(node, 'a default export: give it a name'));
@@ -96,7 +96,7 @@ function inCode(file: ProjectFile, folders: readonly FolderRule[]): readonly Fin
   return findings;
 }
 
-/** The module that an import, an export or a dynamic import names. */
+/** Returns the module specifier of an import, an export or a dynamic import. */
 function specifierOf(node: ts.Node): string | null {
   if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) {
     return node.moduleSpecifier !== undefined && ts.isStringLiteral(node.moduleSpecifier)
@@ -126,7 +126,7 @@ const TOUCHING: Readonly<Record<string, Touch>> = {
   'node:dns': 'sockets',
   'node:dns/promises': 'sockets',
 };
-/** Decisions and what all else stands on: not even node itself or a package. */
+/** These folders must not import npm packages or Node's built-in modules. */
 const BARE_FOLDERS = ['src/base', 'src/reconcile'];
 
 function importProblems(importer: string, specifier: string, rule: FolderRule): readonly string[] {
@@ -146,7 +146,7 @@ function importProblems(importer: string, specifier: string, rule: FolderRule): 
   return allowed ? [] : [`${rule.folder} may not import src/${folder}`];
 }
 
-/** `import { z } from 'zod'` keeps in a bundle all that zod has. */
+/** Detects `import { z } from 'zod'`, which pulls all of zod into the bundle. */
 function isWholeZod(node: ts.Node): boolean {
   if (!ts.isImportDeclaration(node) || specifierOf(node) !== 'zod') return false;
   const bindings = node.importClause?.namedBindings;
@@ -159,7 +159,7 @@ function isDefaultExport(node: ts.Node): boolean {
   return modifiers.some((modifier) => modifier.kind === ts.SyntaxKind.DefaultKeyword);
 }
 
-// --- what is taken from around, not from an argument ---------------------------------------------------------
+// --- globals that must be injected ---
 
 const AMBIENT_NAMES = new Set(['setTimeout', 'setInterval', 'fetch', 'randomUUID', 'performance']);
 const AMBIENT_MEMBERS = new Set([
@@ -196,14 +196,14 @@ function ambientOf(node: ts.Node, declared: ReadonlySet<string>): string | null 
   return null;
 }
 
-/** `a.b.c` where it is nothing but names. */
+/** Returns the text of a plain property chain such as `a.b.c`, or `null` for other expressions. */
 function textOfAccess(node: ts.Node): string | null {
   if (!ts.isPropertyAccessExpression(node)) return null;
   const text = node.getText().replace(/\s/g, '');
   return /^[\w.]+$/.test(text) ? text : null;
 }
 
-/** A name that stands for a value, not for a member of something or for a key. */
+/** Whether the identifier refers to a variable, as opposed to a property name or an object key. */
 function isReference(node: ts.Identifier): boolean {
   const { parent } = node;
   if (ts.isPropertyAccessExpression(parent)) return parent.expression === node;
@@ -218,7 +218,6 @@ function isReference(node: ts.Identifier): boolean {
   );
 }
 
-/** Names that the file gives a meaning of its own. */
 function declaredNames(source: ts.SourceFile): ReadonlySet<string> {
   const names = new Set<string>();
   const visit = (node: ts.Node): void => {

@@ -2,7 +2,7 @@ import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readProject } from './project-files.ts';
 
-/** docs/contributing/spec says of each line which test holds it, and quotes constants with their values: both are looked up. */
+/** Checks that the test titles and constants quoted in docs/contributing/spec match the code. */
 
 const files = new Map(readProject().map((file) => [file.path, file.text]));
 const pages = [...files.keys()].filter((name) => name.startsWith('docs/contributing/spec/'));
@@ -24,7 +24,7 @@ function linksOf(page: string): Quote[] {
   );
 }
 
-/** `NAME` = 1,000 … before the link to the source file that it is in. */
+/** Finds quoted constants such as `NAME` = 1,000. The next link on the page gives the source file. */
 function constantsOf(page: string): (Quote & { readonly value: string })[] {
   const text = files.get(page) ?? '';
   return [...text.matchAll(/`([A-Z][A-Z_]+)` = ([\d,]*\d)/g)].map(
@@ -37,19 +37,19 @@ function constantsOf(page: string): (Quote & { readonly value: string })[] {
 }
 
 describe('docs/contributing/spec', () => {
-  it('links to nothing that is not there', () => {
+  it('has no broken links', () => {
     const missing = pages.flatMap(linksOf).filter(({ file }) => !files.has(file));
     expect(missing.map(({ where, file }) => `${where} ${file}`)).toEqual([]);
   });
 
-  it('names a test of that title in that file', () => {
+  it('quotes only test titles that exist in the linked file', () => {
     const cited = pages.flatMap(linksOf).filter(({ file }) => file.startsWith('test/'));
     const wrong = cited.filter(({ file, quoted }) => files.get(file)?.includes(`'${quoted}'`) === false);
     expect(wrong.map(({ where, file, quoted }) => `${where} ${file}: ${quoted}`)).toEqual([]);
     expect(cited.length).toBeGreaterThan(80);
   });
 
-  it('quotes constants with the values that they have', () => {
+  it('quotes constants with their current values', () => {
     const quotes = pages.flatMap(constantsOf);
     const wrong = quotes.filter(({ file, quoted, value }) => {
       const found = new RegExp(`^(?:export )?const ${quoted} = ([\\d_]+);`, 'm').exec(files.get(file) ?? '');

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { readProject } from './project-files.ts';
 
-/** `block(pass, 'code', …)` of what is waited for, and `code: 'code'` of warnings. */
+/** Matches status codes in `block(pass, 'code', …)` calls and in the `code: 'code'` field of warnings. */
 const CODE = /(?:\bblock\(\s*pass,\s*|\bcode: )'([a-z]+(?:-[a-z]+)*)'/g;
 
 test('docs/troubleshoot.md explains every code that status shows, and no other', () => {

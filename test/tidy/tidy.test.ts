@@ -30,7 +30,7 @@ describe('the project', () => {
     for (const folder of foldersOf('src')) expect(known).toContain(`src/${folder}`);
   });
 
-  it('mirrors src in test, besides the folders that test the whole', () => {
+  it('names test folders after src folders, except for project-wide suites', () => {
     const known = folders.map(({ folder }) => path.basename(folder));
     const whole = [
       'archive',
@@ -51,7 +51,7 @@ describe('the project', () => {
     for (const folder of foldersOf('test')) expect([...known, ...whole]).toContain(folder);
   });
 
-  it('says why it has each dependency, in docs/dependencies.md', () => {
+  it('explains each dependency in docs/dependencies.md', () => {
     const rows = [...textOf('docs/dependencies.md').matchAll(/^\| `([^`]+)` \|/gm)].map((match) => match[1]);
     const wanted = Object.keys(packageJson.devDependencies);
     expect(rows.toSorted()).toEqual(wanted.toSorted());
@@ -62,7 +62,7 @@ describe('the project', () => {
     for (const version of versions) expect(version).toMatch(/^(npm:@?[\w/-]+@)?\d+\.\d+\.\d+$/);
   });
 
-  it('has a file, and a heading, behind every link of its pages', () => {
+  it('has no broken links or anchors in its documents', () => {
     const pages = new Map(
       files.filter((file) => file.path.endsWith('.md')).map((page) => [page.path, page.text]),
     );
@@ -86,7 +86,7 @@ describe('the project', () => {
     expect(VERSION).toBe(packageJson.version);
   });
 
-  it('has the scripts that package.json names', () => {
+  it('contains every script that package.json refers to', () => {
     const named = Object.values(packageJson.scripts).flatMap(
       (script) => script.match(/(scripts|bench)\/\S+/g) ?? [],
     );
@@ -94,7 +94,7 @@ describe('the project', () => {
   });
 });
 
-/** As GitHub makes them from headings. */
+/** Derives a page's anchors from its headings, as GitHub does. */
 function anchorsOf(page: string): readonly string[] {
   return [...page.matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
     heading
@@ -125,7 +125,7 @@ const TABLE: readonly FolderRule[] = parseFolderTable(`
 ## Next
 `);
 
-/** Planted, so joined from halves where the rule looks at text. */
+/** Forbidden words are split in two, so that this file does not violate the rules. */
 const UNFINISHED = `TO${'DO'}`;
 
 describe('the rules find', () => {
@@ -187,7 +187,7 @@ test('the rules find a function that is too long, by one line', () => {
   expect(findViolations(lines(FUNCTION_LINES_MAX + 1), TABLE)).toHaveLength(1);
 });
 
-describe('the rules leave alone', () => {
+describe('the rules allow', () => {
   test.for([
     ['src/reconcile/a.ts', `import { assert } from '../base/assert.ts';`],
     ['src/reconcile/a.ts', `import type { Order } from '../protocol/orders.ts';`],
