@@ -145,7 +145,7 @@ const archiveOn = (store: ArchiveStore, isThere = () => true): ArchiveAccess => 
 const isSubscribed = (scheduler: Scheduler) => () => scheduler.snapshot().mesos.subscribed;
 
 describe('a first start', () => {
-  it('finds a seat for every slot in one pass, and stores the seats before it launches tasks', async () => {
+  it('stores a seat for every slot in one pass, before launching tasks', async () => {
     const { clock, master, store, start } = world();
     const { scheduler } = start();
     await clock.runUntil(isSubscribed(scheduler), 1_000);
@@ -160,7 +160,7 @@ describe('a first start', () => {
     expect(stored(store).framework.id).toBe(FRAMEWORK_ID);
   });
 
-  it('registers only one framework, even if the master’s first answer is lost', async () => {
+  it('registers only one framework, even if the first response is lost', async () => {
     const { clock, master, start } = world();
     master.loseAnswer();
     const { scheduler } = start();
@@ -322,7 +322,7 @@ describe('a first start', () => {
     expect(operationsOf(master)).toEqual([]);
   });
 
-  it('adopts the cluster whose seats are offered, if the operator API rejects requests', async () => {
+  it('adopts a cluster from offers if the operator API denies access', async () => {
     const { clock, master, store, start } = world();
     master.answer('GET_FRAMEWORKS', 403);
     const { scheduler } = start();
@@ -386,7 +386,7 @@ describe('a first start', () => {
 });
 
 describe('a scheduler that takes over', () => {
-  it('raises the generation before it subscribes, and subscribes with the stored framework ID', async () => {
+  it('increments the generation, then subscribes with the stored framework ID', async () => {
     const { clock, master, store, start } = world(await storeOf(record({ generation: 6 })));
     let generation = 0;
     const { scheduler } = start();
@@ -398,7 +398,7 @@ describe('a scheduler that takes over', () => {
     expect(master.subscriptions).toEqual([FRAMEWORK_ID]);
   });
 
-  it('exits if another scheduler has written the record, and acknowledges no status update', async () => {
+  it('exits without acknowledging updates if another scheduler wrote the record', async () => {
     const { clock, master, store, start } = world(await storeOf(record({ seats: [seat()] })));
     const { scheduler, run } = start();
     await clock.runUntil(isSubscribed(scheduler), 1_000);
@@ -449,7 +449,7 @@ describe('a scheduler that takes over', () => {
 
 describe('a framework that Mesos has removed', () => {
   const born = () => record({ seats: [seat({ data: HELD })], epoch: FORMED });
-  it('registers again, once, and relaunches its members on their volumes', async () => {
+  it('the scheduler re-registers once and relaunches the members', async () => {
     const { clock, master, store, start } = world(await storeOf(born()));
     const { scheduler, run } = start();
     await clock.runUntil(isSubscribed(scheduler), 1_000);
@@ -507,7 +507,7 @@ describe('a framework that Mesos has removed', () => {
     expect(run.ended).toBe(false);
   });
 
-  it('does not register again if an uninstall has released everything, and its record is deleted', async () => {
+  it('a finished uninstall deletes the record without re-registering', async () => {
     const uninstall = { askedAtMs: 0, by: 'operator' as const, confirmed: true, skipped: [] };
     const store = await storeOf({ ...born(), seats: [], leaving: [], uninstall });
     const { clock, master, start } = world(store);
@@ -533,7 +533,7 @@ it('a scheduler that starts after the uninstall has finished rejects commands im
 describe('a status update', () => {
   const failed = update('etcd-0__one', { state: 'TASK_FAILED', message: 'killed', uuid: 'dXVpZA==' });
 
-  it('is acknowledged only after its effect is stored', async () => {
+  it('an update is acknowledged only after its effect is stored', async () => {
     const { clock, master, store, start } = world(await storeOf(record({ seats: [seat()] })));
     const { scheduler } = start();
     await clock.runUntil(isSubscribed(scheduler), 1_000);
@@ -708,7 +708,7 @@ describe('a supervisor', () => {
     expect(supervisors.orders).toEqual([]);
   });
 
-  it('that stops answering is noticed', async () => {
+  it('an unresponsive supervisor is detected', async () => {
     const { clock, members: supervisors, start, master } = world(await storeOf(record({ seats: [seat()] })));
     const url = supervisorUrlOf(seat());
     supervisors.statuses.set(url, status({}));
@@ -728,7 +728,7 @@ describe('a supervisor', () => {
 });
 
 describe('an agent on which no supervisor starts', () => {
-  it('is the last choice for the next seat', async () => {
+  it('other agents are preferred after a launch times out', async () => {
     const { clock, master, store, start } = world();
     const { scheduler } = start({ spec: { ...CONFIG.spec, size: 1, launchTimeoutMs: 30_000 } });
     await clock.runUntil(isSubscribed(scheduler), 1_000);
@@ -798,7 +798,7 @@ describe('offers', () => {
     expect(callsOf(master.calls, 'REVIVE')).toHaveLength(1);
   });
 
-  it('are discarded when the stream ends, and the scheduler subscribes again with the same framework ID', async () => {
+  it('a disconnected scheduler discards its offers and resubscribes with the same ID', async () => {
     const { clock, master, start } = world(await storeOf(whole));
     const { scheduler } = start();
     await clock.runUntil(isSubscribed(scheduler), 1_000);

@@ -364,7 +364,7 @@ test('a member that could not join takes a newer member list, a founding member 
   expect(workFor(waits, ordered(starts('bootstrap')))).toEqual({ kind: 'retry-now' });
 });
 
-test('a member that does not start because its peers’ data differs is started unchecked on request', () => {
+test('an order can start etcd without the corruption check', () => {
   const waits = { ...situations['backing off'] };
   expect(workFor(waits, ordered(starts('resume')))).toEqual({ kind: 'retry-now' });
   const told = ordered(starts('resume', { unchecked: true }));
@@ -383,7 +383,7 @@ test('the IDs are stored once the local etcd has completed a quorum read', () =>
   expect(checkPollResult(unformed, elsewhere)).toEqual({ kind: 'fine' });
 });
 
-test('an etcd of another cluster or member is foreign', () => {
+test('detects an unexpected cluster ID or member ID', () => {
   for (const changed of [{ clusterId: 'abd' }, { memberId: 'f2' }]) {
     expect(checkPollResult(situations.running, { ...look, status: { ...status, ...changed } })).toMatchObject(
       {

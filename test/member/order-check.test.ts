@@ -52,7 +52,7 @@ test('a failed order is tried again only with a higher counter', () => {
   expect(checkOrder(state({ remembered, counter: 10 }), { ...order, counter: 11 }).kind).toBe('accept');
 });
 
-test('fences are ordered by epoch, then by generation', () => {
+test('orders are compared by epoch, then by generation', () => {
   const fences = [
     { epoch: 2, generation: 1 },
     { epoch: 1, generation: 9 },

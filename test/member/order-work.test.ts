@@ -8,7 +8,7 @@ beforeEach(() => {
 });
 
 describe('orders', () => {
-  test('the fence outlives the supervisor', async () => {
+  test('the accepted generation survives a supervisor restart', async () => {
     await (await world.start()).give({ kind: 'fence', args: {} }, { generation: 7 });
     const next = await world.start();
     expect(next.status().fence).toEqual({ epoch: 1, generation: 7 });
@@ -26,7 +26,7 @@ describe('orders', () => {
     expect(supervisor.status().fence).toEqual({ epoch: 0, generation: 0 });
   });
 
-  test('a duplicate order is not executed again, whether the original is in progress or finished', async () => {
+  test('a duplicate of a running or finished order is not executed', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     const add = { kind: 'member-add', args: { peerUrl: 'http://10.0.0.2:2380', voters: ['f1'] } } as const;
@@ -42,7 +42,7 @@ describe('orders', () => {
     expect(await supervisor.give(add, { id: 'other', counter: 99 })).toMatchObject({ problem: 'replayed' });
   });
 
-  test('an add, removal, promotion or leader transfer succeeds if it has already been applied', async () => {
+  test('repeating a membership change or leadership transfer succeeds', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     const give = async (kind: 'member-remove' | 'member-promote', memberId: string) =>

@@ -157,7 +157,7 @@ describe('the supervisor status', () => {
     expect(told).toBeLessThanOrEqual(11);
   });
 
-  test('an etcd that stops answering has no probe, and its process is not touched', async () => {
+  test('an unresponsive etcd is left running and has no probe result', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     world.etcd.serves = false;

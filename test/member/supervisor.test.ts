@@ -97,7 +97,7 @@ describe('starting', () => {
     expect(stored).toBe(true);
   });
 
-  test('etcd is not started on an empty directory if the supervisor died after storing the started flag', async () => {
+  test('once the started flag is stored, etcd never starts on an empty directory', async () => {
     const disk = world.disk.connect();
     await (await world.start()).give(prepare);
     const identity = await disk.readIdentity();
@@ -125,7 +125,7 @@ describe('starting', () => {
     expect(first?.spec.args).toContain('--data-dir=/volume/epoch-1/data');
   });
 
-  test('the next attempt replaces a failed one, and only the next epoch replaces one that has formed', async () => {
+  test('a new attempt can overwrite a failed bootstrap, but a formed cluster requires a new epoch', async () => {
     world.etcd.serves = false;
     const supervisor = await world.start();
     await supervisor.give(prepare);
@@ -240,7 +240,7 @@ describe('L0', () => {
     expect(last?.spec.args.join(' ')).not.toContain('etcd-2=');
   });
 
-  test('etcd is not started again when its log has vanished', async () => {
+  test('etcd is not restarted if its log is missing', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
     world.disk.setData(1, 'empty');

@@ -38,7 +38,7 @@ const reactivate = async (agent: number): Promise<boolean> =>
 const blocksOf = async (scheduler: { view(): Promise<{ blocked: readonly { code: string }[] }> }) =>
   (await scheduler.view()).blocked.map(({ code }) => code);
 
-test('a member is relaunched on its drained agent, unless the agent is marked gone or reactivated too late', async () => {
+test('a member returns to its drained agent only if the agent is reactivated in time', async () => {
   await startMesosWith(5);
   const { agentOf, mesos } = trial;
   const first = trial.start();

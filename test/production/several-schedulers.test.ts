@@ -113,7 +113,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     await expectUnchanged(before, sinceMs);
   });
 
-  test('a scheduler that was paused just before removing a member changes nothing when it is resumed', async () => {
+  test('a stale scheduler cannot remove a member after waking up', async () => {
     const before = await startThreeSchedulers(['order member-remove']);
     const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
     await loseHost(before.record, 'etcd-2');
@@ -173,7 +173,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     await expectUnchanged(before, sinceMs);
   });
 
-  test('members keep serving during a one-minute ZooKeeper outage, and no scheduler is active until it ends', async () => {
+  test('during a one-minute ZooKeeper outage, members serve but no scheduler is active', async () => {
     const before = await startThreeSchedulers();
     const sinceMs = clock.monotonicMs();
     await world.zooKeeper.stop();

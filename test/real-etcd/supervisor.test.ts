@@ -95,7 +95,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect(isAlive(etcd?.pid ?? 0)).toBe(false);
     });
 
-    test('an etcd that still uses the volume is killed when a supervisor starts', async () => {
+    test('a new supervisor kills any etcd that still uses the volume', async () => {
       await member.start();
       await member.bootstrap();
       member.signal('SIGTERM');

@@ -68,7 +68,7 @@ function did(world: SmallWorld, what: string): readonly string[] {
 }
 
 describe('seats whose record was lost', () => {
-  it('become the cluster that their volumes agree on, and no new seat is reserved or prepared', () => {
+  it('matching volumes are adopted without reserving or preparing a seat', () => {
     const world = wholeWorld();
     const before = world.record;
     forget(world);
@@ -81,7 +81,7 @@ describe('seats whose record was lost', () => {
     expect([...did(world, 'prepare'), ...did(world, 'place')]).toEqual([]);
   });
 
-  it('get a higher scheduler generation than any that their supervisors have accepted', () => {
+  it('adoption picks a higher generation than any supervisor has accepted', () => {
     const world = wholeWorld();
     forget(world);
     member(world, 'seat-2').fence = { epoch: 1, generation: 7 };
@@ -89,7 +89,7 @@ describe('seats whose record was lost', () => {
     expect(world.record.generation).toBe(8);
   });
 
-  it('are not started while their volumes contradict each other', () => {
+  it('no member starts while the volumes contradict each other', () => {
     const world = wholeWorld();
     forget(world);
     const odd = member(world, 'seat-3');
@@ -102,7 +102,7 @@ describe('seats whose record was lost', () => {
     expect([...did(world, 'start'), ...did(world, 'prepare'), ...did(world, 'place')]).toEqual([]);
   });
 
-  it('wait for the remaining agents if fewer than a quorum of the members were found', () => {
+  it('adoption waits until a quorum of the members is found', () => {
     const world = wholeWorld();
     forget(world);
     world.record = { ...world.record, seats: world.record.seats.slice(0, 1) };
@@ -111,7 +111,7 @@ describe('seats whose record was lost', () => {
     expect([...did(world, 'start'), ...did(world, 'prepare'), ...did(world, 'place')]).toEqual([]);
   });
 
-  it('are started to read the member list if all others have been removed from it', () => {
+  it('the only remaining member is started to read the member list', () => {
     const world = wholeWorld();
     world.listed = world.listed.slice(0, 1);
     forget(world);
@@ -131,7 +131,7 @@ describe('seats whose record was lost', () => {
     expect(did(world, 'start')).toEqual([expect.stringContaining('start etcd-0')]);
   });
 
-  it('are expected in as many slots as --cluster-size specifies', () => {
+  it('adoption expects as many members as --cluster-size specifies', () => {
     const world = wholeWorld(1);
     forget(world);
     world.record = { ...world.record, size: 3 };
@@ -165,7 +165,7 @@ describe('seats whose record was lost', () => {
     expect(world.record.epoch).toMatchObject({ phase: 'formed', clusterId: 'c1' });
   });
 
-  it('are prepared for a new cluster if no etcd was ever started on them', () => {
+  it('unused volumes are prepared for a new cluster', () => {
     const world = wholeWorld();
     const { attempt } = world.record.epoch;
     forget(world);
@@ -251,7 +251,7 @@ describe('two seats of one slot, whose record was lost,', () => {
     expect(world.record.seats[0]?.id).toBe('seat-2');
   });
 
-  it('are both started if both vote, and one is removed', () => {
+  it('two voters in one slot are both started, then one is removed', () => {
     const world = moveUntil('member-remove', (world) => world.voters().length === 2);
     forget(world);
     world.notServingMs = 10_000;
@@ -271,7 +271,7 @@ describe('two seats of one slot, whose record was lost,', () => {
     expect(world.record.seats[0]?.id).toBe('seat-2');
   });
 
-  it('are replaced by a third if one was removed and the other has lost its data', () => {
+  it('a slot gets a third seat if one member was removed and the other lost its data', () => {
     const world = wholeWorld();
     const removed = member(world, 'seat-3');
     removed.dataProblem = 'data-rolled-back';

@@ -27,7 +27,7 @@ describe('bootstrap', () => {
     expect(world.record.seats.every((seat) => seat.data?.memberId !== null)).toBe(true);
   });
 
-  it('stores the phase go before it orders the first start', () => {
+  it('stores the `go` phase before starting any member', () => {
     const world = new SmallWorld();
     world.until(() => {
       const decision = world.step();
@@ -59,7 +59,7 @@ describe('bootstrap', () => {
     ]);
   });
 
-  it('starts the founder with the lowest peer URL first, and the others once it serves its peers', () => {
+  it('starts the founder with the lowest peer URL before the others', () => {
     const world = new SmallWorld();
     world.servePeers = false;
     world.until(() => world.story.some((line) => line.startsWith('start ')));
@@ -110,7 +110,7 @@ describe('bootstrap', () => {
     );
   });
 
-  it('starts a new attempt with a new token if a majority is lost between go and formed', () => {
+  it('retries with a new token if a majority of the founders is lost', () => {
     const world = new SmallWorld();
     world.refuse.add('start');
     world.until(() => world.record.epoch.phase === 'go');
@@ -125,7 +125,7 @@ describe('bootstrap', () => {
     expect(world.record.seats).toHaveLength(3);
   });
 
-  it('replaces a founder whose volume is blank after go, and never prepares that volume again', () => {
+  it('replaces a founder whose volume was wiped, and never reuses the volume', () => {
     const world = new SmallWorld();
     world.refuse.add('start');
     world.until(() => world.record.epoch.phase === 'go');
@@ -142,7 +142,7 @@ describe('bootstrap', () => {
 });
 
 describe('L1: a member whose task has ended, while its agent and volume exist,', () => {
-  it('gets a new task on the same seat, with the same data', () => {
+  it('a member is relaunched on the same seat with the same data', () => {
     const world = wholeWorld();
     const { seat, memberId } = world.member('etcd-1');
     world.end('etcd-1', 'ended');
@@ -154,7 +154,7 @@ describe('L1: a member whose task has ended, while its agent and volume exist,',
     expect(world.member('etcd-1').memberId).toBe(memberId);
   });
 
-  it('is relaunched too if all tasks have ended, which restores the quorum', () => {
+  it('relaunching all terminated tasks restores the quorum', () => {
     const world = wholeWorld();
     for (const slot of ['etcd-0', 'etcd-1', 'etcd-2']) world.end(slot, 'ended');
     world.step();
@@ -163,7 +163,7 @@ describe('L1: a member whose task has ended, while its agent and volume exist,',
     expect(world.record.epoch).toMatchObject({ number: 1, attempt: 1 });
   });
 
-  it('is relaunched with a longer backoff each time its task fails soon after launch', () => {
+  it('the relaunch backoff grows with each failed launch', () => {
     const world = wholeWorld();
     const { id } = world.seat('etcd-1');
     for (let round = 0; round < 5; round += 1) {
@@ -197,7 +197,7 @@ describe('a new seat whose tasks end soon after launch', () => {
   }
   const lostOf = (world: SmallWorld) => world.record.seats.find(({ slot }) => slot === 'etcd-2')?.lost;
 
-  it('is replaced after three launches if supervisors run on other agents', () => {
+  it('a new seat is replaced after three failed launches if other agents work', () => {
     const world = failing(2);
     world.step();
     expect(lostOf(world)).toBeNull();
@@ -229,7 +229,7 @@ describe('a new seat whose tasks end soon after launch', () => {
 });
 
 describe('L2: the repair of a member whose agent or data is lost', () => {
-  it('reserves a new seat, then removes the old member, and adds, starts and promotes the new one', () => {
+  it('reserves a seat, removes the old member, then adds and promotes its successor', () => {
     const world = wholeWorld();
     const old = world.member('etcd-2');
     world.loseAgent('etcd-2');
@@ -248,7 +248,7 @@ describe('L2: the repair of a member whose agent or data is lost', () => {
     expect(world.record.leaving).toEqual([]);
   });
 
-  it('does not remove the old member before there is a seat for its successor', () => {
+  it('keeps the old member until its successor has a seat', () => {
     const world = wholeWorld();
     world.offersFit = false;
     world.loseAgent('etcd-2');
@@ -373,7 +373,7 @@ describe('a member with its data in the sandbox', () => {
     return world;
   }
 
-  it('is replaced as soon as its task ends, and there is no volume to release', () => {
+  it('a member without a volume is replaced as soon as its task terminates', () => {
     const world = wholeWithSandboxes();
     world.end('etcd-2', 'ended');
     world.step();
@@ -426,7 +426,7 @@ describe('a member on an unreachable agent', () => {
     world.tasks.set(task, { kind: 'unreachable', state: 'TASK_UNREACHABLE', agentId });
   }
 
-  it('is not replaced before --unreachable-timeout, and time without a scheduler does not count', () => {
+  it('replacement waits for --unreachable-timeout, excluding scheduler downtime', () => {
     const world = wholeWorld();
     unreachable(world, 'etcd-2');
     for (let step = 0; step < 5; step += 1) {
@@ -441,7 +441,7 @@ describe('a member on an unreachable agent', () => {
     expect(world.story).toEqual([]);
   });
 
-  it('is replaced after the timeout, and votes until its successor has caught up if it still serves', () => {
+  it('a timed-out member that still serves votes until its successor catches up', () => {
     const world = wholeWorld();
     const old = world.member('etcd-2');
     unreachable(world, 'etcd-2');
@@ -471,7 +471,7 @@ describe('a member on an unreachable agent', () => {
   it.each([
     { name: 'missed a status request', silentMs: 1_000, votersMax: 3 },
     { name: 'has not answered for 20 s', silentMs: 20_000, votersMax: 4 },
-  ])('is replaced with at most $votersMax voters while another voter $name', ({ silentMs, votersMax }) => {
+  ])('a replacement uses at most $votersMax voters if another voter $name', ({ silentMs, votersMax }) => {
     const world = wholeWorld();
     const old = world.member('etcd-2');
     unreachable(world, 'etcd-2');
@@ -492,7 +492,7 @@ describe('a member on an unreachable agent', () => {
     expect(most).toBe(votersMax);
   });
 
-  it('hands over leadership before it is removed, if it is the leader and still healthy', () => {
+  it('a healthy leader transfers leadership before it is removed', () => {
     const world = wholeWorld();
     world.leader = world.member('etcd-2').memberId;
     unreachable(world, 'etcd-2');
@@ -503,7 +503,7 @@ describe('a member on an unreachable agent', () => {
     expect(changes).toEqual(['member-add', 'move-leader', 'member-remove', 'member-promote']);
   });
 
-  it('keeps its seat if it returns before the member list has changed, and the new seat is released', () => {
+  it('a member keeps its seat if it returns before the member list changes', () => {
     const world = wholeWorld();
     unreachable(world, 'etcd-2');
     world.refuse.add('prepare');

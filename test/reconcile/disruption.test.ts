@@ -43,7 +43,7 @@ const isOver = (world: SmallWorld) => () => world.record.disruption === null;
 const codes = (world: SmallWorld): string[] => world.last?.blocked.map(({ code }) => code) ?? [];
 
 describe('a restart', () => {
-  it('kills the task, launches a new one on the same seat, and is finished when the member has caught up', () => {
+  it('a restart relaunches the task and waits for the member to catch up', () => {
     const world = wholeWorld();
     world.leader = world.member('etcd-0').memberId;
     const before = open(world, 'etcd-1');
@@ -73,7 +73,7 @@ describe('a restart', () => {
     expect(world.story[1]).toMatch(/^kill etcd-2/);
   });
 
-  it('continues if the leadership transfer times out', () => {
+  it('a restart continues if the leadership transfer times out', () => {
     const world = wholeWorld();
     world.leader = world.member('etcd-2').memberId;
     world.refuse.add('move-leader');
@@ -84,7 +84,7 @@ describe('a restart', () => {
     expect(kills(world)).toHaveLength(1);
   });
 
-  it('waits until the other members are a quorum', () => {
+  it('a restart waits until the other members form a quorum', () => {
     const world = wholeWorld();
     open(world, 'etcd-1');
     world.member('etcd-0').up = false;
@@ -96,7 +96,7 @@ describe('a restart', () => {
     expect(world.story).toContain('relaunch etcd-1');
   });
 
-  it('waits while the cluster has no quorum, and kills no task', () => {
+  it('a restart kills no task without a quorum', () => {
     const world = wholeWorld();
     open(world, 'etcd-1');
     for (const slot of ['etcd-0', 'etcd-2']) world.member(slot).up = false;
@@ -137,7 +137,7 @@ describe('a restart', () => {
   });
 
   it.each(['handover', 'kill', 'launch', 'start'])(
-    'continues after the scheduler crashed before the %s',
+    'a restart survives a scheduler crash before the %s',
     (before) => {
       const world = wholeWorld();
       world.leader = world.member('etcd-1').memberId;
@@ -166,7 +166,7 @@ describe('a restart', () => {
     expect(actionLog(world)).toEqual(['relaunch etcd-1', 'start etcd-1']);
   });
 
-  it('ends if the seat is lost, and the member is replaced', () => {
+  it('a member that is lost during a restart is replaced', () => {
     const world = wholeWorld();
     const { id } = open(world, 'etcd-1');
     world.step();
@@ -209,7 +209,7 @@ describe('a restart', () => {
     ]);
   });
 
-  it('is cancelled by an uninstall', () => {
+  it('an uninstall cancels a restart', () => {
     const world = wholeWorld();
     open(world, 'etcd-1');
     world.record = {
@@ -255,7 +255,7 @@ describe('a pause', () => {
     world.until(() => world.isWhole());
   });
 
-  it('does not stop etcd if the others lose their quorum before the stop order arrives', () => {
+  it('a pause does not stop etcd once the other members lose their quorum', () => {
     const world = wholeWorld();
     world.refuse.add('stop');
     open(world, 'etcd-1', { kind: 'pause' });
@@ -281,7 +281,7 @@ describe('a pause', () => {
     expect(world.last?.health.state).toBe('healthy');
   });
 
-  it('also applies to the next task, which does not start etcd either', () => {
+  it('a paused member stays paused after a relaunch', () => {
     const world = wholeWorld();
     open(world, 'etcd-1', { kind: 'pause' });
     world.until(isOver(world));
@@ -302,7 +302,7 @@ describe('a pause', () => {
 });
 
 describe('a member', () => {
-  it('may be disrupted while the cluster is healthy', () => {
+  it('a healthy cluster allows a disruption', () => {
     expect(objection(wholeWorld(), 'etcd-1')).toBeNull();
   });
 

@@ -92,7 +92,7 @@ describe('a port that another process uses', () => {
 });
 
 describe('a member with data whose tasks end soon after each launch', () => {
-  it('is replaced after eight launches, which the status announces', () => {
+  it('a member is replaced after eight failed launches, with advance warning', () => {
     const world = wholeWorld();
     const { hostname } = world.seat('etcd-1');
     failAlways(world, 'etcd-1', 'Command exited with status 7');

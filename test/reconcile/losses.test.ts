@@ -33,7 +33,7 @@ const lostSlots = (world: SmallWorld): readonly string[] =>
 const TOUCH = '/volume/epoch-1/data holds .touch, which is not etcd’s';
 
 describe('without a quorum', () => {
-  it('no member counts as lost because its supervisor reports damaged data, and all return once the data is intact', () => {
+  it('members with damaged data are kept without a quorum, and return once repaired', () => {
     const world = wholeWorld();
     const before = world.record.seats.map(({ id }) => id);
     for (const slot of SLOTS) find(world, slot, 'corrupt');
@@ -152,7 +152,7 @@ describe('without a quorum', () => {
 });
 
 describe('with a quorum', () => {
-  it('a member whose data is intact again returns while it has no successor', () => {
+  it('a member returns if its data is repaired before it has a successor', () => {
     const world = wholeWorld();
     world.offersFit = false;
     const { id } = world.seat('etcd-1');

@@ -15,7 +15,7 @@ const announce = (world: SmallWorld, ...slots: readonly string[]): void => {
   for (const slot of slots) world.maintenance.set(seatOf(world, slot).agentId, world.nowMs + 60_000);
 };
 
-it('a member is replaced before the maintenance of its agent, and votes until its successor is ready', () => {
+it('a member is moved before maintenance, and votes until its successor is ready', () => {
   const world = wholeWorld();
   const before = seatOf(world, 'etcd-1');
   announce(world, 'etcd-1');

@@ -34,7 +34,7 @@ it('a paused recovery plan starts no replacement, and the status says so', () =>
   world.until(() => world.isWhole());
 });
 
-it('a recovery plan that is paused after it found a new seat does not change the member list', () => {
+it('a paused recovery plan adds no member, even if a new seat is reserved', () => {
   const world = wholeWorld();
   world.refuse.add('prepare');
   world.loseAgent('etcd-1');
@@ -48,7 +48,7 @@ it('a recovery plan that is paused after it found a new seat does not change the
   world.until(() => world.isWhole());
 });
 
-it('a paused recovery plan completes a change of the member list that has started', () => {
+it('a paused recovery plan completes the membership change in progress', () => {
   const world = wholeWorld();
   world.loseAgent('etcd-1');
   world.until(() => done(world, 'member-remove'));
@@ -56,14 +56,14 @@ it('a paused recovery plan completes a change of the member list that has starte
   world.until(() => world.isWhole());
 });
 
-it('a paused recovery plan still relaunches ended tasks on their seats', () => {
+it('a paused recovery plan still relaunches terminated tasks', () => {
   const world = wholeWorld();
   hold(world);
   world.end('etcd-1', 'ended');
   world.until(() => done(world, 'relaunch') && world.isWhole());
 });
 
-it('a paused recovery plan moves no member, neither for maintenance nor for pod replace', () => {
+it('a paused recovery plan blocks maintenance moves and pod replace', () => {
   const world = wholeWorld();
   hold(world);
   world.maintenance.set(world.seat('etcd-1').agentId, world.nowMs + 60_000);

@@ -43,7 +43,7 @@ describe('pod restart', () => {
     expect(deeds(world)).toContain('relaunch etcd-1');
   });
 
-  it('is rejected for a second member until the first is back', () => {
+  it('a second restart is rejected until the first has finished', () => {
     const world = wholeWorld();
     pod(world, 'restart', 'etcd-1');
     expect(pod(world, 'restart', 'etcd-2', true)).toMatchObject({
@@ -52,7 +52,7 @@ describe('pod restart', () => {
     });
   });
 
-  it('is rejected if it would break quorum, and explains the risk of --force', () => {
+  it('a restart that would break quorum is rejected with a warning about --force', () => {
     const world = wholeWorld();
     world.member('etcd-0').up = false;
     expect(pod(world, 'restart', 'etcd-1')).toMatchObject({
@@ -181,7 +181,7 @@ describe('pod replace', () => {
 });
 
 describe('pod pause', () => {
-  it('stops the member, and pod resume starts it again with the same data', () => {
+  it('a paused member stops, and later resumes with the same data', () => {
     const world = wholeWorld();
     const before: Seat = world.seat('etcd-1');
     expect(pod(world, 'pause', 'etcd-1').outcome).toBe('done');

@@ -29,7 +29,7 @@ function endAll(world: SmallWorld): void {
 
 const hasLearner = (world: SmallWorld): boolean => world.members.get('seat-2')?.phase === 'running';
 
-it('a member is started again if its successor was added but never started', () => {
+it('a member is restarted if its successor was added but never ran', () => {
   const world = moveUntil('start', (one) => one.listed.length === 2);
   world.step();
   const first = world.members.get('seat-1')?.memberId;
@@ -52,7 +52,7 @@ it('a member that was about to be removed is started again if its successor find
   world.until(() => world.isWhole(), 100);
 });
 
-it('a removed member is not started again if its successor leads', () => {
+it('a removed member is not restarted if its successor is the leader', () => {
   const world = moveUntil(
     'nothing',
     (one) => one.voters().length === 1 && one.record.seats[0]?.lost !== null,

@@ -59,7 +59,7 @@ const idle = (world: SmallWorld, steps = 150): void => {
 };
 
 describe('changed etcd options', () => {
-  it('are applied immediately, to one member after the other, the leader last', () => {
+  it('new options are applied immediately, one member at a time, leader last', () => {
     const world = healthyWorld();
     const etcd = { ...world.spec.etcd, snapshotCount: 5_000 };
     restartWith(world, { etcd });
@@ -96,7 +96,7 @@ describe('changed etcd options', () => {
     expect(killed(world)).toHaveLength(3);
   });
 
-  it('are applied to no member while another is down, and continue when it is back', () => {
+  it('an update waits while another member is down', () => {
     const world = healthyWorld();
     world.end('etcd-2', 'asserted', 'TASK_UNREACHABLE');
     restartWith(world, { etcd: { ...world.spec.etcd, snapshotCount: 5_000 } });
@@ -110,7 +110,7 @@ describe('changed etcd options', () => {
 });
 
 describe('an update to another tarball', () => {
-  it('waits for a confirmation, then updates one member after the other', () => {
+  it('waits for confirmation, then updates one member at a time', () => {
     const world = healthyWorld();
     restartWith(world, { artifact: NEW });
     idle(world);
@@ -126,7 +126,7 @@ describe('an update to another tarball', () => {
     expect(killed(world)).toEqual(['etcd-1', 'etcd-2', 'etcd-0']);
   });
 
-  it('is rejected if it skips a minor version of etcd, or downgrades after the cluster version has changed', () => {
+  it('an update cannot skip a minor version or go below the cluster version', () => {
     const world = healthyWorld();
     world.clusterVersion = '3.4.0';
     restartWith(world, { artifact: NEW });
@@ -146,7 +146,7 @@ describe('an update to another tarball', () => {
     expect(tell(world, 'start').message).toContain('--artifact-etcd-version');
   });
 
-  it('stops if a member fails, and the previous options repair that member without a confirmation', () => {
+  it('restoring the previous options rolls back a failed member', () => {
     const world = healthyWorld();
     world.failing = (seat) => seat.pinned.artifact === NEW;
     restartWith(world, { artifact: NEW });
@@ -165,7 +165,7 @@ describe('an update to another tarball', () => {
     expect(world.isWhole()).toBe(true);
   });
 
-  it('stops if a member is not healthy in time, and retries after a confirmation', () => {
+  it('an update stops if a member times out, and retries once confirmed', () => {
     const world = healthyWorld();
     restartWith(world, { artifact: NEW, updateStepTimeoutMs: 20_000 });
     world.refuse.add('start');
@@ -205,7 +205,7 @@ describe('members whose etcd cannot start', () => {
   }
 
   it.each([false, true])(
-    'are updated to a fixed release although there is no quorum (--force: %s)',
+    'failing members get a bugfix release even without a quorum (--force: %s)',
     (force) => {
       const world = brokenWorld('etcd-0', 'etcd-1', 'etcd-2');
       expect(tell(world, 'start', { force }).outcome).toBe('done');
@@ -260,7 +260,7 @@ describe('a downgrade to the previous minor version of etcd', () => {
   const downgrades = (world: SmallWorld): number =>
     world.story.filter((line) => line.startsWith('downgrade')).length;
 
-  it('is an ordinary update after etcd has prepared all members for it', () => {
+  it('a downgrade runs as an update once etcd has prepared all members', () => {
     const world = downgrading();
     run(world, () => world.downgrade !== null);
     const preparedMs = world.nowMs;
@@ -275,7 +275,7 @@ describe('a downgrade to the previous minor version of etcd', () => {
     expect(downgrades(world)).toBe(1);
   });
 
-  it.each([0, 1, 2])('can be cancelled after %i members have been updated', (updated) => {
+  it.each([0, 1, 2])('a downgrade can be cancelled after %i members', (updated) => {
     const world = downgrading();
     run(
       world,
@@ -328,7 +328,7 @@ describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {
     return world;
   }
 
-  it('is rejected with instructions, and possible once authentication is off', () => {
+  it('an upgrade to 3.5 is rejected until authentication is disabled', () => {
     const world = oldWorld();
     world.asksForUser = 'for-changes';
     restartWith(world, { artifact: TO });
@@ -370,7 +370,7 @@ describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {
 });
 
 describe('an operator', () => {
-  it('can pause and resume an update between two members', () => {
+  it('an update can be paused and resumed between members', () => {
     const world = healthyWorld();
     restartWith(world, { artifact: NEW });
     tell(world, 'start');
@@ -386,7 +386,7 @@ describe('an operator', () => {
     expect(artifacts(world)).toEqual([NEW, NEW, NEW]);
   });
 
-  it('can skip a member, and update it later', () => {
+  it('a member can be skipped and updated later', () => {
     const world = healthyWorld();
     restartWith(world, { artifact: NEW });
     tell(world, 'start');
@@ -433,7 +433,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     return world;
   }
 
-  it('waits for a new verified full backup, and then updates every member', () => {
+  it('an upgrade waits for a new, verified full backup', () => {
     const world = upgrading();
     expect(tell(world, 'start').message).toContain('a full backup is taken first');
     idle(world);
@@ -448,7 +448,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     expect(artifacts(world)).toEqual([NEW, NEW, NEW]);
   });
 
-  it('records its full backup, which is suggested if etcd cannot be downgraded', () => {
+  it('the pre-upgrade backup is suggested if etcd cannot be downgraded', () => {
     const world = healthyWorld();
     const [old, next] = [served('a', '3.4.23'), served('b', '3.5.36')];
     world.clusterVersion = '3.4.0';
@@ -487,7 +487,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     expect(artifacts(world)).toEqual([OLD, OLD, OLD]);
   });
 
-  it('needs only one full backup, even if another scheduler takes over between two members', () => {
+  it('an upgrade needs only one full backup, even after a scheduler failover', () => {
     const world = upgrading();
     tell(world, 'start');
     takeFull(world);
@@ -511,7 +511,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     expect(world.last?.fullWanted).toBeNull();
   });
 
-  it('continues without a full backup if an operator forces that step, which counts for this update only', () => {
+  it('an operator can skip the full backup for a single upgrade', () => {
     const world = upgrading();
     expect(tell(world, 'forceComplete', { step: 'full-backup' })).toMatchObject({
       outcome: 'refused',
@@ -536,7 +536,7 @@ describe('an upgrade to the next minor version, in a cluster with an archive,', 
     expect(world.record.plans.forced).toEqual([]);
   });
 
-  it('does not start with a member that is being restarted for changed options', () => {
+  it('a restart in progress does not pick up a new etcd version', () => {
     const world = upgrading();
     restartWith(world, { etcd: { ...world.spec.etcd, snapshotCount: 5_000 } });
     world.step();
@@ -586,7 +586,7 @@ describe('changed resources', () => {
     expect(world.record.seats.map(({ id }) => id).sort()).toEqual(before);
   });
 
-  it('move members to other agents if theirs have no room, or if the disk has to be larger', () => {
+  it('a member moves if its agent has no room or it needs a larger disk', () => {
     for (const resources of [MORE, { ...MORE, cpus: 1, memMb: 512, diskMb: 4096 }]) {
       const world = healthyWorld();
       world.hasRoom = false;

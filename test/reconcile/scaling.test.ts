@@ -60,7 +60,7 @@ describe('a command to change the cluster size', () => {
     });
   });
 
-  it('is rejected if the remaining members would have no quorum', () => {
+  it('a size that would leave no quorum is rejected', () => {
     const world = wholeWorld(5);
     silence(world, 'etcd-0');
     silence(world, 'etcd-2');
@@ -91,7 +91,7 @@ describe('the option --cluster-size', () => {
     expect(world.record).toMatchObject({ sizeOption: null, scaling: null });
   });
 
-  it('overrides an earlier command only when it changes', () => {
+  it('only a changed --cluster-size overrides an earlier command', () => {
     const world = wholeWorld();
     scaled(world, 5);
     world.until(() => world.isWhole());
@@ -162,7 +162,7 @@ describe('the option --cluster-size', () => {
 });
 
 describe('growing', () => {
-  it('adds new members one after the other, as learners', () => {
+  it('adds new members as learners, one at a time', () => {
     const world = wholeWorld();
     scaled(world, 5);
     let learnersMax = 0;
@@ -187,7 +187,7 @@ describe('growing', () => {
     expect(world.story).toEqual([]);
   });
 
-  it('can be reverted if it cannot be completed', () => {
+  it('a stalled scale-up can be reverted', () => {
     const world = wholeWorld();
     scaled(world, 5);
     world.step();
@@ -209,7 +209,7 @@ describe('growing', () => {
     expect(slots(world)).toEqual(['etcd-0', 'etcd-1', 'etcd-2']);
   });
 
-  it('keeps the intent of an addition that may still be carried out after the size was reverted', () => {
+  it('keeps the intent of a pending addition after the size is reverted', () => {
     const world = wholeWorld();
     world.refuse.add('member-add');
     scaled(world, 5);
@@ -234,7 +234,7 @@ describe('growing', () => {
 });
 
 describe('shrinking', () => {
-  it('removes one member after the other, the highest slot first, and releases its volume and reservation', () => {
+  it('removes members and releases their seats one at a time, highest slot first', () => {
     const world = wholeWorld(5);
     const [third, fourth] = [idOf(world, 'etcd-3'), idOf(world, 'etcd-4')];
     scaled(world, 3);
@@ -302,7 +302,7 @@ describe('shrinking', () => {
     expect(removals(world).map((line) => line.split(' ').at(-1))).toEqual([lost, fourth, expect.any(String)]);
   });
 
-  it('removes surplus members even if another member is lost and no agent has capacity for its replacement', () => {
+  it('removes surplus members even if no agent has room to replace a lost member', () => {
     const world = wholeWorld(5);
     world.offersFit = false;
     world.loseAgent('etcd-1');
@@ -332,7 +332,7 @@ describe('shrinking', () => {
     world.until(() => world.isWhole(), 200);
   });
 
-  it('cancels an ordered removal that has no effect and is no longer safe, so that repairs can continue', () => {
+  it('cancels a stalled removal that has become unsafe', () => {
     const world = wholeWorld(5);
     world.refuse.add('member-remove');
     scaled(world, 3);
@@ -346,7 +346,7 @@ describe('shrinking', () => {
     expect(world.voters()).toHaveLength(3);
   });
 
-  it('is cancelled if the size is raised again, except for members that are already removed', () => {
+  it('raising the size again keeps the members that are not removed yet', () => {
     const world = wholeWorld(5);
     scaled(world, 3);
     world.until(() => removals(world).length === 1);
@@ -358,7 +358,7 @@ describe('shrinking', () => {
     expect(world.voters()).toHaveLength(5);
   });
 
-  it('keeps a member whose removal was not ordered yet if the size is raised again', () => {
+  it('raising the size again cancels a removal that is not ordered yet', () => {
     const world = wholeWorld(5);
     world.nameShares = true;
     world.until(() => world.record.seats.every(({ nameTask }) => nameTask !== null));
@@ -397,7 +397,7 @@ describe('shrinking', () => {
     world.until(() => world.isWhole(), 200);
   });
 
-  it('starts a voter again if the quorum is lost before its removal was committed', () => {
+  it('restarts a voter if the quorum is lost before its removal is committed', () => {
     const world = wholeWorld(3);
     world.refuse.add('member-remove');
     scaled(world, 1);

@@ -34,7 +34,7 @@ const blocked = (world: SmallWorld): string[] =>
 const idOf = (world: SmallWorld, slot: string): string => world.member(slot).memberId ?? '';
 
 describe('a defragment command', () => {
-  it('defragments one member at a time, and the leader last, after a handover of leadership', () => {
+  it('defragments one member at a time, and the leader last after a handover', () => {
     const world = wholeWorld();
     expect(tell(world, defragment())).toMatchObject({
       outcome: 'done',
@@ -79,7 +79,7 @@ describe('a defragment command', () => {
     });
   });
 
-  it('waits while another member is down', () => {
+  it('defragmentation waits while another member is down', () => {
     const world = wholeWorld();
     tell(world, defragment());
     world.member('etcd-2').phase = 'backing-off';
@@ -136,7 +136,7 @@ describe('a defragment command', () => {
     world.until(() => world.alarms.length === 0);
   });
 
-  it('continues with the remaining members after a crash, and repeats none', () => {
+  it('defragments only the remaining members after a scheduler crash', () => {
     const world = wholeWorld();
     tell(world, defragment());
     world.until(() => actionLog(world).filter((deed) => deed.startsWith('defragment')).length === 2);
@@ -146,7 +146,7 @@ describe('a defragment command', () => {
     expect(actionLog(world).filter((deed) => deed.startsWith('defragment'))).toHaveLength(3);
   });
 
-  it('is cancelled if it fails repeatedly', () => {
+  it('defragmentation is cancelled after repeated failures', () => {
     const world = wholeWorld();
     world.refuse.add('defragment');
     tell(world, defragment('etcd-1'));
@@ -166,7 +166,7 @@ function fill(world: SmallWorld, part: number, inUse: number): void {
 }
 
 describe('a NOSPACE alarm', () => {
-  it('is resolved by defragmentation alone if the files have much free space', () => {
+  it('defragmentation alone clears the alarm if it frees enough space', () => {
     const world = wholeWorld();
     fill(world, 1, 0.3);
     world.until(() => world.alarms.length === 0);
@@ -180,7 +180,7 @@ describe('a NOSPACE alarm', () => {
     ]);
   });
 
-  it('caused by old revisions is resolved by compaction, defragmentation and disarming, in this order', () => {
+  it('a database full of old revisions is compacted and defragmented to clear the alarm', () => {
     const world = wholeWorld();
     fill(world, 1, 0.95);
     world.compactedBytes = 0.2 * QUOTA_BYTES;
@@ -201,7 +201,7 @@ describe('a NOSPACE alarm', () => {
     expect(world.story[0]).not.toContain('etcd-0');
   });
 
-  it('never causes a compaction of revisions that the archive lacks', () => {
+  it('unarchived revisions are never compacted', () => {
     const world = wholeWorld();
     world.archive = { archivedRevision: '1234', verifiedFull: null };
     fill(world, 1, 0.95);
@@ -209,7 +209,7 @@ describe('a NOSPACE alarm', () => {
     expect(world.story).toContain('to revision 1234');
   });
 
-  it('waits briefly for a lagging archive, and then compacts as far as it would without an archive', () => {
+  it('compaction waits briefly for a lagging archive to catch up', () => {
     const world = wholeWorld();
     world.archive = { archivedRevision: '1234', verifiedFull: null };
     fill(world, 1, 0.95);
@@ -220,7 +220,7 @@ describe('a NOSPACE alarm', () => {
     expect(world.story).toContain('to revision 40000');
   });
 
-  it('is handled again when the archive has received the revisions that it lacked', () => {
+  it('compaction is retried once the archive has caught up', () => {
     const world = wholeWorld();
     world.archive = { archivedRevision: '1234', verifiedFull: null };
     fill(world, 1, 0.95);
@@ -231,7 +231,7 @@ describe('a NOSPACE alarm', () => {
     world.until(() => world.story.includes('to revision 2345'), 60, 1_000);
   });
 
-  it('caused by live data is left to the operator after one round, and handled again when they have freed space', () => {
+  it('a database full of live data waits for the operator to free space', () => {
     const world = wholeWorld();
     fill(world, 1, 0.95);
     world.until(() => world.record.space?.relief?.stage === 'fruitless');
@@ -393,7 +393,7 @@ describe('the handling of corrupt data', () => {
     expect(alone.record.seats.every(({ lost }) => lost === null)).toBe(true);
   });
 
-  it('starts a healthy member without the corruption check if a corrupt one prevents its start', () => {
+  it('skips the corruption check if it keeps a healthy member from starting', () => {
     const world = wholeWorld();
     const [damaged, sound] = [world.member('etcd-1'), world.member('etcd-2')];
     damaged.hash = 8;
@@ -403,7 +403,7 @@ describe('the handling of corrupt data', () => {
     expect(world.voters()).toContain(sound.memberId);
   });
 
-  it('starts a majority without the corruption check if a corrupt member prevents its start', () => {
+  it('skips the corruption check if it keeps a majority from starting', () => {
     const world = wholeWorld();
     const damaged = world.member('etcd-0');
     damaged.hash = 8;

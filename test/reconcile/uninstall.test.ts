@@ -157,7 +157,7 @@ describe('uninstall --cancel', () => {
     expect(world.record).toEqual(before);
   });
 
-  it('starts the members again on their data, as long as none was destroyed', () => {
+  it('cancelling an uninstall restarts the members if no data was destroyed', () => {
     const world = wholeWorld();
     const before = world.record.seats.map(({ id }) => id);
     world.tell(CONFIRMED);

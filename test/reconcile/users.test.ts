@@ -56,7 +56,7 @@ describe('members that require a user even for their status', () => {
     expect(codes(world)).toEqual([]);
   });
 
-  it('are not reported as a lost quorum, even if they have none', () => {
+  it('quorum loss is not reported while status requests require a login', () => {
     const world = named();
     world.asksForUser = 'always';
     for (const slot of ['etcd-0', 'etcd-1']) world.member(slot).up = false;
@@ -94,7 +94,7 @@ describe('members that require a user even for their status', () => {
     world.until(() => world.seat('etcd-2').nameTask !== null);
   });
 
-  it('are not replaced until authentication is disabled, even if they are lost', () => {
+  it('lost members are not replaced until authentication is disabled', () => {
     const world = named();
     world.asksForUser = 'always';
     world.loseAgent('etcd-2');

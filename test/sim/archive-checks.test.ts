@@ -61,13 +61,13 @@ function commit(key: string): void {
 }
 
 describe('the owner of the archive', () => {
-  test('reports an object that is written to an archive other than the recorded one', async () => {
+  test('detects a write to the wrong archive', async () => {
     record.archive = known('ours');
     await makeArchive('theirs');
     expect(violations).toEqual([expect.stringContaining('to archive theirs, but the record refers to ours')]);
   });
 
-  test('reports an archive that is created again although the record says that it exists', async () => {
+  test('detects that the recorded archive was recreated', async () => {
     record.archive = known('ours', false);
     await makeArchive('ours');
     expect(violations).toEqual([]);
@@ -77,14 +77,14 @@ describe('the owner of the archive', () => {
     expect(violations).toEqual([expect.stringContaining('archive ours is created although the record')]);
   });
 
-  test('reports a record whose archive ID has changed', () => {
+  test('detects a changed archive ID in the record', () => {
     checks.recordStored({ archive: known('a', false) } as ClusterRecord);
     checks.recordStored({ archive: known('a') } as ClusterRecord);
     checks.recordStored({ archive: known('b') } as ClusterRecord);
     expect(violations).toEqual([expect.stringMatching(/"id":"b".*, but previously referred to a/)]);
   });
 
-  test('reports a new cluster whose storage already holds an archive', async () => {
+  test('detects a new cluster whose storage already holds an archive', async () => {
     start('3.5.29', 'bootstrap');
     await makeArchive('ours');
     // Other members of the same cluster may start later.
@@ -95,7 +95,7 @@ describe('the owner of the archive', () => {
   });
 });
 
-test('reports a segment of an earlier generation after one of a later generation', async () => {
+test('detects a segment with a lower generation than its predecessor', async () => {
   const at = await makeArchive('ours');
   await openLog(at, 2);
   const [segment = ''] = [...storage.objects.keys()].filter((key) => key.includes('/log/'));
@@ -131,7 +131,7 @@ describe('a member that is upgraded to the next etcd minor version in a rollout'
     ]);
   });
 
-  test('is reported if the full backup was not verified, is damaged, or is older than the rollout', () => {
+  test('detects an upgrade whose full backup is unverified, damaged or too old', () => {
     checks.sending(full);
     start('3.6.11');
     checks.damaged(full);
@@ -143,7 +143,7 @@ describe('a member that is upgraded to the next etcd minor version in a rollout'
   });
 });
 
-test('reports revisions that are compacted before they are archived', () => {
+test('detects the compaction of unarchived revisions', () => {
   checks.published(published({ archivedRevision: '7' }));
   checks.compacted(7n);
   expect(violations).toEqual([]);
@@ -169,7 +169,7 @@ describe('the content of the archive at the end', () => {
     expect(await checks.atEnd()).toEqual(['no full backup has revision 1, at which the log starts']);
   });
 
-  test('must match the revisions that the cluster has committed', async () => {
+  test('detects archived revisions that differ from the committed revisions', async () => {
     commit('x');
     commit('y');
     await write('x', 'z');
@@ -178,7 +178,7 @@ describe('the content of the archive at the end', () => {
     );
   });
 
-  test('must reach the revision that the scheduler has reported as archived', async () => {
+  test('detects a missing revision that was reported as archived', async () => {
     commit('x');
     await write('x');
     checks.published(published({ id: 'ours', archivedRevision: '3' }));

@@ -84,7 +84,7 @@ const ONCE: ReadonlySet<string> = new Set([
 /** Only a scheduler that takes over sends this order. */
 const TAKE_OVER = 'order fence';
 
-describe('a scheduler that is killed', () => {
+describe('recovery from a scheduler crash', () => {
   test('makes exactly the kinds of mutating calls that are tested here', async () => {
     const { calls } = await runWith(null);
     const changing = [...calls].filter((call) => !READS.test(call));

@@ -75,7 +75,7 @@ describe.each(SIZES)('a cluster of %i', (size) => {
     expect(await interrupt(size, seed, false)).toEqual([]);
   });
 
-  test.each(SEEDS)('is adopted when its record is lost too, seed %i', async (seed) => {
+  test.each(SEEDS)('a cluster is adopted if its record is lost during a move, seed %i', async (seed) => {
     expect(await interrupt(size, seed, true)).toEqual([]);
   });
 });

@@ -131,7 +131,7 @@ describe('the invariant checkers', () => {
     expect(invariants.atRest()).toEqual(['0 of 3 seats']);
   });
 
-  test('S1: a voter is removed while another is dead', async () => {
+  test('S1: detects the removal of a voter while another is dead', async () => {
     const processes = await formed([1, 2, 3]);
     processes[2]?.signal('SIGKILL');
     await advance(10_000);
@@ -149,7 +149,7 @@ describe('the invariant checkers', () => {
     expect(violated()).toEqual(['S1']);
   });
 
-  test('S2: a change without an intent', async () => {
+  test('S2: detects a membership change without an intent', async () => {
     await formed([1, 2, 3]);
     await clock.during(clientAt(1).memberAddLearner(peerOf(4), never));
     expect(violated()).toEqual(['S2']);
@@ -164,7 +164,7 @@ describe('the invariant checkers', () => {
     expect(violated()).toEqual([]);
   });
 
-  test('S3 and target: a learner that has not caught up is promoted and becomes a fourth voter', async () => {
+  test('S3: detects the promotion of a lagging learner to a fourth voter', async () => {
     await formed([1, 2, 3]);
     for (let write = 0; write < 50; write += 1) await clock.during(clientAt(1).put(`k${write}`, 'v', never));
     await advance(10_000);
@@ -186,7 +186,7 @@ describe('the invariant checkers', () => {
     expect(violated()).toEqual(['target', 'S3']);
   });
 
-  test('S4: a removed member is started again', async () => {
+  test('S4: detects the restart of a removed member', async () => {
     const processes = await formed([1, 2, 3]);
     const third = processAt(3).data.memberId;
     record = recordOf(record.epoch, { remove: { memberId: third }, add: null });
@@ -246,19 +246,19 @@ describe('the invariant checkers', () => {
     expect(violated()).toContain('one cluster');
   });
 
-  test('S5: founding members are started before the `go` phase is stored', async () => {
+  test('S5: detects founders that start before the `go` phase is stored', async () => {
     record = recordOf({ phase: 'preparing' });
     await start(1, [1], 'new');
     await advance(200);
     expect(violated()).toEqual(['S5']);
   });
 
-  test('S5: a second cluster is founded beside one that has acknowledged writes', async () => {
+  test('S5: detects a second cluster after the first has acknowledged writes', async () => {
     await bootstrapSecondCluster();
     expect(violated()).toEqual(['S5']);
   });
 
-  test('S8: the volume of a member is destroyed', async () => {
+  test('S8: detects that a current member’s volume is destroyed', async () => {
     const processes = await formed([1, 2, 3]);
     processes[2]?.signal('SIGKILL');
     await advance(1_000);
@@ -266,7 +266,7 @@ describe('the invariant checkers', () => {
     expect(violated()).toEqual(['S8']);
   });
 
-  test('S8: the volume of a lost member is destroyed before its slot has another voter', async () => {
+  test('S8: detects that a lost member’s volume is destroyed before its successor votes', async () => {
     const processes = await formed([1, 2, 3]);
     const third = processAt(3).data.memberId;
     processes[2]?.signal('SIGKILL');
@@ -294,7 +294,7 @@ describe('the invariant checkers', () => {
     expect(violated()).toEqual(['S8']);
   });
 
-  test('S9: a healthy voter is stopped while another is down', async () => {
+  test('S9: detects that a healthy voter is stopped while another is down', async () => {
     const processes = await formed([1, 2, 3]);
     invariants.stopping(processAt(2), 'all are healthy');
     expect(violated()).toEqual([]);
@@ -334,7 +334,7 @@ describe('the invariant checkers', () => {
     expect(violated()).toEqual([]);
   });
 
-  test('durability: an acknowledged write is missing on a member', async () => {
+  test('durability: detects that a member lacks an acknowledged write', async () => {
     await formed([1, 2, 3]);
     acknowledged.set('key-1', { clusterId: processAt(1).data.clusterId, atMs: 0 });
     expect(invariants.atRest().join()).toContain('lacks the acknowledged write key-1');

@@ -14,7 +14,7 @@ describe('seeds that found a bug in the past', () => {
 });
 
 describe('the simulation', () => {
-  test('gives the same run for the same seed', async () => {
+  test('the same seed produces the same simulation', async () => {
     for (const seed of [1, 2, 3]) {
       const [first, second] = [await runScenario({ seed }), await runScenario({ seed })];
       expect(second.hash).toBe(first.hash);

@@ -93,7 +93,7 @@ const membersNow = (world: World): string[] =>
 
 describe.each(['for-changes', 'always'] as const)('an etcd that requires a user: %s', (requiresUser) => {
   test.each(SEEDS)(
-    'is kept running, keeps its members, and never counts as a lost quorum, seed %i',
+    'authentication causes no member replacement or reported quorum loss, seed %i',
     async (seed) => {
       const { states, seats, listed } = await runWithAuthentication(requiresUser, seed);
       expect(seats[1]).toEqual(seats[0]);

@@ -15,7 +15,7 @@ import {
 } from './lost-record.ts';
 
 describe('a cluster whose record was lost', () => {
-  it('is adopted while it runs', async () => {
+  it('a running cluster is adopted', async () => {
     const { found, run, serve, members } = world();
     found({});
     serve(seats);

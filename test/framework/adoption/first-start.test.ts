@@ -6,7 +6,7 @@ import { CONFIG, record } from '../fixtures.ts';
 import { agents, framework, nothing, seats, task, world } from './lost-record.ts';
 
 describe('a first start', () => {
-  it('creates a cluster if the master has nothing of that name', async () => {
+  it('creates a cluster if Mesos does not know the framework name', async () => {
     const { found, run } = world();
     found(nothing);
     const { result } = await run();

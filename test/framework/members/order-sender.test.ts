@@ -47,7 +47,7 @@ const remove: OrderBody = { kind: 'member-remove', args: { memberId: 'a1', voter
 const promote: OrderBody = { kind: 'member-promote', args: { memberId: 'b2', voters: ['a1'] } };
 
 describe('the order sender', () => {
-  it('never sends two orders that change the cluster at the same time, not even to different supervisors', async () => {
+  it('never sends two cluster changes at once, even to different supervisors', async () => {
     const { clock, members, orders } = sender();
     let finish = (): void => undefined;
     members.respond = (order) =>

@@ -335,7 +335,7 @@ describe('every row of the table', () => {
 });
 
 describe('the table', () => {
-  it('has a meaning for every state from every source, whatever the reason', () => {
+  it('classifies every combination of task state, source and reason', () => {
     const reasons = ['', ...Object.keys(REASONS), 'REASON_NEWER_THAN_THIS'];
     for (const state of TASK_STATES)
       for (const source of SOURCES)

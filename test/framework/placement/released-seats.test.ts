@@ -53,7 +53,7 @@ function removed(
 }
 
 describe('a leaving seat is removed from the record', () => {
-  it('when its reservation was released', () => {
+  it('a seat is forgotten once its reservation is released', () => {
     expect(removed(withOperation('etcd-0-seat:unreserve:x', 'OPERATION_FINISHED'), [0, []])).toEqual([1]);
     expect(removed(withOperation('etcd-0-seat:unreserve:x', 'OPERATION_PENDING'), [0, []])).toEqual([0]);
     expect(removed(withOperation('etcd-0-seat:unreserve:x', 'OPERATION_ERROR'), [0, []])).toEqual([0]);
