@@ -25,8 +25,8 @@ export class ArchiveError extends CodedError<
 const DAMAGE: ReadonlySet<ArchiveError['code']> = new Set(['corrupt', 'wrong-key', 'not-encrypted']);
 
 /**
- * Whether the error indicates a damaged object. Once the archive is open, the key is known to be correct, so
- * `wrong-key` and `not-encrypted` also mean that the object's header is damaged.
+ * Whether the error indicates a damaged object. The encryption key was verified when the archive was opened. A later
+ * `wrong-key` or `not-encrypted` error therefore means that the object's header is damaged.
  */
 export const isDamage = (error: unknown): error is ArchiveError =>
   error instanceof ArchiveError && DAMAGE.has(error.code);

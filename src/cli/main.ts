@@ -38,7 +38,7 @@ async function main(argv: readonly string[], entries: readonly CommandEntry[]): 
   }
 }
 
-/** Lets a command finish even if stdout is unwritable. It then exits with an error, unless `isService` is set. */
+/** Keeps a command running if stdout is unwritable. Unless `isService` is set, the command fails at the end. */
 function surviveLostOutput(isService: boolean): void {
   process.stderr.on('error', () => undefined);
   process.stdout.on('error', (cause: NodeJS.ErrnoException) => {

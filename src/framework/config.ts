@@ -13,13 +13,13 @@ export interface SchedulerConfig {
   readonly spec: Spec;
   readonly artifact: Artifact;
   readonly bootstrap: BootstrapMode;
-  /** `null` unless the service is to be uninstalled. */
+  /** The uninstall options, or `null` if no uninstall was requested. */
   readonly uninstall: { readonly destroyData: boolean } | null;
 }
 
 /** The placement constraints and defaults that determine where members may run. */
 export interface PlacementRules {
-  /** Includes the default hostname constraint if the operator did not specify a hostname constraint. */
+  /** The operator's constraints. If none of them refers to the hostname, a default hostname constraint is added. */
   readonly constraints: readonly PlacementConstraint[];
   /** The agent attributes that the constraints refer to. */
   readonly attributes: readonly string[];
@@ -35,8 +35,8 @@ export interface FrameworkConfig {
   readonly user: string;
   readonly role: string;
   /**
-   * An ancestor of {@link role}. If set, members run only on agents with reservations for this ancestor role, and the
-   * scheduler refines those reservations. If `null`, any agent may be used.
+   * A parent or ancestor role of {@link role}. If set, members use only resources that are already reserved for that
+   * role, through Mesos reservation refinement. If `null`, any agent may be used.
    */
   readonly preReservedRole: string | null;
   readonly principal?: string;

@@ -7,8 +7,8 @@ import type { Monitor } from './view/monitor.ts';
 /** Blocks decisions that violate an invariant. Such a decision indicates a bug, so it is safer to do nothing. */
 export interface DecisionGuard {
   /**
-   * Resolves with `false` if the decision is safe to store and execute. Otherwise logs the violation and the decision's
-   * input, rejects this pass's commands, and resolves with `true` after a backoff delay.
+   * Resolves with `false` if the decision is safe to store and execute. Otherwise, logs the violated invariant and
+   * rejects the operator commands of this pass. It then resolves with `true` after a backoff delay.
    */
   refuses(proposal: Proposal, commands: TakenCommands, signal: AbortSignal): Promise<boolean>;
 }

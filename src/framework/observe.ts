@@ -32,7 +32,7 @@ export interface Observed {
   readonly record: ClusterRecord;
   readonly view: MesosView;
   readonly offers: readonly AgentOffer[];
-  /** Offered seats that have our framework name but belong to other clusters. */
+  /** Offered seats that belong to a different cluster with the same framework name. */
   readonly foreign: readonly Ownership[];
   readonly seen: Observation;
   readonly releases: ReleaseState;
@@ -42,7 +42,7 @@ export interface Observed {
 
 export interface Observer {
   observe(): Observed;
-  /** Commits the observation. Call this only after the pass has stored the cluster record. */
+  /** Makes this observation the baseline for the next pass. Call this only after storing the cluster record. */
   stored(observed: Observed, record: ClusterRecord): void;
 }
 
@@ -158,7 +158,7 @@ export function observe(input: {
   readonly role: string;
   readonly wallMs: number;
   readonly monotonicMs: number;
-  /** The uncapped time since the previous observation, or `null` for the first observation. */
+  /** The time since the previous observation, or `null` for the first observation. */
   readonly elapsedMs: number | null;
   readonly freshId: string;
   readonly archive: ObservedArchive | null;
@@ -192,8 +192,8 @@ function isClockJump(byMs: number): boolean {
 }
 
 /**
- * Shifts the start times of operations in progress when the wall clock jumps. Otherwise a forward jump would time out a
- * restart too early, and a backward jump would let a stuck restart block other work for too long.
+ * Adjusts the start times of running operations after a wall-clock jump. Without this adjustment, their timeouts would
+ * expire too early or too late.
  */
 function withoutClockJump(record: ClusterRecord, byMs: number): ClusterRecord {
   if (!isClockJump(byMs)) return record;

@@ -11,11 +11,11 @@ import type { SchedulerPorts } from './scheduler.ts';
 export interface ActingTime {
   /** Aborts when the term ends. */
   readonly over: AbortSignal;
-  /** Checks against the clock that the term is still valid. {@link over} can abort late if the process was paused. */
+  /** Whether the term is still valid right now. The {@link over} signal can fire late if the process was suspended. */
   holds(): boolean;
   /**
-   * Checks against the clock that no other scheduler can be active yet. Unlike `holds`, this stays true during a
-   * graceful shutdown, so that the scheduler can flush buffered data to the archive.
+   * Whether it is still too early for another scheduler to be active. Unlike `holds`, this stays true during a graceful
+   * shutdown, so that the scheduler can flush buffered data to the archive.
    */
   leads(): boolean;
 }
@@ -27,12 +27,12 @@ export interface TermPorts {
 }
 
 /**
- * Wraps the scheduler's I/O so that, once its term ends, new operations fail and pending operations are aborted. A
- * process that is paused just after the check may still send a late request, which the receiver rejects. See
- * `docs/contributing/decisions/0005-one-scheduler-acts.md`.
+ * Wraps the scheduler's I/O so that it stops when the term ends. New operations then fail, and pending ones are
+ * aborted. A suspended process may still send a late request when it resumes, but the receiver rejects that request.
+ * See `docs/contributing/decisions/0005-one-scheduler-acts.md`.
  *
- * The cluster record is read before each Mesos subscription. The read fails if our ZooKeeper session has expired, which
- * prevents a stale scheduler from taking the framework away from the active scheduler.
+ * Before each Mesos subscription, the wrapper reads the cluster record to check that the ZooKeeper session is alive.
+ * This prevents a stale scheduler from taking the framework away from the active scheduler.
  */
 export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts {
   const { over } = time;

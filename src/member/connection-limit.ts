@@ -16,7 +16,7 @@ export function limitConnections(server: Server, connectionsMax: number): () => 
     idle.add(socket);
     if (open > connectionsMax) {
       const [longest = socket] = idle;
-      // More connections may arrive before `close` is emitted, and each must evict a different socket.
+      // Remove the socket now rather than on `close`, so that the next connection does not evict it again.
       idle.delete(longest);
       longest.destroy();
     }

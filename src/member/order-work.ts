@@ -39,7 +39,7 @@ export class OrderWork {
     return { busy: this.#busy, space: this.#space };
   }
 
-  /** Stores `fence`, then executes the order. Never rejects. */
+  /** Stores the order's epoch and generation (`fence`), then executes the order. Never rejects. */
   async carryOut(order: Order, fence: Fence): Promise<Receipt> {
     const { log, volume, onChange } = this.#options;
     const about = { order: order.kind, id: order.id };

@@ -40,8 +40,8 @@ export interface MemberVolume {
   readFloor(epoch: number): Promise<LogPosition | null>;
   writeFloor(epoch: number, floor: LogPosition): Promise<void>;
   /**
-   * Returns `present` if a WAL exists, and `absent` if the data directory or its matching WAL directory is missing.
-   * `empty` means that there is no WAL yet, so etcd cannot have acknowledged any writes. Other files are ignored.
+   * Returns `present` if a WAL exists. Returns `empty` if the directories exist but contain no WAL, so etcd cannot have
+   * acknowledged any writes. Returns `absent` if the data or WAL directory is missing. Other files are ignored.
    */
   dataState(epoch: number): Promise<'absent' | 'empty' | 'present'>;
   /** Returns an absolute path. */

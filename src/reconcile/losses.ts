@@ -8,32 +8,31 @@ import type { DraftSeat } from './pass.ts';
 
 export type Loss = NonNullable<Seat['lost']>;
 
-/** Abandons a seat so that its slot gets a new one. Overwrites any earlier cause. */
+/** Abandons a seat, so that its slot gets a new seat. Overwrites any previously recorded loss. */
 export function abandonSeat(seat: DraftSeat, loss: Loss): void {
   const writable: { lost: Loss | null } = seat;
   writable.lost = loss;
 }
 
-/** Reinstates an abandoned seat. */
 export function reinstateSeat(seat: DraftSeat): void {
   const writable: { lost: Loss | null } = seat;
   writable.lost = null;
 }
 
 interface Consequences {
-  /** The seat was abandoned voluntarily, so its member keeps serving until it is replaced or removed. */
+  /** Whether the member keeps serving until it is replaced or removed. This applies to planned changes. */
   readonly mayServe: boolean;
   /** The member may be restarted with its existing data if the cluster needs it. */
   readonly mayStartAgain: boolean;
   /**
-   * The event that reinstates the seat, unless its member is already being replaced.
+   * The event that puts an abandoned seat back into use. Ignored once the member's replacement has started.
    * - `return`: the task is running again, or the volume is offered.
    * - `sound-data`: the supervisor reports that the data is intact.
    * - `cancelled`: the reason for abandoning the seat no longer applies.
-   * - `null`: the seat is never reinstated, unless its agent reappears during adoption.
+   * - `null`: none, except that the agent may reappear while the scheduler is adopting an existing cluster.
    */
   readonly takenBackOn: 'return' | 'sound-data' | 'cancelled' | null;
-  /** The cause can be overwritten later, for example if the seat turns out to be permanently lost. */
+  /** Whether a more serious cause, such as the permanent loss of the seat, may later replace this cause. */
   readonly isProvisional: boolean;
   /** The volume contains another cluster's data, which only an operator may destroy (S8). */
   readonly keepsVolume: boolean;
@@ -66,8 +65,9 @@ const CONSEQUENCES: Readonly<Record<Loss['cause'], Consequences>> = {
 };
 
 /**
- * Messages for data losses that a quorum or etcd has confirmed, which makes them permanent. Do not reword these texts.
- * Stored losses are recognized by their message, because older releases support only the cause `data`.
+ * Messages for permanent data losses, as confirmed by etcd or by a quorum. Do not reword these messages, because the
+ * scheduler matches them against the stored cluster record. A separate `cause` value cannot be used, because older
+ * releases would not recognize it.
  */
 export const PROVEN = {
   removed: 'etcd says that this member was removed from its cluster',
@@ -75,7 +75,7 @@ export const PROVEN = {
   notAdopted: 'the cluster that was adopted does not list it',
   /** A message prefix. The details reported by etcd are appended. */
   cut: 'its log lacks what its member had reported',
-  /** A message prefix. The number of voters in the majority is appended. */
+  /** A message prefix, followed by the number of voters whose data agrees. */
   differs: 'its data differs from that of',
 } as const;
 

@@ -113,7 +113,7 @@ export function readLaunch(text: string | undefined): Launch {
   throw new StartError('launch-unusable', `${LAUNCH_VARIABLE}: ${z.prettifyError(parsed.error)}`, { hint });
 }
 
-/** Starts the HTTP server only after the volume has been read. Until then, the status shows an empty volume. */
+/** Starts the HTTP server once the volume has been read. Starting earlier would wrongly report an empty volume. */
 async function serve(
   supervisor: Supervisor,
   running: Promise<void>,

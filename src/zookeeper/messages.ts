@@ -53,12 +53,12 @@ export interface SessionTicket {
   readonly id: bigint;
   readonly password: Uint8Array;
 }
-/** Connecting with this ticket requests a new session. */
+/** An empty session ID and password, which ask the server for a new session. */
 export const NO_TICKET: SessionTicket = { id: 0n, password: new Uint8Array(16) };
 
 export function connectFrame(ticket: SessionTicket, timeoutMs: number): Uint8Array {
-  // Always send 0 as `lastZxidSeen`. Otherwise a server that lost its data would reject us forever instead of expiring
-  // the session. The field guards against stale reads, which we prevent by syncing before every read.
+  // Always send 0 as `lastZxidSeen`. With a higher value, a server that lost its data would reject this client forever.
+  // The field exists to prevent stale reads, but this client already syncs before every read.
   return createJuteWriter()
     .int(0)
     .long(0n)
@@ -256,7 +256,7 @@ function readMultiResponse(reader: JuteReader, changes: readonly Change[]): void
         break;
       case OP.error: {
         const number = reader.int();
-        // Skip code 0 (operations before the failure) and code -2 (operations after the failure).
+        // Report only the operation that failed. Earlier operations have code 0, and later operations have code -2.
         if (number !== 0 && number !== -2) throw errorOfNumber(number, changes[at]?.path ?? '');
         break;
       }

@@ -9,7 +9,7 @@ import type { RestoreReport } from './restore-report.ts';
 import { restoreBySplice } from './splice-restore.ts';
 
 export interface SnapshotOptions extends RestoreOptions {
-  /** `auto` tries `splice` first and falls back to `replay` if the backend schema is unknown. */
+  /** `splice` edits the database directly. `replay` runs etcd. `auto` uses `splice` unless the schema is unknown. */
   readonly method: 'auto' | 'splice' | 'replay';
   readonly host: EtcdHost;
   /** Called only if a replay is needed. */

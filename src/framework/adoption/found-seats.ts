@@ -14,14 +14,14 @@ import { walVolumeId } from '../placement/seat-reservation.ts';
 
 /** Pure functions that find our framework's seats in Mesos when no cluster record is stored. */
 
-/** The master's responses, which cover all frameworks. */
+/** All frameworks, agents and tasks that the master reports. */
 export interface MasterFacts {
   readonly frameworks: OperatorFrameworks;
   readonly agents: OperatorAgents;
   readonly tasks: OperatorTasks;
 }
 
-/** Everything that Mesos has under our framework's name. */
+/** The frameworks, seats and tasks in Mesos that match the configured framework name. */
 export interface Findings {
   /** The registered frameworks, oldest first. `connected` is true if the framework's scheduler is connected. */
   readonly frameworks: readonly { readonly id: string; readonly connected: boolean }[];
@@ -32,7 +32,7 @@ export interface Findings {
   readonly endedSandboxes: readonly string[];
 }
 
-/** A reservation with our label, or a task without a visible reservation. */
+/** A seat found in Mesos, through either its labelled reservation or its task. */
 export interface FoundSeat {
   readonly owner: Ownership;
   readonly agentId: string;
@@ -43,11 +43,11 @@ export interface FoundSeat {
   readonly zone: string | null;
   readonly region: string | null;
   readonly resources: readonly Resource[];
-  /** The member task that may still be running. */
+  /** The member's task, unless it is known to have terminated. */
   readonly live: OperatorTask | null;
   /** The most recent member task that has terminated. */
   readonly ended: OperatorTask | null;
-  /** The task that provides the member's client DNS name, if it may still be running. */
+  /** The member's name task, unless it is known to have terminated. */
   readonly name: OperatorTask | null;
 }
 
@@ -139,7 +139,7 @@ function liveNameTask(onSeat: readonly OwnTask[]): OperatorTask | null {
   return onSeat.find(({ kind, isOver }) => kind === 'name' && !isOver)?.task ?? null;
 }
 
-/** Builds the seat for a task with no visible reservation (sandbox storage, or an unreachable agent). */
+/** Builds a seat from a task alone. Used if the task has sandbox storage or its agent is unreachable. */
 function unreservedSeat(
   { task, owner }: OwnTask,
   { agents }: OperatorAgents,
@@ -216,7 +216,7 @@ export function recordedSeat(found: FoundSeat, { pinned, wallMs }: SeatOptions):
       memMb: subtract(sumOf(resources, 'mem'), nameShare?.memMb),
       diskMb: subtract(sumOf(resources, 'disk'), walMb),
     },
-    // If Mesos no longer knows the seat's last task, use a placeholder ID, which the master will report as gone.
+    // Use a placeholder ID if Mesos has forgotten the seat's last task. The master will report that task as gone.
     task: task?.task_id.value ?? taskIdOf(owner.slot, `forgotten-${owner.seat}`),
     taskEnd: found.live === null && found.ended !== null ? endOf(found.ended) : null,
     launches: 2,
@@ -235,8 +235,8 @@ function volumeIdOf(resource: Resource): string | undefined {
 }
 
 /**
- * Reads the seat's ports from its labels. Older reservations have no port label and use their ports in ascending order:
- * peer, client, supervisor. Returns `null` if a port is missing.
+ * Reads the seat's ports from its labels. Older reservations have no port label. In that case, the lowest port is the
+ * peer port, followed by the client and supervisor ports. Returns `null` if a port is missing.
  */
 function portsOf(found: FoundSeat): Seat['ports'] | null {
   const held = found.resources
@@ -251,7 +251,7 @@ function portsOf(found: FoundSeat): Seat['ports'] | null {
   return { peer, client, supervisor };
 }
 
-/** Reads the layout from the reservation's labels, or from the task's labels if nothing is reserved. */
+/** Reads the ports, storage type and name task resources from the labels of the reservation, or else the task. */
 function layoutOf({ resources, live }: FoundSeat): ReturnType<typeof readLayout> {
   const reserved = resources.find((resource) => ownerOf(resource) !== null);
   return readLayout(reserved === undefined ? live?.labels : reserved.reservations?.at(-1)?.labels);

@@ -15,7 +15,7 @@ export type FullOutcome =
   | { readonly kind: 'taken'; readonly full: Full }
   | { readonly kind: 'failed'; readonly error: unknown };
 
-/** How long to wait for an outcome. Must be shorter than the timeouts of API clients and standby schedulers. */
+/** How long a poll waits. It must return before the client, or a standby that forwards the poll, times out. */
 const OUTCOME_WAIT_MS = 6_000;
 const PENDING_REQUESTS_MAX = 4;
 /** The number of recent requests to keep. */

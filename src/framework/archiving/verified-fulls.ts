@@ -16,7 +16,7 @@ export interface VerifiedFullsOptions {
 /** Takes verified full backups, either on an operator's request or before an etcd upgrade. */
 export interface VerifiedFulls {
   now(reason: string): Promise<Full>;
-  /** Called on every pass that needs a backup. Does nothing while a backup is running or a retry is not yet due. */
+  /** Starts a backup, unless one is running or the retry delay is still in effect. Safe to call on every pass. */
   want(reason: string): void;
   readonly newest: VerifiedFull | null;
 }

@@ -4,7 +4,7 @@ import type { Call } from '../../mesos/wire.ts';
 export interface InterestState {
   readonly subscription: number;
   readonly suppressed: boolean;
-  /** The keys in `wanted` at the time of the last REVIVE. */
+  /** The unmet resource requests (`wanted`) at the time of the last REVIVE. */
   readonly keys: ReadonlySet<string>;
   readonly revivedAtMs: number;
   /** When the scheduler stopped needing offers, or `null` if it needs them now. */
@@ -13,13 +13,13 @@ export interface InterestState {
 
 export interface InterestInput {
   readonly nowMs: number;
-  /** The sequence number of the subscription. A new subscription is not suppressed and has no filters. */
+  /** Increases with each new subscription. Subscribing resets offer suppression and filters in Mesos. */
   readonly subscription: number;
-  /** One key for each resource request that the current offers do not satisfy. */
+  /** Identifies the resource requests that the current offers cannot satisfy. */
   readonly wanted: ReadonlySet<string>;
-  /** The IDs of the offers that were not used. */
+  /** The IDs of the unused offers. */
   readonly unused: readonly string[];
-  /** The IDs of the unused offers to hold instead of declining. */
+  /** The IDs of unused offers that must not be declined yet. */
   readonly kept: ReadonlySet<string>;
   /** A random number, uniformly distributed in [0, 1). */
   readonly random: number;
@@ -41,13 +41,13 @@ export const NO_INTEREST: InterestState = {
   idleSinceMs: null,
 };
 
-/** The filter duration for declined offers while the scheduler still needs resources. */
+/** The `refuse_seconds` value when the scheduler still needs resources. */
 const REFUSE_WANTED_S = 5;
-/** The filter duration while the scheduler needs no resources. Up to 25% jitter is added. */
+/** The `refuse_seconds` value when the scheduler needs no resources. Up to 25% jitter is added. */
 const REFUSE_IDLE_S = 3600;
 /** How long to hold offers after the scheduler becomes idle, in case its next step needs them. */
 const IDLE_HOLD_MS = 1_000;
-/** How long to keep receiving offers after subscribing, in order to discover unknown reservations. */
+/** How long to receive offers after subscribing. Offers can reveal reservations missing from the cluster record. */
 const DISCOVERY_MS = 5_000;
 const REVIVE_MIN_GAP_MS = 200;
 /** REVIVE is resent at this interval because the call can get lost. */
@@ -80,7 +80,7 @@ function whileWanted(state: InterestState, input: InterestInput, unused: readonl
     state: {
       ...state,
       suppressed: state.suppressed && !due,
-      // Do not record new keys until a REVIVE is sent. Otherwise, the next pass would skip the pending REVIVE.
+      // A new key triggers a REVIVE. Remember the key only once the REVIVE is sent, so that a delayed call is not lost.
       keys: due ? wanted : new Set([...state.keys].filter((key) => wanted.has(key))),
       revivedAtMs: due ? nowMs : state.revivedAtMs,
       idleSinceMs: null,

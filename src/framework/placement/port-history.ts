@@ -6,16 +6,17 @@ import type { OperatorTask, OperatorTasks } from '../../mesos/operator-types.ts'
 import { readLabels } from '../mesos/labels.ts';
 
 /**
- * When another service last used each port, in Unix seconds, keyed by agent ID and port. Such ports are avoided because
- * the other service's clients may still connect to them.
+ * The Unix time in seconds at which another service last used each port, keyed by agent ID and port. Recently used
+ * ports are avoided because that service's clients may still connect to them.
  */
 export type PortHistory = ReadonlyMap<string, ReadonlyMap<number, number>>;
 
 export const NO_PORT_HISTORY: PortHistory = new Map();
 
 /**
- * Builds the history from the master's task list, which keeps the last 1,000 tasks per framework, even after teardown.
- * @param cluster the ID of our own cluster, whose tasks are skipped.
+ * Builds the port history from the master's task list. The master keeps the last 1,000 tasks of each framework, even
+ * after a teardown.
+ * @param cluster the ID of this etcd cluster, whose tasks are skipped.
  */
 export function portHistoryOf(tasks: OperatorTasks, cluster: string): PortHistory {
   const history = new Map<string, Map<number, number>>();
@@ -40,7 +41,7 @@ function portsOf({ resources = [] }: OperatorTask): readonly number[] {
     .flatMap(({ begin, end }) => Array.from({ length: end - begin + 1 }, (_, at) => begin + at));
 }
 
-/** Fetches the port history from the master when a new member is about to be placed. */
+/** Asks the master which ports other services have used recently. Needed only when placing a new member. */
 export interface PortHistoryWatch {
   /** Returns `null` if the history is missing, stale or still being fetched. Call `ask` to fetch it. */
   current(): PortHistory | null;
@@ -56,7 +57,7 @@ export interface PortHistoryWatchOptions {
 
 /** How long the history is cached. On a large Mesos cluster, the master's response is tens of megabytes. */
 const CACHE_TTL_MS = 60_000;
-/** After this timeout, placement continues without the history. A port collision is unlikely even then. */
+/** After this timeout, ports are chosen without the history. That is acceptable because collisions are rare. */
 const FETCH_TIMEOUT_MS = 2_000;
 
 export function createPortHistoryWatch(options: PortHistoryWatchOptions): PortHistoryWatch {

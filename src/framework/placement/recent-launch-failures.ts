@@ -22,7 +22,7 @@ export interface LaunchFailures {
 
 /** After a failed launch, other agents are preferred for this long. */
 const AVOID_MS = 1_800_000;
-/** The initial backoff, which applies after the second failure. The first retry is immediate, on different ports. */
+/** The delay after the second failure. After the first failure, the launch is retried at once on other ports. */
 const PAUSE_FIRST_MS = 10_000;
 const PAUSE_MAX_MS = 600_000;
 

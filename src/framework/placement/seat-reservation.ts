@@ -33,7 +33,7 @@ export function claimOf(
     };
   });
   return {
-    // Mesos rejects a second reservation for the same role.
+    // Skip resources that are already reserved for this role, because Mesos rejects reserving them again.
     reserve: claimed.filter(({ piece }) => topRole(piece) !== role).map(({ reserved }) => reserved),
     create: claimed.filter(({ piece }) => piece.volume !== null).map(({ used }) => used),
     task: claimed.filter(({ piece }) => piece.task === 'member').map(({ used }) => used),

@@ -7,8 +7,6 @@ import { reservedShare, type SeatNeed } from './new-seat.ts';
 import { countPorts, largestAmount } from './resources.ts';
 import { SEAT_PORTS } from './seat-ports.ts';
 
-/** Explains to operators why a slot has no seat yet. Pure. */
-
 /** The largest amount of each resource that an agent has ever offered for new seats. */
 export interface Capacity {
   readonly hostname: string;
@@ -39,7 +37,7 @@ export function withCapacity(
   return next;
 }
 
-/** A slot that is waiting for a seat, with the information needed to explain why. */
+/** The information needed to explain why a slot has no seat yet. */
 export interface Unplaced {
   readonly slot: string;
   readonly capacity: ReadonlyMap<string, Capacity>;

@@ -100,14 +100,14 @@ function seatChanges(before: Seat | undefined, seat: Seat): readonly Activity[] 
     parts.push({
       slot: seat.slot,
       text: 'its client DNS name was removed',
-      reason: 'its name task has ended',
+      reason: 'the name task terminated',
     });
   }
   if (seat.paused !== null && before !== undefined && before.paused === null) {
-    parts.push({ slot: seat.slot, text: 'its etcd is being stopped', reason: `paused by ${seat.paused.by}` });
+    parts.push({ slot: seat.slot, text: 'etcd is being stopped', reason: `paused by ${seat.paused.by}` });
   }
   if (seat.paused === null && before !== undefined && before.paused !== null) {
-    parts.push({ slot: seat.slot, text: 'its etcd is being started', reason: 'it is no longer paused' });
+    parts.push({ slot: seat.slot, text: 'etcd is being started', reason: 'the member is no longer paused' });
   }
   if (seat.lost !== null && before !== undefined && before.lost === null) {
     parts.push({

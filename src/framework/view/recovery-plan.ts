@@ -73,7 +73,7 @@ function inPlace({ disruption }: ClusterRecord, known: Known, seat: Seat): Step[
       step(
         name,
         'PENDING',
-        `its task has ended (${taskEnd.state}) and will be launched again on ${hostname}`,
+        `the task terminated with ${taskEnd.state} and will be relaunched on ${hostname}`,
       ),
     ];
   }
@@ -85,7 +85,7 @@ function inPlace({ disruption }: ClusterRecord, known: Known, seat: Seat): Step[
   return [step(name, 'STARTING', 'the member is not a healthy voter yet')];
 }
 
-/** Whether the seat's member is a healthy voter. If etcd authentication hides the role, a voter is assumed. */
+/** Whether the member is a healthy voter. Assumes a voter if etcd authentication prevents reading the role. */
 function votes({ decision }: Known, seat: Seat): boolean {
   const member = decision?.members.find((one) => one.seat === seat.id);
   return member?.healthy === true && member.role !== 'learner';

@@ -19,8 +19,8 @@ export function volumesOf(workDirectory: string, { resources }: TaskInfo): Conta
 }
 
 /**
- * Returns the paths in the executor's sandbox that the `volume/sandbox_path` isolator exposes to a task in a task
- * group. These paths are the task's persistent volumes and its SANDBOX_PATH volumes of type PARENT.
+ * Returns the paths that a task in a task group shares with its executor's sandbox. These are the task's persistent
+ * volumes and its SANDBOX_PATH volumes of type PARENT. The `volume/sandbox_path` isolator exposes them to the task.
  */
 export function parentPathsOf(info: TaskInfo): NonNullable<ContainerSpec['parentPaths']> {
   const persistent = volumesAmong(info.resources).map(({ disk }) => {

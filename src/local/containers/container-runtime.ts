@@ -66,11 +66,11 @@ export type ContainerEvent =
   /** The command is running (TASK_RUNNING). In a task group, `executorPid` holds the command's PID. */
   | { readonly kind: 'running'; readonly executorPid: number }
   | { readonly kind: 'health'; readonly healthy: boolean }
-  /** The outcome of the check has changed. */
+  /** The result of the task's Mesos check (`CheckInfo`) has changed. */
   | { readonly kind: 'check'; readonly status: CheckStatusInfo }
   /**
-   * The task is being sent SIGTERM because of a kill request or too many failed health checks. This event is reported
-   * only once. `containerIsGone` is set if a task in a task group had already exited when the event was reported.
+   * The executor is sending SIGTERM to the task, after a kill request or too many failed health checks. This event is
+   * reported only once. In a task group, `containerIsGone` is set if the task has already exited.
    */
   | { readonly kind: 'killing'; readonly becauseUnhealthy: boolean; readonly containerIsGone?: boolean }
   /** The task exited. `killed` is true if the executor had sent it SIGTERM or SIGKILL. */
@@ -82,7 +82,7 @@ export type ContainerEvent =
     }
   /** The executor exited before the task did. The task's processes may still be running. */
   | { readonly kind: 'executor-terminated' }
-  /** A task group executor exited. `status` is the wait status, which is 0 for a normal exit after the last task. */
+  /** A task group's executor exited. `status` is its wait(2) status, which is 0 for a normal exit. */
   | { readonly kind: 'executor-ended'; readonly status: number };
 
 export type OnContainerEvent = (containerId: string, event: ContainerEvent) => void;

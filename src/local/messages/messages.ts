@@ -28,9 +28,10 @@ export type AgentToMaster =
       readonly totalResources: readonly Resource[];
       /** The agent's tasks. A task is included until its terminal update has been acknowledged. */
       readonly tasks: readonly AgentTask[];
-      /** The frameworks that own the tasks, so that a restarted master can recover them. `id` is always set. */
+      /**
+       * The frameworks that own the tasks, with `id` set. A restarted master rebuilds its framework list from these.
+       */
       readonly frameworks: readonly FrameworkInfo[];
-      /** The running executors. */
       readonly executors: readonly AgentExecutor[];
       /** The operations whose outcome has not been acknowledged yet. */
       readonly operations: readonly AgentOperation[];
@@ -46,7 +47,7 @@ export type AgentToMaster =
       /** A terminal state frees the task's resources, even if earlier updates are still unacknowledged. */
       readonly latestState: TaskStatus['state'];
     }
-  /** A task group executor exited. `status` is the wait status, which is 0 for a normal exit after the last task. */
+  /** A task group's executor exited. `status` is its wait(2) status, which is 0 for a normal exit. */
   | {
       readonly kind: 'executor-ended';
       readonly frameworkId: string;

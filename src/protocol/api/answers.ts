@@ -34,7 +34,7 @@ export const backupAnswerSchema = z.discriminatedUnion('outcome', [
   z.object({
     outcome: z.literal('taken'),
     name: z.string(),
-    /** A decimal string. If etcd's database schema was not recognized, the backup may contain later revisions. */
+    /** The backup's revision as a decimal string. It is only a lower bound if etcd's database schema is unknown. */
     revision: z.string(),
     sizeBytes: z.number().min(0),
     /** Unix time in milliseconds. */

@@ -22,7 +22,7 @@ export function readFlags(
   const entries: Entry[] = [];
   let config: string | null = null;
   for (const { name, text, spelled } of splitFlags(argv, findings)) {
-    // The 2015 package templates pass every flag, and write `-name=` for unset flags.
+    // The DC/OS package from 2015 passes every flag, even unset ones. Treat an empty `-name=` as unset.
     if (name.startsWith('-') && text === '') continue;
     if (isConfig(name)) {
       if (text === null) findings.problems.push(withoutValue(spelled, 'a path'));

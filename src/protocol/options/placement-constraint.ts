@@ -30,7 +30,7 @@ export const PLACEMENT_OPERATORS = Object.keys(PARAMETERS) as readonly Placement
 const CONSTRAINTS_MAX = 16;
 const TEXT_CHARS_MAX = 4096;
 const FIELD_CHARS_MAX = 128;
-/** A length limit is sufficient protection, because RE2 matches every pattern in linear time. */
+/** Limiting the pattern's length is enough to keep matching fast, because RE2 runs in linear time. */
 const PATTERN_CHARS_MAX = 256;
 const COUNT_MAX = 1000;
 

@@ -38,7 +38,7 @@ export function scheduleOf(text: string): Schedule | null {
   return read.value;
 }
 
-/** Caches the next scheduled time until it passes, because it is slow to compute and is needed often. */
+/** Caches the next scheduled time, which is slow to compute. The value is recomputed once that time has passed. */
 function cached(next: (afterMs: number) => number): (afterMs: number) => number {
   let fromMs = Number.POSITIVE_INFINITY;
   let untilMs = 0;

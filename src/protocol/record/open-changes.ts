@@ -45,9 +45,9 @@ export const disruptionSchema = z.strictObject({
   forced: z.boolean(),
   /** The time spent on the leadership transfer. If the transfer times out, the disruption proceeds anyway. */
   handoverMs: z.number().min(0),
-  /** The target leader of a `move-leader`. `null` for other kinds, which choose the new leader later. */
+  /** The member that `move-leader` makes the leader. Other disruptions store `null` and choose a member later. */
   heir: etcdId.nullable(),
-  /** Persisted before the first action. Once it is set, the member may be down and does not count as healthy. */
+  /** Set and stored before the disruption starts. From then on, the member is not counted as healthy. */
   begun: z.boolean(),
 });
 export type Disruption = z.infer<typeof disruptionSchema>;
@@ -66,13 +66,13 @@ export const rolloutSchema = z.strictObject({
   id: z.string().min(1),
   /** Taken from the scheduler's options when the rollout starts. Changing the options starts a new rollout. */
   target: targetSchema,
-  /** With `options`, only etcd options and resources are updated, because new software needs confirmation. */
+  /** `options` updates only etcd options and resources. `all` also installs the new tarball. */
   scope: z.enum(['options', 'all']),
   by: operatorName,
   openedAtMs: wallMs,
   /**
-   * `first` updates only the canary member. `held` means that the canary is updated and the rollout is waiting for
-   * confirmation. `none` updates all members.
+   * The canary stage. With `first`, only one member is updated. With `held`, that member is done and the rollout waits
+   * for the operator. With `none`, all members are updated.
    */
   canary: z.enum(['first', 'held', 'none']),
   /** Whether the operator chose to proceed even if restarting a member temporarily breaks the quorum. */
@@ -88,7 +88,7 @@ export const rolloutSchema = z.strictObject({
     .nullable(),
   /** Seats that need more resources than their agents have. Their members are moved to other agents. */
   noRoom: z.array(z.string().min(1)).max(32),
-  /** How long all members have been healthy. Counting stops once the rollout's required wait has elapsed. */
+  /** How long all members have been healthy, capped at the time that the rollout has to wait. */
   steadyMs: z.number().min(0),
   /** The failure that halted the rollout. The rollout continues if an operator resumes it or changes the target. */
   failed: z.strictObject({ slot: slotName, message: z.string().min(1), atMs: wallMs }).nullable(),
@@ -116,8 +116,8 @@ export const spaceSchema = z.strictObject({
     .strictObject({
       sinceMs: wallMs,
       /**
-       * The last completed step: `found` (alarm detected), `defragmented`, `compacted`, then `settled` (defragmented
-       * again). `fruitless` means that these steps freed too little space and an operator must intervene.
+       * The last completed step. The order is `found`, `defragmented`, `compacted` and `settled`, which follows a
+       * second defragmentation. `fruitless` means that too little space was freed and an operator must intervene.
        */
       stage: z.enum(['found', 'defragmented', 'compacted', 'settled', 'fruitless']),
       /** The revision to compact to, or `null` if it has not been chosen yet. */
@@ -126,7 +126,7 @@ export const spaceSchema = z.strictObject({
       waitedMs: z.number().min(0),
       /** The number of defragmentation rounds so far. */
       rounds: z.number().int().min(0),
-      /** The in-use size of the largest database when the stage became `fruitless`. */
+      /** The bytes in use in the largest database when the automatic recovery gave up (stage `fruitless`). */
       inUseBytes: z.number().min(0),
     })
     .nullable(),

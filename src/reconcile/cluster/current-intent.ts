@@ -23,7 +23,7 @@ import { mayStillBeAdded, waitsForName } from './scaling.ts';
  * Executes the membership change in progress. The intent stores the goal, and etcd's member list shows the progress.
  */
 
-/** The members that the intent removes and adds. Each is `undefined` if it is not in the member list. */
+/** The members to remove and to add. A field is `undefined` if that member is not in etcd's member list. */
 interface Parties {
   readonly removing: EtcdMember | undefined;
   readonly adding: EtcdMember | undefined;
@@ -105,7 +105,7 @@ function bringUpLearner(
     startLearner(pass, membership, addSeat, adding);
     return;
   }
-  // The learner's task may have terminated. Keep the old voter, which might recover first (S1).
+  // The learner is not responding and may be dead. Keep the old voter in case it recovers (invariant S1).
   if (status === null) return;
   const isDead = removing !== undefined && !membership.set.healthy.has(removing.id);
   const isCaughtUp = hasCaughtUp(membership, addSeat);
@@ -116,7 +116,7 @@ function bringUpLearner(
     return;
   }
   if (!isCaughtUp) return;
-  // If the old voter is the only voter or is needed for quorum, promote first and briefly run with an extra voter.
+  // The old voter cannot be removed without losing quorum, so promote the learner first.
   const { voters, healthy } = membership.set;
   const unhealthy = [...voters].filter((id) => id !== removing?.id && !healthy.has(id));
   const isWorthWaiting = unhealthy.some((id) => mayServeSoon(pass, membership, id));
@@ -141,7 +141,7 @@ function startLearner(pass: Pass, membership: Membership, seat: DraftSeat, learn
   const { token, clusterId } = pass.record.epoch;
   if (seat.data === null) return;
   seat.data.started = true;
-  // Use placeholder names, because the old member may still have this slot's name. etcd compares only the URLs.
+  // Give the peers placeholder names, as the old member may share the learner's name. etcd compares only URLs.
   const others = membership.members
     .filter(({ id }) => id !== learner.id)
     .flatMap(({ id, peerUrls }) => peerUrls.map((peerUrl) => ({ name: `member-${id}`, peerUrl })));
@@ -200,7 +200,7 @@ function waitForSuccessor(pass: Pass, intent: Draft<Intent>): void {
   block(pass, 'waits-for-successor', intent.slot, 'waiting for the new volume to be prepared');
 }
 
-/** The voters used for the quorum check (S1). The supervisor rejects the order if the voters have changed. */
+/** The voter IDs to send with an order. The supervisor rejects the order if etcd's voters differ (invariant S1). */
 function votersOf(membership: Membership): string[] {
   return [...membership.set.voters].sort();
 }

@@ -16,8 +16,9 @@ import {
 import { quorumOf } from '../quorum.ts';
 
 /**
- * Bootstraps the cluster for an epoch (S5). The phase is `preparing` until the founding members are prepared. Phase
- * `go` is stored before any member starts. The phase becomes `formed` when a quorum reports the cluster ID.
+ * Bootstraps the cluster for a new epoch (invariant S5). In phase `preparing`, the initial members create their data
+ * directories. The scheduler then stores phase `go` before it starts any member. The phase becomes `formed` when a
+ * quorum reports the cluster ID.
  */
 export function form(pass: Pass): void {
   retireLostSeats(pass);
@@ -25,7 +26,7 @@ export function form(pass: Pass): void {
   else awaitFormation(pass);
 }
 
-/** Retires lost seats on which etcd was never started. They contain no data, so they can simply be replaced. */
+/** Releases abandoned seats on which etcd never started. Such seats hold no data, so replacing them is safe. */
 function retireLostSeats(pass: Pass): void {
   for (const seat of [...pass.record.seats]) {
     if (seat.lost !== null && seat.data?.started !== true) retire(pass, seat, seat.lost.message);
@@ -60,8 +61,8 @@ function prepareMembers(pass: Pass): void {
 }
 
 /**
- * Prevents bootstrapping with an etcd version that has a serious known bug. Affected seats are replaced if the options
- * specify a different tarball. Otherwise, returns the reason why the version is rejected.
+ * Replaces seats whose etcd version has a serious known bug, so that the cluster is not bootstrapped with it. If the
+ * configured tarball itself contains that version, returns an error message instead.
  */
 function retireDefectiveSeats(pass: Pass): string | null {
   let found: string | null = null;

@@ -8,7 +8,7 @@ import { type Membership, memberOf } from './membership.ts';
 
 /**
  * Runs a name task next to every voter that serves clients, so that the client DNS records point only to those voters.
- * A name task never affects its member.
+ * Starting or stopping a name task never interrupts the member.
  */
 export function updateNameTasks(pass: Pass, membership: Membership | null): void {
   const { seats, leaving } = pass.record;
@@ -32,17 +32,17 @@ export function isNameTaskOver(pass: Pass, seat: DraftSeat): boolean {
 }
 
 /**
- * A member's DNS name is withdrawn after the member has not served clients for this long. The delay lets the name
- * survive an election or an etcd restart, and is extended if the election timeout is long.
+ * How long a member may fail to serve clients before its DNS name is withdrawn. This is long enough to outlast an
+ * election or an etcd restart. A long election timeout extends the delay.
  */
 const NOT_SERVING_MS = 15_000;
 const ELECTIONS = 5;
-/** If a name task terminates within this time after launch, its relaunch is delayed by the same amount. */
+/** A name task that exits within 30 s of its launch is relaunched after a 30 s delay. */
 const QUICK_END_MS = 30_000;
 /** Delay between SIGTERM and SIGKILL. It is short because a name task has nothing to clean up. */
 const KILL_GRACE_MS = 2_000;
 
-/** Clears a terminated name task from the record. A task that is only presumed gone is kept until it is replaced. */
+/** Removes a terminated name task from the record. A task reported as lost is kept, as it may still be running. */
 function forgetEnded(pass: Pass, seat: DraftSeat): void {
   if (seat.nameTask === null) return;
   const evidence = evidenceOf(pass, seat.nameTask.task);
@@ -67,7 +67,7 @@ function backoffMs(pass: Pass, seat: DraftSeat): number {
 function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat): string | null {
   if (isUninstalling(pass.record)) return 'the service is being uninstalled';
   if (seat.lost !== null && consequencesOf(seat)?.mayServe === false) return seat.lost.message;
-  // A surplus member still serves, but clients should move away before the member is removed.
+  // When scaling down, withdraw the name early so that clients switch to other members before the removal.
   if (seat.lost?.cause === 'surplus') return seat.lost.message;
   if (seat.taskEnd !== null) return `the member's task terminated: ${seat.taskEnd.state}`;
   if (seat.paused !== null) return `the member is paused by ${seat.paused.by}`;
@@ -80,7 +80,7 @@ function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat
   if (view.failingMs === 0 && view.notServingMs >= timeoutMs) {
     return `the member has not served clients for ${seconds(view.notServingMs)}`;
   }
-  // The member may be unreachable only from the scheduler, so also require the agent's port check to fail.
+  // Clients may still reach a member that the scheduler cannot. Keep the name unless the port check also fails.
   const evidence = seat.nameTask === null ? undefined : evidenceOf(pass, seat.nameTask.task);
   const isPortClosed = evidence?.kind === 'alive' && evidence.healthy === false;
   if (isPortClosed && view.failingMs >= timeoutMs) {
@@ -93,7 +93,7 @@ function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat
 function shouldHaveName(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
   if (status === null || !servesClients(status)) return false;
-  // Requiring a confirmed quorum excludes learners and partitioned members.
+  // With authentication on, the role is unknown. Use the quorum check, which only a connected voter can pass.
   if (hidesStatus(status)) return pass.record.epoch.phase === 'formed' && status.needsUser?.quorum === true;
   const member = membership === null ? undefined : memberOf(membership, seat);
   return member?.isLearner === false && membership?.set.healthy.has(member.id) === true;

@@ -5,9 +5,9 @@ import { evidenceOf, freshStatus, type Pass } from '../pass.ts';
 import { unknownMembers } from './unknown-tasks.ts';
 
 /**
- * Detects and corrects a cluster record that was restored from an older copy. The signs are unknown running tasks, or
- * supervisors that report a later generation or an unrecorded etcd start. If the real cause is that another scheduler
- * has taken over, storing the corrected record fails.
+ * Corrects a cluster record that was restored from an old copy. Such a record may lack running tasks, have an outdated
+ * generation or miss that etcd was started. A takeover by another scheduler has the same symptoms. That case is safe,
+ * because this scheduler can then no longer store the record.
  */
 export function correctOlderCopy(pass: Pass): void {
   correctTasks(pass);
@@ -17,9 +17,9 @@ export function correctOlderCopy(pass: Pass): void {
 }
 
 /**
- * If a seat's recorded task has terminated, adopts a running task of the same slot on the same agent. The record may
- * have missed the last launch, or the running task may have been wrongly presumed gone. A wrong match is harmless,
- * because a supervisor rejects requests that are meant for another seat.
+ * Replaces a terminated task in the record with a running task of the same slot on the same agent. The record may have
+ * missed the last launch, or the running task may have been wrongly reported as lost. Choosing the wrong task is
+ * harmless, because a supervisor rejects requests that are meant for another seat.
  */
 function correctTasks(pass: Pass): void {
   for (const { task, agentId } of unknownMembers(pass)) {
@@ -33,7 +33,7 @@ function correctTasks(pass: Pass): void {
   }
 }
 
-/** Raises the generation if a supervisor has accepted a higher one, because it would reject our orders otherwise. */
+/** Raises the record's generation if a supervisor has seen a higher one. Supervisors reject older generations. */
 function raiseGeneration({ record }: Pass, statuses: readonly MemberStatus[]): void {
   const taken = statuses.map(({ fence }) => (fence.epoch === record.epoch.number ? fence.generation : 0));
   const highest = Math.max(0, ...taken);
@@ -41,8 +41,8 @@ function raiseGeneration({ record }: Pass, statuses: readonly MemberStatus[]): v
 }
 
 /**
- * Whether the member was started after this copy of the record was written. Members start only after phase `go` is
- * stored (S5), so a started member proves that a record in phase `preparing` is stale.
+ * Whether the member was started after this copy of the record was written. The scheduler stores phase `go` before
+ * starting any member (invariant S5). If the record still says `preparing`, a started member proves that it is stale.
  */
 function isStartedSince({ record }: Pass, { identity }: MemberStatus): boolean {
   const { phase, number, attempt } = record.epoch;

@@ -6,7 +6,7 @@ import type { UpgradeFull } from '../../protocol/record/cluster-record.ts';
  * once every member runs the new version. After that, a downgrade must be enabled before any member is rolled back.
  */
 
-/** The minimum patch release required before a minor upgrade, keyed by the target etcd 3 minor version. */
+/** For each target minor version, the oldest patch release of the previous minor version that can be upgraded. */
 const OLDEST_PATCH_BELOW: Readonly<Record<number, { readonly patch: number; readonly why: string }>> = {
   6: { patch: 26, why: 'removed members may reappear' },
 };
@@ -40,7 +40,7 @@ export interface EtcdStep {
   readonly cluster: string | null;
   /** The full backup taken before the upgrade, or `null` if there is none. */
   readonly full: UpgradeFull | null;
-  /** `true` for a rollout, which can enable a downgrade first. `false` if the member must start immediately. */
+  /** Whether the change is part of a rollout. Only a rollout can prepare the cluster for a downgrade. */
   readonly isUpdate: boolean;
 }
 
@@ -51,7 +51,7 @@ export function objectionToVersion(step: EtcdStep): string | null {
     return 'the etcd version in the tarball is unknown; specify it with --artifact-etcd-version';
   }
   const refusal = refusalOf(step.to);
-  // Allow a defective etcd version if the member already runs it, so that etcd-mesos itself can still be updated.
+  // A member may keep an etcd version with a known bug. Otherwise, etcd-mesos could not be updated on its own.
   if (refusal !== null && step.to !== step.from) return refusal;
   if (from === null) return null;
   const cluster = readEtcdVersion(step.cluster) ?? from;

@@ -23,9 +23,9 @@ const VARIABLES = [
 let problems: readonly string[] = [];
 
 /**
- * Loads the AWS region and credentials for the S3 client with our own, more tolerant file reader. On its own, the client
- * cannot parse UTF-16 files, blocks forever on a pipe, and treats a trailing newline as part of a key. The file
- * contents are cached until this function is called again.
+ * Loads the AWS region and credentials for the S3 client. The client's built-in loader cannot parse UTF-16 files,
+ * blocks forever on a pipe, and treats a trailing newline as part of a key. The file contents are cached until this
+ * function is called again.
  */
 export async function readAwsSettings(): Promise<void> {
   for (const name of VARIABLES) {
@@ -54,7 +54,7 @@ export async function readAwsSettings(): Promise<void> {
 }
 
 /**
- * Returns the problems found while loading the AWS settings. Report them only if no credentials were found, because
- * credentials can also come from other sources, such as the instance role.
+ * Returns the problems found while loading the AWS settings. These problems matter only if no other source, such as the
+ * instance role, provides credentials.
  */
 export const problemsOfAwsSettings = (): readonly string[] => problems;

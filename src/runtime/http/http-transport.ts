@@ -147,7 +147,7 @@ function transportErrorOf(request: SentRequest, error: unknown, hasResponse = fa
   return new HttpTransportError('connect-failed', `${name}: cannot connect (${reason})`, options);
 }
 
-/** Describes why a request failed. If all addresses of a host fail, the messages are in an `AggregateError`. */
+/** Describes why a request failed. Unwraps the `AggregateError` thrown when every address of a host fails. */
 export function reasonOf(error: unknown): string {
   const mistake = protocolMistakeOf(error);
   if (mistake !== null) return mistake;

@@ -20,7 +20,7 @@ export interface OutputPlace {
 
 /**
  * Entries to ignore when checking that a directory is empty. File systems create entries such as `lost+found`,
- * `.snapshot` or `aquota.user` in their root. Our temporary files start with a dot, and etcd's files never do.
+ * `.snapshot` or `aquota.user` in their root. Dotfiles, such as a restore's temporary files, are never etcd data.
  */
 const IGNORED_NAMES = /^(?:\..*|lost\+found|a?quota\.(?:user|group))$/;
 

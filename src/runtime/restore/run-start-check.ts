@@ -7,7 +7,7 @@ import { createEtcdHost } from './restore-programs.ts';
 
 export type { StartCheck } from '../../backup/upkeep/start-check.ts';
 
-/** Runs {@link startNewest} in a temporary directory under `options.within` (the system default if `null`). */
+/** Runs {@link startNewest} in a temporary directory. `options.within` overrides the parent directory. */
 export async function startNewestWithin(
   archive: Archive,
   programs: EtcdPrograms,

@@ -8,7 +8,7 @@ import { isLoopback } from '../../framework/api/api-access.ts';
 const LOOKUP_TIMEOUT_MS = 5_000;
 /** A server can listen on a wildcard address, but clients cannot connect to it. */
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
-/** These addresses are reserved for documentation and never assigned, so they select the default route. */
+/** Used to find the default route. These addresses are reserved for documentation, so no other route matches. */
 const OTHER_MACHINES = ['198.51.100.1', '2001:db8::1'] as const;
 
 /** Returns the local address that this machine uses to reach a host, or `null` if there is no route. */
@@ -17,10 +17,10 @@ export type RouteTo = (host: string) => Promise<string | null>;
 /**
  * Chooses the address at which agents can reach a server on this machine, in this order of preference:
  *
- * 1. The configured host name, unless it is a wildcard (like `LIBPROCESS_IP` in a container with its own network).
- * 2. The address that the server listens on, unless it is a wildcard.
- * 3. The local address of the route to a master, since agents are usually on the same network. If the master is
- *    on loopback, the default route is used instead, since agents may be on other machines.
+ * 1. The configured host name, unless it is a wildcard address such as `0.0.0.0`.
+ * 2. The address that the server listens on, unless it is a wildcard address.
+ * 3. The local address used to reach a master, since agents are usually on the master's network. If the master has
+ *    a loopback address, the default route is used instead, since agents may be on other machines.
  * 4. The host name of this machine.
  */
 export async function advertisedHost(

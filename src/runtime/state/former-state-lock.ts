@@ -3,7 +3,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseProcStat } from '../../base/proc-stat.ts';
 
-/** The process that a lock file identifies as its holder. */
+/** The scheduler process that is recorded in a lock file. */
 export interface FormerHolder {
   /** The PID within the process's own PID namespace. */
   readonly pid: number;
@@ -13,14 +13,14 @@ export interface FormerHolder {
   readonly boot: string;
 }
 
-/** How long to watch the cluster record for changes. The scheduler of a busy cluster writes it every second. */
+/** How long to watch the cluster record for changes. A busy scheduler writes the record every second. */
 const WATCH_MS = 15_000;
 const POLL_MS = 250;
 
 /**
- * Whether a scheduler from the first etcd-mesos release is still running. That release creates the lock file without
- * locking it, so the file may be stale. If the holder would be visible in /proc, we look for it there. If the holder
- * may be in another container or on another machine, we watch the cluster record for changes instead.
+ * Whether a scheduler from the first etcd-mesos release is still running. That release writes a lock file but takes no
+ * kernel lock, so the file alone proves nothing. If possible, this function looks for the process in /proc. If the
+ * process may be in another container or on another machine, it watches the cluster record for writes instead.
  *
  * An idle scheduler may go undetected, but this is safe because the new scheduler increments the record's generation.
  * Members then reject the old scheduler's orders, and the old scheduler exits when its next write fails.
@@ -54,7 +54,7 @@ function seesEveryProcess(): boolean {
   }
 }
 
-/** Searches all PID namespaces for a process that matches the holder's start time and namespace-local PID. */
+/** Searches all PID namespaces for a process with the start time and PID from the lock file. */
 function isInAnyContainer({ pid, started }: FormerHolder): boolean {
   return readdirSync('/proc').some((name) => {
     if (!/^\d+$/.test(name) || startOf(Number(name)) !== started) return false;

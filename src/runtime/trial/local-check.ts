@@ -135,7 +135,8 @@ async function runStep(
     problems.push(describeError(error));
   } finally {
     const [votersMax, size] = [await watch.stop(), before.view.size];
-    if (votersMax > size) problems.push(`${votersMax} voters were listed at once, but the limit is ${size}`);
+    if (votersMax > size)
+      problems.push(`the cluster had ${votersMax} voters at one point, but the limit is ${size}`);
   }
   const withoutWritesMs = Math.round(ledger.longestGapMs(startMs));
   return { name: step.name, done, seen, wholeAfterMs, withoutWritesMs, problems };

@@ -73,7 +73,7 @@ function toTask(agentId: string, { frameworkId, role, task, executorId, status, 
   };
 }
 
-/** @param mayBeInFlight if true, keeps unreported executors because their launch messages may still arrive */
+/** @param mayBeInFlight if true, keeps executors that the agent omitted, as their launch may still be in transit */
 export function restoreExecutors(
   agent: Agent,
   reported: readonly AgentExecutor[],
@@ -86,8 +86,8 @@ export function restoreExecutors(
 }
 
 /**
- * Stores the operations that the agent reports. If an unreported operation may still be in flight, the master assumes
- * that it will succeed. Otherwise the operation was lost, and the framework receives OPERATION_DROPPED.
+ * Stores the operations that the agent reports. If the agent omits an operation that may still be in transit, the
+ * master assumes that it will succeed. Any other omitted operation is reported to the framework as OPERATION_DROPPED.
  */
 export function restoreOperations(
   master: Master,
@@ -107,7 +107,7 @@ export function restoreOperations(
       if ('resources' in result) agent.total = result.resources;
       continue;
     }
-    // The operation needs no rollback, because `agent.total` was just replaced by the agent's own report.
+    // No rollback is needed, because `agent.total` now holds the resources that the agent actually reported.
     master.operations.delete(record.uuid);
     const framework = master.frameworks.get(record.frameworkId);
     if (record.outcome !== null || record.operation.id === undefined || framework === undefined) continue;

@@ -41,7 +41,7 @@ export function handleExecutorExit(
   });
 }
 
-/** Forwards an operation's outcome to the framework. The master itself acknowledges operations without an ID. */
+/** Forwards an operation's outcome to the framework. If the operation has no ID, the master just acknowledges it. */
 export function handleOperationUpdate(master: Master, agent: Agent, outcome: AgentOperation): void {
   const { operationUuid: uuid, frameworkId, operation, state, message, statusUuid } = outcome;
   const framework = master.frameworks.get(frameworkId);

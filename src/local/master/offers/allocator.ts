@@ -62,7 +62,7 @@ export function allocate(
   return allocations;
 }
 
-/** Whether any filter covers all of `offered`. An offer larger than the declined resources is not filtered. */
+/** Whether a decline filter blocks the offer. A filter applies only if it includes all of the offered resources. */
 export function isRefused(
   filters: readonly { readonly resources: Resources }[],
   offered: Resources,
