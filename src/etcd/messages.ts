@@ -30,7 +30,7 @@ export const statusMethod: UnaryMethod<null, EtcdStatus> = {
   encode: () => encodeFields([]),
   decode: decodeStatus,
 };
-/** A count-only read of an unused key, which is the cheapest read that goes through the leader. */
+/** Confirms the quorum by counting an unused key. This is the cheapest read that involves the leader. */
 export const confirmMethod: UnaryMethod<null, 'answered'> = {
   path: '/etcdserverpb.KV/Range',
   encode: () =>
@@ -42,7 +42,7 @@ export const confirmMethod: UnaryMethod<null, 'answered'> = {
   // The result must not be null, because grpc-js treats null as a missing response.
   decode: () => 'answered',
 };
-/** Leaves `linearizable` unset, so that etcd 3.5 and later respond from local state, as 3.4 always does. */
+/** Leaves `linearizable` unset, so that the member responds from its local state. etcd 3.4 always does so. */
 export const memberListMethod: UnaryMethod<null, readonly EtcdMember[]> = {
   path: '/etcdserverpb.Cluster/MemberList',
   encode: () => encodeFields([]),
@@ -74,7 +74,7 @@ export const downgradeMethod: UnaryMethod<{ to: string | null }, 'answered'> = {
     ),
   decode: () => 'answered',
 };
-/** An empty request means the action GET (0) for all members and all alarm types. */
+/** Lists all alarms of all members. The request is empty, because the default action is GET (0). */
 export const alarmMethod: UnaryMethod<null, readonly EtcdAlarm[]> = {
   path: '/etcdserverpb.Maintenance/Alarm',
   encode: () => encodeFields([]),
@@ -109,7 +109,7 @@ export const compactMethod: UnaryMethod<{ revision: string; physical: boolean },
     ]),
   decode: () => 'answered',
 };
-/** Revision 0 means the current revision, whose number is returned in the response header. */
+/** A request for revision 0 hashes the current revision. The response header shows which revision that was. */
 export const hashKvMethod: UnaryMethod<string, KvHash & { readonly presentRevision: string }> = {
   path: '/etcdserverpb.Maintenance/HashKV',
   encode: (revision) => encodeFields([[1, BigInt(revision)]]),
@@ -136,7 +136,7 @@ export const keySizesMethod: UnaryMethod<{ from: Uint8Array; countMax: number },
     const fields = decodeFields(bytes);
     const keys = bytesOf(fields, 2).map((pair) => {
       const pairFields = decodeFields(pair);
-      // Copy the key, because a view would keep the entire response in memory.
+      // Copy the key, because a subarray would keep the entire response buffer in memory.
       const key = Uint8Array.from(bytesOf(pairFields, 1).at(-1) ?? []);
       return { key, bytes: key.length + (bytesOf(pairFields, 5).at(-1)?.length ?? 0) };
     });
@@ -174,7 +174,7 @@ export const rangeMethod: UnaryMethod<
       })),
 };
 
-/** The fields of `mvccpb.KeyValue` (`api/mvccpb/kv.proto`, 3.4 to 3.6). etcd stores one per key change. */
+/** The record that etcd stores for each change to a key. See `KeyValue` in `api/mvccpb/kv.proto` (3.4 to 3.6). */
 export interface KeyValueFields {
   readonly key: Uint8Array;
   readonly value: Uint8Array;

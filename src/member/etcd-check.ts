@@ -18,8 +18,8 @@ const VERSION_MS_MAX = 10_000;
 const LINES_MAX = 20;
 
 /**
- * Runs `etcd --version` through setpriv, which tests both programs. Rejects with an {@link EtcdBinaryError} if either
- * program cannot be run or the etcd version is unsupported.
+ * Runs `etcd --version` through setpriv to check that both etcd and setpriv work. Rejects with an
+ * {@link EtcdBinaryError} if either program cannot be run or the etcd version is unsupported.
  */
 export async function checkEtcd(
   ports: { readonly processes: Processes; readonly clock: Clock },
@@ -32,7 +32,7 @@ export async function checkEtcd(
 ): Promise<Preflight> {
   const output = await printedVersion(ports, run);
   const version = parseEtcdVersion(output);
-  // Reject only unsupported versions. The scheduler applies the stricter rules for new clusters.
+  // Reject only unsupported versions here. The scheduler decides whether a version is too buggy for a new cluster.
   const { unsupported, warnings } = judgeVersion(version);
   if (unsupported === null) return { version, warnings };
   throw new EtcdBinaryError('refused', unsupported, {
@@ -60,14 +60,14 @@ async function printedVersion(
   } catch (cause) {
     throw new EtcdBinaryError('not-run', `${SETPRIV} could not be run: ${describeError(cause)}`, {
       cause,
-      hint: 'Install util-linux 2.33 or newer on the agents: it keeps etcd from outliving its supervisor.',
+      hint: 'Install util-linux 2.33 or newer on the agents. setpriv is needed to stop etcd if the supervisor dies.',
     });
   }
   const output = lines.join('\n');
   if (code === 0) return output;
   if (/pdeathsig/.test(output)) {
     throw new EtcdBinaryError('not-run', `${SETPRIV} is too old: ${lines[0] ?? ''}`, {
-      hint: 'Install util-linux 2.33 or newer on the agents: it keeps etcd from outliving its supervisor.',
+      hint: 'Install util-linux 2.33 or newer on the agents. setpriv is needed to stop etcd if the supervisor dies.',
     });
   }
   throw new EtcdBinaryError(

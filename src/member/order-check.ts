@@ -8,8 +8,8 @@ export interface OrderContext {
   /** The highest (epoch, generation) of any accepted order, or `null` if no order has been accepted yet. */
   readonly fence: Fence | null;
   /**
-   * The highest order counter seen for the current epoch and generation. The counter is not persisted, because a
-   * relaunched supervisor has a new task ID and rejects orders for the old task.
+   * The highest order counter seen for the current epoch and generation. The counter does not need to be persisted. A
+   * relaunched supervisor has a new task ID, so old orders cannot be replayed against it.
    */
   readonly counter: number;
   readonly remembered: ReadonlyMap<string, RememberedOrder>;
@@ -26,8 +26,8 @@ export type OrderCheck =
   | { readonly kind: 'accept'; readonly fence: Fence };
 
 /**
- * Decides whether a correctly signed order may be executed. The checks must run in this sequence: the order is
- * addressed to this task, it is not a duplicate, and its sender is still the active scheduler.
+ * Decides whether a correctly signed order may be executed. The recipient must be checked first, then whether the order
+ * is a duplicate. The last check is whether the sender is still the active scheduler.
  */
 export function checkOrder(state: OrderContext, order: Order): OrderCheck {
   if (order.cluster !== state.cluster) {
@@ -39,7 +39,7 @@ export function checkOrder(state: OrderContext, order: Order): OrderCheck {
   const fence = { epoch: order.epoch, generation: order.generation };
   const comparison = state.fence === null ? 1 : compareFences(fence, state.fence);
   const before = state.remembered.get(order.id);
-  // A duplicate order gets the cached receipt. A failed order is retried if it is resent with a higher counter.
+  // Return the cached result for a duplicate order. A failed order is retried if it is resent with a higher counter.
   if (before !== undefined && (before.counter === order.counter || before.receipt.outcome === 'done')) {
     return { kind: 'answer', receipt: before.receipt };
   }

@@ -3,7 +3,7 @@ import { keyPages } from '../etcd/key-pages.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import type { PrefixReport } from '../protocol/orders.ts';
 
-/** The number of prefixes reported per depth. This also bounds memory usage. */
+/** The number of prefixes reported for each level of the key hierarchy. This also limits memory usage. */
 const PREFIXES_MAX = 12;
 const DEPTHS = [1, 2, 3] as const;
 /** Reported prefixes and keys are truncated to this many characters. */
@@ -11,8 +11,8 @@ const TEXT_MAX = 256;
 
 /**
  * Finds the prefixes that hold the most live data by paging through all keys and values on this member. Keys arrive
- * sorted, so each depth needs only one running total and a list of the largest prefixes so far. Concurrent writes may
- * or may not be counted.
+ * sorted, so keys with the same prefix are adjacent. Only the current prefix and the largest prefixes at each level are
+ * kept in memory. Concurrent writes may or may not be counted.
  * @param limitMs the time limit, after which a partial result is returned.
  */
 export async function measureSpace(
@@ -80,8 +80,8 @@ function trimmed(prefixes: readonly Prefix[]): Prefix[] {
 }
 
 /**
- * Returns the first `depth` segments of a key, such as `/registry/pods/`. A final segment with no trailing slash is cut
- * at its first digit, which groups `key-1` with `key-2`. Returns `null` if the key has too few segments.
+ * Returns the first `depth` path components of a key, such as `/registry/pods/`. The key's last component is cut at the
+ * first digit, so `key-1` and `key-2` both become `key-`. Returns `null` if the key has too few components.
  */
 function prefixOf(key: string, depth: number): string | null {
   let end = 0;

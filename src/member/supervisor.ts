@@ -10,7 +10,7 @@ import { createStatusBoard, type StatusDraft } from './status-board.ts';
 import type { MemberVolume, StoredIdentity } from './volume.ts';
 import { VolumeState } from './volume-state.ts';
 
-/** Owns one etcd process and its data. Executes the scheduler's orders, keeps etcd running and reports its status. */
+/** Manages one etcd process and its data. Executes orders, keeps etcd running and reports the member's status. */
 export interface Supervisor {
   /**
    * Kills orphaned processes, opens the volume, and serves until `signal` aborts. Stops etcd before resolving. Rejects

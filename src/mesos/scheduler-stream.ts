@@ -101,7 +101,7 @@ export async function* readEvents(
   }
 }
 
-/** Returns the events that this chunk completes, even if the rest of the chunk is malformed. */
+/** Decodes a chunk. If the chunk is malformed, still returns the events that were decoded before the error. */
 function decodeAll(
   decoder: RecordDecoder<SchedulerEvent>,
   chunk: Uint8Array,

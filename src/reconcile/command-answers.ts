@@ -9,7 +9,7 @@ export interface CommandAnswer {
   readonly message: string;
   /** Suggests an alternative to a rejected command, or explains the risk of using `force`. */
   readonly hint?: string;
-  /** The ID of the disruption that executes the command. The command is complete once the disruption is cleared. */
+  /** The ID of the disruption that the command started. The command is complete when that disruption has finished. */
   readonly disruption?: string;
 }
 

@@ -39,7 +39,7 @@ export interface FullTakerOptions {
 
 export interface FullTakerStatus {
   readonly lastFull: KnownFull | null;
-  /** The reason why a full backup is needed, or `null` if no backup is needed. */
+  /** Why a full backup is needed, or `null` if none is needed. */
   readonly wanted: string | null;
   /** When the next scheduled full backup is due (a past time if overdue), or `null` if there is no schedule. */
   readonly nextAtMs: number | null;
@@ -55,7 +55,7 @@ const REASON_CHARACTERS_MAX = 300;
 
 /** A condition that requires a full backup. Backups are retried until the condition is satisfied. */
 interface Need extends FullRequest {
-  /** @param isLater whether the backup started after the condition arose (clock jumps make timestamps unreliable) */
+  /** @param isLater whether the backup started after the condition arose. Clock jumps do not affect this flag. */
   readonly isMet: (full: Full, isLater: boolean) => boolean;
 }
 /** An explicit backup request, which is not retried on failure. */
@@ -74,7 +74,7 @@ export class FullTaker {
   #wake = new AbortController();
   /** The number of log bytes that this archiver has written since the last full backup started. */
   #logBytes = 0;
-  /** The base time for the schedule. Capped at the current time so that a future timestamp cannot delay backups. */
+  /** The next scheduled backup is computed from this time. It is never in the future, even after a clock jump. */
   #countedFromMs = Number.POSITIVE_INFINITY;
 
   constructor(options: FullTakerOptions) {
@@ -86,7 +86,7 @@ export class FullTaker {
     return { lastFull: this.#lastFull, wanted, nextAtMs: this.#nextAtMs(), problem: this.#problem };
   }
 
-  /** Loads the existing full backups. Schedules a new backup if they all predate `base`, where the log starts. */
+  /** Loads the existing full backups. Schedules a new backup if none reaches revision `base`, where the log starts. */
   async load(base: bigint, signal: AbortSignal): Promise<void> {
     const { archive, epoch } = this.#options;
     const { sound: fulls } = await scanFulls(archive, epoch, signal);
@@ -122,7 +122,6 @@ export class FullTaker {
     this.#need({ reason, verify: true, isMet: (_full, isLater) => isLater });
   }
 
-  /** Records that the log has grown by `bytes`. */
   noteWritten(bytes: number): void {
     const wasDue = this.#isLogLong;
     this.#logBytes += bytes;
@@ -159,8 +158,8 @@ export class FullTaker {
         await this.#takeOne(reason, signal);
         onTaken(signal);
         if (this.#needs.length === 0) failures = 0;
-        // Either the member is lagging or another backup became necessary in the meantime. Retry after a delay.
-        else throw new ArchiveError('missing', 'the full backup lacks revisions that are needed');
+        // The backup came from a lagging member, or a newer backup is already required. Retry after a delay.
+        else throw new ArchiveError('missing', 'the full backup does not contain all required revisions');
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof CodedError)) throw error;

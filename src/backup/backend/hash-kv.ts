@@ -13,12 +13,11 @@ export interface HashKv {
 }
 
 /**
- * Computes the HashKV result that etcd 3.4 to 3.6 would return after compacting at `compactRevision`. The backend does
- * not have to be compacted at that revision. Throws a {@link BackendError} with code `compacted`, `future-revision` or
- * `malformed`.
+ * Computes the HashKV result that etcd 3.4 to 3.6 would return after compacting at `compactRevision`. The compaction is
+ * only simulated. Throws a {@link BackendError} with code `compacted`, `future-revision` or `malformed`.
  * @param at.revision the revision to hash. Defaults to the latest revision.
- * @param at.compactRevision the compaction to assume, or 0 or -1 for none. Defaults to the backend's own compaction
- * revision and must not be lower than that revision.
+ * @param at.compactRevision the revision of the simulated compaction. Pass 0 or -1 for no compaction. The backend's own
+ * compaction revision is both the default and the minimum.
  */
 export async function hashKv(
   backend: EtcdBackend,
@@ -60,9 +59,10 @@ export async function hashKv(
 }
 
 /**
- * etcd hashes a record at or below the compaction revision only if it is still the latest version of its key at
- * `revision`. However, if no key exists at `revision`, etcd hashes every record that survived the compaction. A
- * tombstone at the compaction revision is never hashed, even though newer etcd versions keep it.
+ * Decides which records at or below the compaction revision are left out of the hash. Normally, etcd skips a record
+ * whose key was overwritten or deleted by `revision`. If the store has no keys at `revision`, etcd instead hashes every
+ * record that survived the compaction. A tombstone at the compaction revision is never hashed, even though newer etcd
+ * versions keep it.
  */
 async function skippedRecords(
   { keys }: EtcdBackend,

@@ -4,7 +4,7 @@ import { BackendError } from './backend-error.ts';
 
 /** A snapshot is a database followed by its SHA-256. */
 export const HASH_BYTES = 32;
-/** A database's size is a multiple of the sector size, so the remainder shows whether a hash is appended. */
+/** A database is a multiple of 512 bytes, so a file with 32 extra bytes ends with a hash. */
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
 

@@ -25,7 +25,7 @@ export interface SplicedLease {
 export interface SpliceOptions {
   readonly full: EtcdBackend;
   readonly batches: AsyncIterable<SpliceBatch> | Iterable<SpliceBatch>;
-  /** The revision to stop at, which must not be older than the full backup. If `null`, all batches are applied. */
+  /** The revision to stop at, which must be at least the full backup's revision. `null` applies all batches. */
   readonly revision: bigint | null;
   /**
    * If set, the restored store is bumped to this revision and marked as compacted. The compaction forces clients to
@@ -162,7 +162,7 @@ function checkedEvent(bytes: Uint8Array, revision: bigint): EtcdEvent {
   return event;
 }
 
-/** Merges the leases from the full backup and the events in ID order. Returns the IDs whose TTL is unknown. */
+/** Writes the leases of both the full backup and the events, sorted by ID. Returns the IDs with no known TTL. */
 async function writeLeases(
   writer: BoltWriter,
   full: EtcdBackend,
@@ -183,8 +183,8 @@ async function writeLeases(
     .toSorted((left, right) => Buffer.compare(left.key, right.key));
   let next = 0;
   /**
-   * Writes the new leases that sort before `key`, or all remaining leases if `key` is `null`. Returns `true` if `key`
-   * itself belongs to a new lease.
+   * Writes the new leases that sort before `key`. If `key` is `null`, writes all remaining new leases. Returns `true`
+   * if a new lease replaces the entry at `key`.
    */
   const addBefore = (key: Buffer | null): boolean => {
     for (let lease = added[next]; lease !== undefined; lease = added[next]) {

@@ -16,7 +16,7 @@ import {
 import { PageCache, type TreePage } from './page-cache.ts';
 import { Branch, Leaf } from './pages.ts';
 
-/** The maximum tree depth. No valid file is deeper, because every branch page has at least two children. */
+/** The maximum tree depth. Each level at least doubles the page count, so no real database is this deep. */
 const DEPTH_MAX = 48;
 
 /** A bbolt database. The reader takes no lock, so the file must not be written concurrently. */
@@ -124,8 +124,8 @@ function parseBucket(pages: PageCache, value: Buffer, name: string): BoltBucket 
 }
 
 /**
- * Yields a tree's leaves in key order. Four checks guarantee termination on a corrupt file: the depth is limited, keys
- * must increase, only the root may be empty, and the leaves must not span more pages than the file has.
+ * Yields a tree's leaves in key order. To avoid looping forever on a corrupt file, limits both the depth and the number
+ * of leaf pages. Also rejects out-of-order keys and any empty leaf other than the root.
  */
 async function* walk(
   pages: PageCache,

@@ -24,7 +24,7 @@ export interface Frame {
   readonly payload: Buffer;
   /** The hex-encoded chained hash of this frame and all preceding frames. */
   readonly hash: string;
-  /** The offset in the segment after this frame. */
+  /** The byte offset at which this frame ends within the segment. */
   readonly endBytes: number;
 }
 
@@ -33,7 +33,7 @@ const ZSTD = 1;
 const LEAD_BYTES = 8;
 const HASH_BYTES = 32;
 const HEAD_BYTES = LEAD_BYTES + HASH_BYTES;
-/** The limit is high because a revision cannot be split, and one lease expiry can delete a million keys. */
+/** A revision must fit in one frame, and a revision can be huge. One expired lease may delete a million keys. */
 const PAYLOAD_BYTES_MAX = 1024 * 1024 * 1024;
 /** Payloads below this size are not compressed. */
 const COMPRESSED_FROM_BYTES = 256;

@@ -20,7 +20,7 @@ export type LogItem =
   | { readonly kind: 'batch'; readonly batch: Batch; readonly position: LogPosition }
   | { readonly kind: 'proof'; readonly proof: Proof; readonly position: LogPosition }
   | { readonly kind: 'end'; readonly end: SegmentEnd; readonly position: LogPosition }
-  /** A torn tail can only be the last item. */
+  /** Incomplete or damaged data at the end of the log. If present, this item comes last. */
   | { readonly kind: 'torn-tail'; readonly tornTail: TornTail };
 
 export interface ReadLogOptions {
@@ -33,8 +33,8 @@ export interface ReadLogOptions {
 
 /**
  * Reads an epoch's log, starting at the segment that contains `from`. Each segment is read only up to the position
- * recorded in the next segment's header, which skips late appends by a fenced writer. Throws an {@link ArchiveError}:
- * `corrupt` if the segment chain is broken, or `missing` if a segment has disappeared.
+ * recorded in the next segment's header. This excludes anything that an old writer appended after it was fenced. Throws
+ * an {@link ArchiveError} if the hash chain is broken (`corrupt`) or a segment has disappeared (`missing`).
  */
 export async function* readLog(
   archive: Archive,
@@ -76,8 +76,8 @@ export async function* readLog(
 }
 
 /**
- * Yields the log's segments, opening one segment ahead. An empty final segment is skipped. A segment is also skipped if
- * the next segment's header leaves it out of the hash chain.
+ * Yields the log's segments. Skips the final segment if it is empty. Also skips segments that are not part of the hash
+ * chain, which requires opening the following segment in advance.
  */
 async function* validSegments(
   archive: Archive,
@@ -88,7 +88,7 @@ async function* validSegments(
 ): AsyncGenerator<OpenSegment, void, undefined> {
   const open = async (sequence: number): Promise<OpenSegment | null> => {
     const segment = await openSegment(archive, epoch, sequence, signal);
-    // This segment existed a moment ago, so it must have been pruned. Do not mistake that for the end of the log.
+    // The segment existed when reading started, so it has since been pruned. This is not the end of the log.
     if (segment === null && sequence <= last) {
       throw segmentGone(archive, segmentKey(epoch.document.epoch, sequence));
     }
@@ -115,8 +115,8 @@ async function* validSegments(
 }
 
 /**
- * Drops the newest segment if it is empty, so that the previous segment is read to its end. The old writer may have
- * appended more revisions before it noticed the new segment.
+ * Ignores the newest segment if it is empty, so that the previous segment is read to its end. The previous writer may
+ * have appended more revisions before noticing that another writer had taken over.
  */
 async function unlessEmpty(
   segment: OpenSegment,
@@ -203,13 +203,13 @@ async function* readOpen(
   if (endHash !== null && position.hash !== endHash) {
     throw new ArchiveError(
       'corrupt',
-      `${key} ends after ${segment.readBytes} bytes, before the frame that the rest of the log links to`,
+      `${key} ends after ${segment.readBytes} bytes, but the log refers to a later frame in this segment`,
     );
   }
   return position;
 }
 
-/** Re-reads the segment on reaching its end, because frames may have been appended since it was opened. */
+/** Reads the segment to its end, then reads it again to pick up any frames appended in the meantime. */
 async function* withGrowth({
   items,
   readBytes,

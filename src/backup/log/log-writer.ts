@@ -31,7 +31,7 @@ export type LogEntry =
   | { readonly kind: 'gap'; readonly gap: Gap }
   | { readonly kind: 'proof'; readonly proof: Proof };
 
-/** The maximum number of attempts to claim the next segment when racing with other writers. */
+/** The maximum number of attempts to create the next segment if other writers keep creating it first. */
 const CLAIMS_MAX = 20;
 /** The space reserved for headers and framing when checking whether a write fits in a segment. */
 const HEADER_ROOM_BYTES = 4096;
@@ -78,7 +78,7 @@ export class LogWriter {
     this.#position = startOfLog(options.epoch);
   }
 
-  /** The durable end of the log. */
+  /** The position up to which the log is durably stored. */
   get position(): LogPosition {
     return this.#position;
   }
@@ -94,7 +94,7 @@ export class LogWriter {
 
   /**
    * Resolves once the batch is durable. After an `ArchiveStoreError`, the caller may retry with the same or a longer
-   * batch, and revisions that were already written are skipped. An {@link ArchiveError} is fatal and means that the
+   * batch. A retry skips revisions that were already written. An {@link ArchiveError} is fatal and means that the
    * writer was fenced or the archive has disappeared.
    */
   async write(batch: Batch): Promise<void> {
@@ -141,8 +141,8 @@ export class LogWriter {
         await this.#releaseSegment();
         throw error;
       }
-      // If the log still ends with our segment, the previous writer has appended nothing in the meantime. That writer
-      // is now fenced, because it checks for our segment after every append.
+      // If the log still ends with the new segment, the previous writer has appended nothing in the meantime. The
+      // previous writer is now fenced, because it checks for a newer segment after every append.
       if (end.position.hash === claimed?.hash) return;
       await this.#releaseSegment();
     }
@@ -224,7 +224,7 @@ export class LogWriter {
       const nextSegment = await this.#options.archive.store.head(this.#keyOf(next), this.#signal);
       if (nextSegment !== null) for await (const _ of this.#readOwn(next)) break;
     } catch (error) {
-      // The append may have been partial. The next segment will link to the last confirmed position.
+      // The append may have been partial, so close this segment. The next segment continues from the last good frame.
       await this.#releaseSegment();
       throw error;
     }
@@ -242,7 +242,7 @@ export class LogWriter {
     await segment?.object.close().catch(() => undefined);
   }
 
-  /** Advances past a segment that an earlier call wrote successfully even though the store's response was lost. */
+  /** Moves the log position past a segment that already exists. An earlier write succeeded but got no response. */
   async #adoptSegment(sequence: number): Promise<void> {
     for await (const item of this.#readOwn(sequence)) {
       if (item.kind === 'header') this.#base = BigInt(item.header.base);

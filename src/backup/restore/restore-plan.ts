@@ -175,7 +175,7 @@ function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
     'bad-target',
     `${timeText(atMs)} is ambiguous: the clock of the scheduler that wrote the archive jumped around that time`,
     {
-      hint: `Specify a revision instead of a time. The matching revision is one of these, or lies between them: ${shown}.`,
+      hint: `Specify a revision instead of a time. The revision at that time was one of these or in between: ${shown}.`,
     },
   );
 }

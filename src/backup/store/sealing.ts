@@ -84,7 +84,7 @@ export function openSeal(key: ArchiveKey, name: string, header: Uint8Array, wher
       throw new ArchiveError('corrupt', `${where} ends after ${header.byteLength} bytes`);
     }
     throw new ArchiveError('not-encrypted', `${where} is not encrypted, but key ${key.id} was given`, {
-      hint: 'Omit the key, or specify the archive that the key belongs to. An existing archive cannot be encrypted.',
+      hint: 'Omit the key, or specify the archive that the key belongs to. Encryption cannot be enabled later.',
     });
   }
   if (keyId !== key.id) {
@@ -166,7 +166,7 @@ export function frameAt(number: number): number {
   return SEAL_HEADER_BYTES + number * (SEAL_FRAME_BYTES + SEAL_TAG_BYTES);
 }
 
-/** A mark precedes and follows each appended frame, so that the object's size can be computed without a full scan. */
+/** Written before and after each appended frame, so that the plaintext size can be computed without a full scan. */
 export interface FrameMark {
   /** The plaintext length of the frame. */
   readonly lengthBytes: number;

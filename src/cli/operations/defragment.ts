@@ -38,8 +38,8 @@ Exit code: 0 if all selected members were defragmented, 1 if not.`,
 }
 
 /**
- * The operation is finished when no members remain to be defragmented. The activity log shows which members were
- * defragmented, unless another scheduler has taken over in the meantime.
+ * The operation is finished when no members remain to be defragmented. Success is checked against the activity log. If
+ * another scheduler has taken over, the log is incomplete and this check is skipped.
  */
 function resultSince(
   before: PublishedView,

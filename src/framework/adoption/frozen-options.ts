@@ -5,8 +5,8 @@ import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 
 /*
- * Some options cannot change while a cluster has members, so the scheduler checks them at startup. The role and user
- * cannot be derived from the seats. They are stored in a separate entry, which earlier releases ignore.
+ * Some options cannot change while a cluster has members, so the scheduler checks them at startup. The cluster record
+ * does not contain the role and user, so both are stored in the `plans` log. Earlier releases ignore that log entry.
  */
 
 const REMEMBERED = 'options';
@@ -55,8 +55,8 @@ async function remembered(store: StateStore): Promise<Remembered | null> {
 
 const WHY: Readonly<Record<'--storage' | '--role' | '--user', string>> = {
   '--storage': 'data cannot be moved between volumes and sandboxes',
-  '--role': 'the reservations of the members belong to the old role, and Mesos offers them only to that role',
-  '--user': 'the data of the members belongs to the old user, and the new user may not be able to read it',
+  '--role': 'the members’ reservations belong to the old role, and Mesos offers them only to that role',
+  '--user': 'the members’ data belongs to the old user, and the new user may not be able to read it',
 };
 
 function frozen(option: keyof typeof WHY, before: string, now: string): SchedulerError {

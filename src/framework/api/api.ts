@@ -18,7 +18,7 @@ import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } f
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 
-/** `view` returns the latest published view, or `null` if no view has been published yet. */
+/** `view` returns the cluster status that the API serves, or `null` if no status is available yet. */
 export interface ApiOptions extends SpaceSource, BackupSource {
   /** Reports why recent offers were accepted or rejected. */
   readonly offers: () => OfferReport;

@@ -16,11 +16,11 @@ interface Mark {
   readonly atMs: number;
 }
 
-/** The number of samples per retention period. With 10, history is kept at most 10% longer than configured. */
+/** The number of samples per retention period. With 10 samples, revisions expire at most 10% late. */
 const MARKS = 10;
 
 /**
- * Like etcd's own compactor, a restarted scheduler starts with no samples.
+ * Samples are not persisted, so a restart resets the retention period. etcd's own compactor works the same way.
  * @param retentionMs the retention period, or 0 if revisions never expire.
  */
 export function createRevisionHistory(clock: Clock, retentionMs: number): RevisionHistory {

@@ -53,7 +53,7 @@ export interface KnownAgent {
   readonly hostname: string;
   /** The address that members on this agent use: the agent's IP, or its hostname if the offer has no IP. */
   readonly host: string;
-  /** The `ip:port` of the agent process. A new agent ID at the same address means that the agent was rebuilt. */
+  /** The `ip:port` of the agent process. If a new agent ID appears at this address, the old agent was replaced. */
   readonly address: string;
 }
 
@@ -82,7 +82,7 @@ export interface MesosCounts {
 /** How many recent operations to keep. This is far more than a cluster ever has pending. */
 const OPERATIONS_MAX = 1_000;
 const AGENTS_MAX = 10_000;
-/** Evicting old tasks is safe because reconciliation refreshes every task in the cluster record. */
+/** Evicting the oldest tasks is safe. If a task is in the cluster record, reconciliation fetches its state again. */
 const TASKS_MAX = 10_000;
 
 export const EMPTY_VIEW: MesosView = {
@@ -116,7 +116,7 @@ export function reduceView(view: MesosView, event: ConnectionEvent, now: ViewTim
         subscribedAtMs: now.monotonicMs,
         problem: null,
         offers: new Map(),
-        // Mesos resends unacknowledged updates.
+        // Pending acknowledgements can be dropped, because Mesos resends unacknowledged updates.
         acks: [],
         answered: new Set(),
         maintenance: withoutInverseOffers(view.maintenance),
@@ -177,7 +177,7 @@ function reduceEvent(view: MesosView, event: StreamEvent, now: ViewTime): MesosV
       return withUpdate(view, event.update.status, now);
     case 'UPDATE_OPERATION_STATUS':
       return withOperation(view, event.update_operation_status.status);
-    // ERROR is handled by the connection. FAILURE is ignored because a failed agent may still have its disk.
+    // The connection handles ERROR. FAILURE is ignored, because an agent failure does not prove that data was lost.
     case 'ERROR':
     case 'FAILURE':
     case 'MESSAGE':

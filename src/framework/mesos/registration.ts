@@ -6,9 +6,9 @@ import type { Labels } from '../../mesos/wire.ts';
 import { clusterLabel } from './labels.ts';
 
 /*
- * Labels the framework with the cluster ID, so that the scheduler can find an existing registration. The scheduler does
- * not know its framework ID if the SUBSCRIBE response was lost, or if it crashed before storing the ID. Subscribing
- * again without an ID would create a second framework and orphan the first for the entire failover timeout.
+ * Labels the framework with the cluster ID, so that the scheduler can find an existing registration. A lost SUBSCRIBE
+ * response or a crash can leave the scheduler without its framework ID. Subscribing again without an ID would create a
+ * second framework. The first framework would then linger until its failover timeout expired.
  */
 
 export function frameworkLabels(cluster: string): Labels {
@@ -17,7 +17,7 @@ export function frameworkLabels(cluster: string): Labels {
 
 /**
  * Returns the framework ID under which this cluster is already registered. Returns `null` if the cluster is not
- * registered or we are not authorized to view frameworks. Rejects with a `MesosError` if no master responds.
+ * registered or the master denies access. Rejects with a `MesosError` if no master responds.
  */
 export async function findRegistration(
   ports: OperatorClientOptions,
@@ -40,8 +40,8 @@ export async function findRegistration(
 }
 
 /**
- * Describes the removal of the framework by a TEARDOWN or the failover timeout. Mesos never accepts a removed ID again,
- * so the scheduler registers as a new framework after a delay. Reservations and volumes belong to the role and survive.
+ * Mesos has removed the framework after a TEARDOWN or a failover timeout. The old framework ID cannot be reused, so the
+ * scheduler registers as a new framework after a delay. Reservations and volumes are kept, because the role owns them.
  */
 export interface Removal {
   readonly frameworkId: string | null;
@@ -55,12 +55,12 @@ export interface Removal {
 
 /** Gives the agents time to kill the old tasks, which are still using the volumes. */
 const PAUSE_FIRST_MS = 1_000;
-/** Repeated removals are assumed to be intentional, so the delay doubles each time, up to the maximum. */
+/** If the framework is removed repeatedly, an operator probably intends it, so the scheduler backs off further. */
 const PAUSE_AGAIN_MS = 10_000;
 const PAUSE_MAX_MS = 600_000;
 const REMOVAL_WINDOW_MS = 3_600_000;
 
-/** Drops expired removal times and appends `nowMs`. */
+/** Appends `nowMs` to the times of past framework removals, and drops the times that are over an hour old. */
 export function recentRemovals(removedAtMs: readonly number[], nowMs: number): readonly number[] {
   return [...removedAtMs.filter((atMs) => nowMs - atMs < REMOVAL_WINDOW_MS), nowMs];
 }

@@ -5,8 +5,9 @@ import type { MesosView } from './mesos-view.ts';
 import { type RecordedTask, tasksOf } from './recorded-tasks.ts';
 
 /**
- * Decides when to send RECONCILE. All tasks are reconciled after subscribing and then every ten minutes. "Open" tasks,
- * which have no status yet or are reported as unreachable or lost, are reconciled every few seconds. Pure.
+ * Pure logic that decides when to send RECONCILE. All tasks are reconciled after subscribing and then every ten
+ * minutes. A task is "open" if it has no status yet, or is unreachable or lost. Open tasks are reconciled every few
+ * seconds.
  */
 export interface ReconciliationState {
   readonly subscription: number;
@@ -24,7 +25,7 @@ export const NOT_RECONCILED: ReconciliationState = {
 
 export const RECONCILE_ALL_MS = 600_000;
 const ASK_OPEN_FIRST_MS = 1_000;
-/** Must be much shorter than the timeouts for absent tasks, because those timeouts rely on a recent task status. */
+/** Must be far below the timeouts for replacing a member, so that the decision uses a recent task status. */
 const ASK_OPEN_MAX_MS = 5_000;
 /** A launched task is reconciled if no status update arrives within this time. */
 const SILENT_LAUNCH_MS = 10_000;
@@ -67,7 +68,7 @@ export function nextReconciliation(
   return { state, calls: [reconcileCall(open)], wakeMs: openWaitMs };
 }
 
-/** Whether the launch may still be in transit. If we reconciled now, the master could report the task as gone. */
+/** Whether the launch may not have reached the master yet. Reconciling now could wrongly report the task as gone. */
 function isLaunchInFlight(
   { task }: RecordedTask,
   input: { view: MesosView; nowMs: number; launchedAtMs: ReadonlyMap<string, number> },
@@ -78,9 +79,9 @@ function isLaunchInFlight(
 }
 
 /**
- * Whether the task needs frequent reconciliation, because it has no current status or is reported as absent. Absent
- * tasks must be polled because Mesos does not always report their return. For example, a master that restarted without
- * its registry does not know an agent's tasks until that agent re-registers.
+ * Whether the task needs frequent reconciliation, because its status is unknown, unreachable or lost. Mesos does not
+ * always send an update when such a task comes back. For example, a master that restarted without its registry learns
+ * of an agent's tasks only when that agent re-registers.
  */
 function isOpen(
   { task }: RecordedTask,

@@ -2,7 +2,7 @@ import type { Attribute } from '../../mesos/wire.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 
-/** The agent properties that placement constraints can refer to. They are stored with each seat. */
+/** The agent properties that placement constraints can refer to. Each seat stores a copy of these properties. */
 export interface AgentTraits {
   readonly hostname: string;
   readonly zone: string | null;
@@ -28,7 +28,7 @@ export function fieldValue(traits: AgentTraits, field: string): string | null {
 /** Longer attribute values are truncated, because the cluster record stores them with every seat. */
 const VALUE_CHARS_MAX = 256;
 
-/** Returns the attributes listed in `names`. If a name occurs more than once, the first wins, as in Marathon. */
+/** Returns the attributes listed in `names`. As in Marathon, only the first attribute with a given name is used. */
 export function attributesOf(
   attributes: readonly Attribute[],
   names: readonly string[],

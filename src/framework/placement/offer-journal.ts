@@ -62,7 +62,7 @@ export function createOfferJournal(): OfferJournal {
     note(judged, atMs) {
       for (const [at, one] of judged.entries()) {
         const key = `${one.slot} ${one.offer.offerIds.join(' ')}`;
-        // A held offer may be evaluated several times. Only its latest result is counted.
+        // The scheduler may keep an offer and evaluate it several times. Only the latest result is counted.
         const last = entries.get(key);
         const isNew = last === undefined || atMs - last.atMs > OFFER_EXPLANATION_AGE_MS;
         count(one, atMs, isNew ? null : last.judged);

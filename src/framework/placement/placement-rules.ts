@@ -5,11 +5,11 @@ import type { PlacementRules } from '../config.ts';
 import { type AgentTraits, fieldValue } from './agent-traits.ts';
 import { ruleRequirement } from './offer-requirements.ts';
 
-/** Checks agents against placement constraints, using Marathon's semantics. Pure. */
+/** Pure functions that check agents against placement constraints, using Marathon's semantics. */
 
 const ONE_PER_HOST: PlacementConstraint = { field: 'hostname', operator: 'UNIQUE', parameter: null };
 
-/** Whether the constraint limits how many members share a value of its field. */
+/** Whether the constraint depends on the number of members per host, zone or other field value. */
 function isCounting({ operator }: PlacementConstraint): boolean {
   return ['UNIQUE', 'MAX_PER', 'CLUSTER', 'GROUP_BY'].includes(operator);
 }
@@ -39,7 +39,7 @@ export interface PlacedMember extends AgentTraits {
   readonly slot: string;
 }
 
-/** The values of each GROUP_BY field that were recently seen on otherwise suitable agents. */
+/** For each GROUP_BY field, the values found in recent offers that met all other requirements. */
 export type SeenValues = ReadonlyMap<string, ReadonlySet<string>>;
 
 /** Checks candidate agents against the constraints, given where the other members are placed. */
@@ -77,7 +77,7 @@ export function constraintChecks(rules: PlacementRules, members: readonly Placed
   };
 }
 
-/** Whether the constraint is a GROUP_BY without a group count. Its groups are then discovered from offers. */
+/** Whether the constraint is a GROUP_BY without a group count. In that case, offers determine which groups exist. */
 export function isOpenGroup({ operator, parameter }: PlacementConstraint): boolean {
   return operator === 'GROUP_BY' && parameter === null;
 }
@@ -108,7 +108,7 @@ function slotsAt(tally: Tally, traits: AgentTraits): readonly string[] {
 
 type Check = (traits: AgentTraits) => OfferRequirement;
 
-/** Caches the result of `check` per field value, because thousands of agents may share a few values, such as racks. */
+/** Caches `check` by field value. Thousands of agents may be spread over only a few racks, for example. */
 function oncePerValue(field: string, check: Check): Check {
   const cache = new Map<string | null, OfferRequirement>();
   return (traits) => {
@@ -151,7 +151,7 @@ function checkOf(constraint: PlacementConstraint, tally: Tally): Check {
   }
 }
 
-/** Builds the check for a constraint that counts members. An agent without the field always fails. */
+/** Builds the check for a constraint that counts members. An agent that lacks the field is always rejected. */
 function counting(
   constraint: PlacementConstraint,
   tally: Tally,
@@ -195,7 +195,10 @@ function isSame(value: string, parameter: string): boolean {
   );
 }
 
-/** Until `groups` groups are in use, a new member must start a new group. Later, it may join the smallest group. */
+/**
+ * While the members span too few groups, a new member must start a new group. After that, it may also join the group
+ * with the fewest members.
+ */
 function groupVerdict(field: string, groups: number, count: number, tally: Tally): Verdict {
   const least = Math.min(...[...tally.slots.values()].map((slots) => slots.length));
   if (tally.slots.size < groups) {
@@ -223,8 +226,8 @@ const fewest = (field: string, least: number): string =>
     : `a ${nameOf(field)} with at most ${least} members (at least one exists)`;
 
 /**
- * CLUSTER requires all members to share one value, which defaults to the first member's value. If the constraint
- * specifies the value, existing members are ignored, so that they can be migrated to a new value one at a time.
+ * CLUSTER requires the field to have the same value for all members. By default, the first member sets the value. If
+ * the constraint specifies a value, existing members are ignored. This lets an operator move them one at a time.
  */
 function clusterVerdict(
   { field, parameter }: PlacementConstraint,

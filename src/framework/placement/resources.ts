@@ -42,7 +42,7 @@ export function poolsOf(resources: readonly Resource[], role: string): readonly 
     if (known === undefined) pools.set(key, pool);
     fill(pool, resource);
   }
-  // Prefer resources that are reserved for our role, because other roles cannot use them.
+  // Prefer resources that are reserved for this framework's role, because other roles cannot use them.
   return [...pools.values()].sort((a, b) => b.reservations.length - a.reservations.length);
 }
 
@@ -53,7 +53,7 @@ function isFree(resource: Resource, reservations: readonly ReservationInfo[], ro
 function isOpenTo(reservations: readonly ReservationInfo[], role: string): boolean {
   const top = reservations.at(-1);
   if (top === undefined) return true;
-  // A labelled reservation already has an owner. An unlabelled reservation is open to its role and all child roles.
+  // A labelled reservation already has an owner. Without labels, the reserving role and its child roles may use it.
   return (top.labels?.labels.length ?? 0) === 0 && (top.role === role || role.startsWith(`${top.role}/`));
 }
 

@@ -166,7 +166,7 @@ function withPass(
   const { before, match, decision, tookMs } = pass;
   const ended = match.record.seats.filter((seat) => {
     const old = before.seats.find(({ id }) => id === seat.id);
-    // TASK_KILLED is deliberate: it follows a restart, an update or a drain.
+    // TASK_KILLED is not counted as a failure, because it results from a planned restart, update or drain.
     const hasFailed = seat.taskEnd !== null && seat.taskEnd.state !== 'TASK_KILLED';
     return hasFailed && old?.taskEnd === null && old.task === seat.task;
   });

@@ -138,7 +138,8 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
       acknowledgeUpdate(agent, message);
       return;
     case 'apply-operation':
-      // The master assumes that the operation succeeded. If it failed, re-register to report the actual resources.
+      // The master assumes that operations succeed. After a failure, re-register to report the agent's actual
+      // resources.
       if (!applyOperation(agent, message)) register(agent);
       return;
     case 'acknowledge-operation':

@@ -39,14 +39,13 @@ export interface LocalHostWorld extends RoleWorld {
 /** A simulated host, consisting of an agent and its executors and tasks. */
 export interface LocalHost {
   readonly agent: LocalAgent;
-  /** Returns the agent's most recent ID, even after a wipe. Returns `null` if the agent has never registered. */
+  /** Returns the agent's most recent ID, even if its work directory was deleted. `null` if it never registered. */
   agentId(): string | null;
   /** Starts the agent's process, and waits until the agent is registered. */
   start(): Promise<void>;
   signal(signal: NodeJS.Signals): void;
   /** Terminates the agent process but leaves its tasks running. */
   terminate(signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
-  /** Waits for the agent process to exit. */
   awaitExit(): Promise<void>;
   /** Kills all processes of the host. */
   kill(): Promise<void>;
@@ -131,7 +130,7 @@ export async function killAll(
   throw new LocalMesosError('processes-left', `processes ${[...left].join(', ')} could not be killed`);
 }
 
-/** Chooses the agent's port range. Reuses the previous run's range, because reservations may refer to it. */
+/** Chooses the agent's port range. A restarted agent gets the same range, because some ports may be reserved. */
 async function choosePorts(
   hostname: string,
   { directory, random }: Pick<LocalHostWorld, 'directory' | 'random'>,

@@ -2,7 +2,6 @@ import { openSync, readFileSync, writeSync } from 'node:fs';
 import { hasCode } from '../../base/errors.ts';
 import type { JournalEntry } from './executor-protocol.ts';
 
-/** Returns a function that appends an entry to the journal. */
 export function createJournalWriter(path: string): (entry: JournalEntry) => void {
   const file = openSync(path, 'a', 0o600);
   return (entry) => {

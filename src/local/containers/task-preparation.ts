@@ -8,12 +8,11 @@ import type { PreparedTask } from './executor-protocol.ts';
 import { fetchUri } from './fetcher.ts';
 import { linkParentPaths, linkVolumes, sandboxOf } from './sandbox.ts';
 
-/** The maximum number of URIs per command. */
 const URIS_MAX = 64;
 const PATH_DEFAULT = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 /** The environment variables that a task inherits from the agent. */
 const INHERITED = ['PATH', 'HOME', 'LANG', 'LC_ALL', 'TZ', 'TMPDIR'];
-/** The prefix of the variables that identify a process's cluster and host. Tasks inherit these variables too. */
+/** Tasks also inherit variables with this prefix. The variables identify a process's cluster and host. */
 const MARK_PREFIX = 'ETCD_MESOS_LOCAL_';
 
 export interface TaskPreparationOptions {

@@ -27,17 +27,17 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
         'lost. Use this mode only for tests, or if you are not allowed to reserve resources',
     );
   }
-  if (size === 1) warnings.push('--cluster-size is 1: if this member fails, the cluster is not available');
+  if (size === 1) warnings.push('--cluster-size is 1: the cluster is unavailable if its only member fails');
   return warnings;
 }
 
-/** Warns about a comma in the ZooKeeper path. It is valid, but the user probably meant to separate servers. */
+/** Warns about a comma in the ZooKeeper path. Such a path is valid, but the user probably meant to list servers. */
 function zooKeeperWarnings({ zkState }: SchedulerOptions): readonly string[] {
   const { path = '' } = zkState === null ? {} : (parseZooKeeperUrl(zkState) ?? {});
   if (!path.includes(',')) return [];
   return [
     `--zk-framework-persist has the path ${path}, which contains a comma: ` +
-      'list all servers first, separated by commas, and then one path for all of them',
+      'put the path once, after the last server, as in zk://host1:2181,host2:2181/path',
   ];
 }
 

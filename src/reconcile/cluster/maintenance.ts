@@ -25,7 +25,7 @@ export function moveFromMaintenance(pass: Pass, membership: Membership | null): 
   abandonSeat(seat, { cause: 'maintenance', message });
 }
 
-/** Whether to cancel the move: the maintenance was called off, another repair is urgent, or the task has exited. */
+/** A move is cancelled if the maintenance was called off, another repair is more urgent, or the task has exited. */
 function mayStay(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { intent, seats } = pass.record;
   if (intent?.committed === true && intent.remove?.seat === seat.id) return false;
@@ -52,7 +52,10 @@ export function objectionToMove(pass: Pass, { set }: Membership): Objection {
   return `all voters must be healthy, but only ${healthy} of ${Math.max(size, set.voters.size)} are`;
 }
 
-/** The members to move, earliest maintenance first. On a tie the leader goes last, to avoid extra elections. */
+/**
+ * The members to move, sorted by maintenance start time. For equal times, the leader moves last to avoid extra
+ * elections.
+ */
 function candidates(pass: Pass, membership: Membership): { seat: DraftSeat; startMs: number }[] {
   const found = pass.record.seats.flatMap((seat) => {
     const startMs = pass.seen.mesos.maintenance.get(seat.agentId);

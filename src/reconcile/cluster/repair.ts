@@ -7,8 +7,8 @@ import { membersWithoutSeat, nextIntent } from './next-intent.ts';
 import { retireSurplus } from './scaling.ts';
 
 /**
- * Reconciles the member list and the seats of a formed cluster with the desired state. Membership changes one member at
- * a time (S2). `record.intent` stores the goal of the current change, and the member list shows its progress.
+ * Brings the member list and the seats of a running cluster into the desired state. Members are added or removed one at
+ * a time (invariant S2). `record.intent` stores only the goal of a change. Progress is derived from the member list.
  */
 export function repair(pass: Pass, membership: Membership): void {
   prepareSuccessors(pass, membership);
@@ -33,7 +33,7 @@ function prepareSuccessors(pass: Pass, membership: Membership): void {
     if (member === undefined && !isPrepared(pass, seat)) {
       orderPrepare(pass, seat, 'a new member');
     } else if (member !== undefined && status.phase === 'idle' && status.identity === null) {
-      // The cluster record was rebuilt during adoption, so it does not show that this seat once had data.
+      // The seat has lost its data. A cluster record that was rebuilt during adoption does not show the earlier data.
       const { number: epoch, attempt } = pass.record.epoch;
       seat.data = { epoch, attempt, started: true, memberId: member.id, floor: null };
       abandonSeat(seat, {
@@ -45,8 +45,8 @@ function prepareSuccessors(pass: Pass, membership: Membership): void {
 }
 
 /**
- * If a slot has two usable seats that both contain a member, abandons one of them. This happens if the cluster record
- * was lost during a move, or if an agent returns after its member was replaced.
+ * If a slot has two usable seats that both contain a member, abandons one seat. Duplicates arise if the cluster record
+ * is lost during a move, or if an agent returns after its member was replaced.
  */
 function resolveDuplicateSeats(pass: Pass, membership: Membership): void {
   if (pass.record.intent !== null) return;
@@ -63,7 +63,10 @@ function resolveDuplicateSeats(pass: Pass, membership: Membership): void {
   }
 }
 
-/** Picks the seat to keep. Prefers a seat with a member, then a learner (the replacement), then a healthy voter. */
+/**
+ * Picks the seat to keep. A seat without a member never wins. A learner wins over a voter, because the learner is the
+ * replacement. Otherwise, a healthy member wins.
+ */
 function preferredOf(membership: Membership, one: DraftSeat, other: DraftSeat): DraftSeat | undefined {
   const [oneMember, otherMember] = [memberOf(membership, one), memberOf(membership, other)];
   if (oneMember === undefined || otherMember === undefined) {
@@ -77,8 +80,8 @@ function preferredOf(membership: Membership, one: DraftSeat, other: DraftSeat): 
 }
 
 /**
- * Abandons seats whose etcd is stopped and no longer in the member list. A removed member must never restart (S4). This
- * check is needed after adoption, because the rebuilt cluster record does not show earlier removals.
+ * Abandons the seat of any stopped member that is missing from the member list. A removed member must never restart
+ * (invariant S4). After adopting a cluster, the scheduler has no other way to know which members were removed.
  */
 function giveUpUnlisted(pass: Pass, membership: Membership): void {
   if (pass.record.intent !== null) return;
@@ -96,7 +99,7 @@ function countTimeWithoutSeat(pass: Pass, membership: Membership): void {
   epoch.withoutSeatMs = isWaiting ? epoch.withoutSeatMs + pass.seen.elapsedMs : 0;
 }
 
-/** Releases an abandoned seat once its member has been removed and the replacement is a healthy voter (S8). */
+/** Releases an abandoned seat once its member is removed and the replacement is a healthy voter (invariant S8). */
 function retireReplaced(pass: Pass, membership: Membership): void {
   for (const seat of [...pass.record.seats]) {
     if (seat.lost === null || seat.data?.started !== true) continue;
@@ -107,8 +110,8 @@ function retireReplaced(pass: Pass, membership: Membership): void {
 }
 
 /**
- * Releases seats on which etcd was never started, if they were abandoned or are no longer needed. This also runs
- * without a quorum, because seats with failed launches would otherwise accumulate in the cluster record.
+ * Releases abandoned or unneeded seats on which etcd never started. This function runs even without a quorum.
+ * Otherwise, failed launches would fill the cluster record with unused seats.
  */
 export function releaseUnusedSeats(pass: Pass, membership: Membership | null): void {
   const isMember = (seat: DraftSeat): boolean =>

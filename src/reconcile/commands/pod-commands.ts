@@ -31,9 +31,8 @@ export interface PodCommand {
   readonly kind: 'pod';
   readonly verb: PodVerb;
   readonly slot: string;
-  /** The user who issued the command. */
   readonly by: string;
-  /** Restart or pause the member even if the cluster loses quorum (S9). All other checks still apply. */
+  /** Restart or pause the member even if the cluster would lose quorum (invariant S9). Other checks still apply. */
   readonly force: boolean;
 }
 
@@ -136,7 +135,7 @@ function resume(pass: Pass, seat: DraftSeat): CommandAnswer {
   return done(`resuming ${seat.slot}: etcd will be started again`);
 }
 
-/** Rejects an unsafe restart or pause (S9), with a hint that explains the risk of `--force`. */
+/** Rejects an unsafe restart or pause (invariant S9). The hint explains the risk of `--force`. */
 function objectionTo(
   pass: Pass,
   membership: Membership | null,
@@ -182,7 +181,7 @@ function startDisruption(
 
 /**
  * A healthy member remains a voter until its replacement is ready. An unhealthy member is replaced immediately, without
- * the usual timeouts. The old data is destroyed after the replacement becomes a voter (S8).
+ * the usual timeouts. The old data is destroyed after the replacement becomes a voter (invariant S8).
  */
 function replace(
   pass: Pass,
@@ -210,7 +209,7 @@ function replace(
   if (authObjection !== null) return refused(`cannot replace ${slot}: ${authObjection}`, WAIT_HINT);
   if (membership === null) {
     return refused(
-      `cannot replace ${slot}: no quorum is confirmed, and its disk may contain data that the other members lack`,
+      `cannot replace ${slot}: no quorum is confirmed, so this member may hold data that the others lack`,
       'Bring the other members back first. Membership cannot be changed without a quorum.',
     );
   }

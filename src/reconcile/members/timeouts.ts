@@ -7,7 +7,7 @@ export function hasTimedOut({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): b
   return absentMs >= (isOver ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs);
 }
 
-/** Whether the supervisor is responding, or may still respond because its seat is not abandoned or timed out. */
+/** Whether to wait for the supervisor. If it is not responding, wait until its seat times out or is abandoned. */
 export function isAwaited(pass: Pass, seat: DraftSeat): boolean {
   return freshStatus(pass, seat) !== null || (seat.lost === null && !hasTimedOut(pass, seat));
 }
@@ -23,6 +23,6 @@ export function relaunchWaitMs(pass: Pass, seat: DraftSeat, hasQuorum: boolean):
   // The first failed launch is retried immediately.
   const delayMs = backoffMs(seat.quickEnds - 1, 1000, longestMs);
   const waitedMs = pass.seen.wallMs - seat.taskEnd.atMs;
-  // Wall-clock time is good enough here, because a backward jump at worst restarts the delay.
+  // If the wall clock has jumped back to before the task terminated, relaunch immediately.
   return waitedMs >= 0 && waitedMs < delayMs ? delayMs - waitedMs : 0;
 }

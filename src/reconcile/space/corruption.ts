@@ -17,17 +17,20 @@ import {
 } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 
-/** After this timeout, hashes are requested at a new revision, in case of a compaction or a member failure. */
+/**
+ * If hashes are still missing after this long, retry at a newer revision. The old revision may have been compacted, or
+ * a member may have failed.
+ */
 const HASH_TIMEOUT_MS = 30_000;
 
 type Space = Draft<SpaceRecord>;
 
 /**
  * Identifies the corrupt member after a CORRUPT alarm, or when etcd's startup check finds a data mismatch. A member
- * whose hash differs from the majority is declared lost (L2). If there is no majority, an operator must decide.
+ * whose hash differs from the majority is declared lost (invariant L2). Without a majority, an operator must decide.
  *
- * A single corrupt member makes the startup check fail on every intact member. If the running members disagree, a
- * member that fails the check is therefore started once with the check disabled, so that it can report its hash.
+ * etcd's startup check compares a member with its peers, so one corrupt peer can keep an intact member from starting.
+ * If the running members disagree, the blocked member is started once without the check. It can then report its hash.
  */
 export function handleCorruption(pass: Pass, membership: Membership, space: Space): void {
   const alarms = membership.contact.probe.alarms.filter(({ alarm }) => alarm === 'CORRUPT');
@@ -55,7 +58,7 @@ export function handleCorruption(pass: Pass, membership: Membership, space: Spac
   }
   for (const seat of pass.record.seats) {
     const id = memberOf(membership, seat)?.id ?? '';
-    // If a member fails its startup check while all its peers agree, that member is the corrupt one.
+    // A member is corrupt if it fails its startup check while all other members have matching hashes.
     const isAlone = refusing.includes(seat) && !verdict.sound.has(id) && verdict.differing.size === 0;
     const isCorrupt = verdict.differing.has(id) || isAlone;
     if (!isCorrupt || seat.lost !== null || !set.voters.has(id)) continue;
@@ -76,9 +79,9 @@ export function handleCorruption(pass: Pass, membership: Membership, space: Spac
 }
 
 /**
- * Handles a lost quorum in which a majority of the members fail etcd's startup corruption check. The majority probably
- * has the correct data, so those members are started without the check and their hashes are compared. If only a
- * minority fails the check, the scheduler waits for the missing members to return.
+ * Recovers the quorum if a majority of the members fail etcd's startup corruption check. Those members probably have
+ * the correct data, so they are started without the check and their hashes are compared. If only a minority fails the
+ * check, the scheduler waits for the missing members to return.
  */
 export function startMajorityUnchecked(pass: Pass, space: Space): void {
   if (witnessesOf(pass).some(({ probe }) => probe.leaderId !== null)) return;
@@ -86,11 +89,11 @@ export function startMajorityUnchecked(pass: Pass, space: Space): void {
   const known = pass.record.seats.filter(({ data }) => data?.started === true).length;
   if (refusing.length < quorumOf(Math.max(known, pass.record.size))) return;
   startUnchecked(pass, null, refusing);
-  // Mark the request as timed out, so that hashes are requested at the current revision once there is a quorum.
+  // Store a hash request that has already timed out. This triggers a new request as soon as there is a quorum.
   space.hashes = { revision: '0', waitedMs: HASH_TIMEOUT_MS };
 }
 
-/** Seats whose etcd reports that its data differs from its peers'. */
+/** Returns the seats on which etcd reports a data mismatch with its peers. */
 function refusingSeats(pass: Pass): DraftSeat[] {
   return pass.record.seats.filter((seat) => seat.lost === null && freshStatus(pass, seat)?.differs === true);
 }
@@ -100,7 +103,7 @@ function startUnchecked(pass: Pass, membership: Membership | null, refusing: rea
     if (seat.lost !== null || !mayResume(pass, membership, seat)) continue;
     const { kind, args } = resumptionOf(pass, seat);
     const reason =
-      'skipping the startup corruption check because a peer with different data may be causing it to fail';
+      'skipping the startup corruption check because the mismatch may be caused by a corrupt peer';
     order(pass, seat, { kind, args: { ...args, unchecked: true } }, reason);
   }
 }

@@ -7,15 +7,15 @@ import { type Draft, type DraftSeat, type Pass, seatsOf } from '../pass.ts';
 import { objectionToVersion } from './etcd-upgrades.ts';
 import { needsFullBackup, objectionToSubstitute } from './upgrade-backup.ts';
 
-/* Tasks are launched with the version pinned to their seat. Upgrading the scheduler does not update the members. */
+/* Each task is launched with the version recorded for its seat, so upgrading the scheduler changes no members. */
 
 export interface Launchable {
   readonly run: Pinned;
-  /** The reason for substituting another version, or `null` if the pinned version is used. */
+  /** Why a different version is launched, or `null` if the seat's recorded version is used. */
   readonly instead: string | null;
 }
 
-/** Returns the pinned version or a safe substitute. Returns an objection if neither is available. */
+/** Returns the seat's recorded version or a safe substitute. If neither is available, returns the reason. */
 export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly objection: string } {
   const { spec } = pass;
   const current = { artifact: spec.artifact, etcd: pinned.etcd };
@@ -43,8 +43,9 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
 }
 
 /**
- * Chooses the version for a new seat. Prefers the version of the slot's existing member, unless its update failed.
- * Falls back to the most common version among the other members, and then to the configured version.
+ * Chooses the version for a new seat. Normally, this is the version of the member being replaced. If there is no such
+ * member or it failed to update, uses the most common version in the cluster. The last resort is the configured
+ * version.
  */
 export function pinnedForSlot(pass: Pass, slot: string): Pinned {
   const { seats, rollout } = pass.record;
@@ -74,7 +75,7 @@ export interface Run {
   readonly resources: Seat['resources'];
 }
 
-/** Returns the version and resources for the seat's next task. They change only if a rollout stopped the task. */
+/** Returns the version and resources for the seat's next task. Only a restart for a rollout changes these values. */
 export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
   const { rollout, disruption } = pass.record;
   const same = { pinned: seat.pinned, resources: seat.resources };
@@ -84,7 +85,7 @@ export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
   return updatedRun(pass, rollout, seat);
 }
 
-/** Returns the version and resources for a member that the rollout is moving, or `null` if it is not being moved. */
+/** If the rollout is moving this slot's member, returns its new version and resources. Otherwise, returns `null`. */
 export function runOfMovedMember(pass: Pass, slot: string): Run | null {
   const { rollout } = pass.record;
   const old = pass.record.seats.find((seat) => seat.slot === slot && seat.lost?.cause === 'moved');
@@ -95,7 +96,7 @@ export function runOfMovedMember(pass: Pass, slot: string): Run | null {
 function updatedRun(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): Run {
   const { target, scope } = rollout;
   const { cpus, memMb } = target.resources;
-  // A tarball update may be requested while the member is already restarting, so check for the full backup here too.
+  // Keep the old tarball if the update still needs a full backup. The update may have been requested mid-restart.
   const bringsArtifact = scope === 'all' && !needsFullBackup(pass, rollout, seat);
   return {
     pinned: { artifact: bringsArtifact ? target.artifact : seat.pinned.artifact, etcd: target.etcd },

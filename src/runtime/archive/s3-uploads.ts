@@ -62,7 +62,7 @@ export class S3Uploads {
       });
     } catch (error) {
       const exists = error instanceof ArchiveStoreError && error.code === 'exists';
-      // An earlier attempt may have stored the object even though its response was lost.
+      // The object may exist because an earlier attempt succeeded without returning a response.
       if (!exists || tries === 1 || !(await this.#holds(key, bytes, signal))) throw error;
     }
     return bytes.byteLength;
@@ -110,13 +110,13 @@ export class S3Uploads {
       await this.#complete(key, sizeBytes, input, signal);
       return sizeBytes;
     } catch (error) {
-      // If the abort fails too, the parts stay invisible until `abortOld` or a bucket lifecycle rule removes them.
+      // If the abort fails too, the uploaded parts remain until `abortOld` or a bucket lifecycle rule removes them.
       await client.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
       throw error;
     }
   }
 
-  /** If a retry fails, checks whether an earlier attempt completed the upload and only its response was lost. */
+  /** Completes the upload. If a retry fails, checks whether an earlier attempt already succeeded. */
   async #complete(
     key: string,
     sizeBytes: number,
@@ -138,7 +138,7 @@ export class S3Uploads {
   }
 
   /**
-   * Aborts uploads of full backups that were left over from a crash, because their parts incur storage costs. Only the
+   * Aborts full backup uploads that a crash left unfinished, because the uploaded parts incur storage costs. Only the
    * first page of the listing is processed. Does nothing if uploads cannot be listed.
    */
   async abortOld(signal: AbortSignal): Promise<void> {

@@ -65,7 +65,7 @@ function appends(descriptor: number): boolean {
 
 /**
  * Copies the file and then truncates it. Renaming would not work, because the executor and the agent also have the file
- * open. This process loses no lines, because the final size check and the truncation run in the same event loop turn.
+ * open. The final size check and the truncation are synchronous, so this process cannot log a line between them.
  */
 async function rotate({ name, descriptor }: OpenLog, directory: string): Promise<void> {
   const target = path.join(directory, `${name}.1`);

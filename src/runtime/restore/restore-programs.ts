@@ -16,7 +16,7 @@ const VERSION_TIMEOUT_MS = 20_000;
 const LAST_ETCDCTL_MINOR = 5;
 const HINT = 'Set --etcdutl to the path of etcdutl (or etcdctl 3.4 or 3.5), or use --snapshot-file instead.';
 
-/** Paths of programs, or names in PATH. */
+/** Each value is either a path or a command name to look up in PATH. */
 export interface NamedPrograms {
   /** Either etcdutl, or etcdctl 3.4 or 3.5. By default, etcdutl is preferred and etcdctl is the fallback. */
   readonly etcdutl?: string | undefined;

@@ -24,7 +24,7 @@ export interface ApiFront {
   setSource(source: ApiSource): void;
   /** @param term `null` when a term has ended */
   readonly setTerm: (term: LeadershipTerm | null) => void;
-  /** Stops forwarding requests, so that this process handles all of them itself. */
+  /** Stops forwarding. This process then handles all requests itself. */
   endElection(): void;
 }
 

@@ -55,7 +55,10 @@ export function markUnreachable(master: Master, agent: Agent): void {
   });
 }
 
-/** Marks agents as unreachable if they miss the re-registration deadline. Their tasks are unknown to this master. */
+/**
+ * Marks agents as unreachable if they do not re-register in time after a failover. No task updates are sent, because
+ * the new master does not know which tasks those agents ran.
+ */
 export function dropRecoveredAgents(master: Master): void {
   if (master.recoveredDueMs === null || master.now.monotonicMs < master.recoveredDueMs) return;
   master.recoveredDueMs = null;

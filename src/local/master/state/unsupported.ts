@@ -110,7 +110,7 @@ export function unsupportedFieldOf(task: TaskInfo, isInGroup: boolean): string |
   return fields.find((field) => !(isSupported && field === 'container')) ?? null;
 }
 
-/** Whether the container specifies only volumes from the executor's sandbox. No other setting is supported. */
+/** Whether the container only mounts paths from the executor's sandbox. Other container settings are unsupported. */
 function hasParentPathsOnly(container: ContainerInfo | undefined): boolean {
   if (container === undefined) return true;
   const { type, volumes = [], ...rest } = container;
