@@ -6,9 +6,9 @@ export class SchedulerError extends CodedError<
   | 'record-conflict'
   /** The cluster record belongs to a framework with a different name. */
   | 'wrong-record'
-  /** An option was changed that must stay the same while the cluster has members. */
+  /** An option was changed, but that option is immutable while the cluster has members. */
   | 'option-frozen'
-  /** No cluster record is stored, but a cluster may already exist and cannot be adopted. */
+  /** No cluster record is stored, but there are signs of an existing cluster that the scheduler cannot adopt. */
   | 'not-a-first-start'
   /** `--bootstrap=adopt` was specified, but there is no cluster to adopt. */
   | 'nothing-to-adopt'

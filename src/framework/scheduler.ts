@@ -37,8 +37,8 @@ import { createMonitor, type Monitor } from './view/monitor.ts';
 import type { SchedulerSnapshot } from './view/snapshot.ts';
 
 /**
- * Manages the cluster in a reconciliation loop. All state is either in the cluster record or can be observed again, so
- * the scheduler can safely be killed and restarted at any time.
+ * Manages the cluster in a reconciliation loop. The scheduler can safely be killed at any time. After a restart, it
+ * rebuilds its state from the cluster record and by observing the cluster.
  */
 export interface Scheduler {
   /**
@@ -134,7 +134,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     clock,
     onCommand: onChange,
     obstacle: () =>
-      mesos.view.subscribed ? null : `not subscribed with a Mesos master: ${mesos.view.problem}`,
+      mesos.view.subscribed ? null : `not subscribed to a Mesos master: ${mesos.view.problem}`,
   });
 
   const archiving = access === null ? NO_ARCHIVING : createArchiving({ ...common, access, report });
@@ -201,8 +201,8 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
 }
 
 /**
- * Whether an uninstall has released all seats. From then on, removal of the framework by Mesos completes the uninstall,
- * even if the scheduler has restarted in the meantime.
+ * Whether an uninstall has released all seats. If Mesos then reports that the framework was removed, the uninstall is
+ * complete. This also applies after a scheduler restart.
  */
 function hasReleasedAll(record: ClusterRecord): boolean {
   return isUninstalling(record) && record.seats.length + record.leaving.length === 0;
@@ -250,7 +250,7 @@ function reportOrder(result: OrderResult, log: Logger, monitor: Pick<Monitor, 'r
   if (outcome === 'done') log.info('order carried out', fields);
   else if (repeated) log.debug('order still not carried out', fields);
   else log.warn('order not carried out', fields);
-  // Successful fence orders are not reported, because every new scheduler sends one to every supervisor.
+  // Do not report successful `fence` orders. They are routine, because they only announce a new active scheduler.
   if (repeated || (body.kind === 'fence' && outcome === 'done')) return;
   const what = describeOrder(body);
   const text = outcome === 'done' ? what : `${what}: ${outcome}: ${message}`;

@@ -19,8 +19,8 @@ export interface TakeOverInput {
 }
 
 /**
- * Loads or creates the cluster record at startup, and stores it with a higher generation than any previous scheduler
- * used. Resolves with `uninstalled` if the service has already been uninstalled.
+ * Loads or creates the cluster record at startup. The record is then stored with a new, higher generation. Resolves
+ * with `uninstalled` if the service has already been uninstalled.
  */
 export async function takeOver(input: TakeOverInput, signal: AbortSignal): Promise<'ready' | 'uninstalled'> {
   const start = await startOf(input, signal);

@@ -18,11 +18,11 @@ export interface EtcdMonitorOptions {
   readonly onPoll: (look: PollResult) => Promise<void>;
   /** Called when etcd rejects a poll because authentication is enabled. In that case etcd is still serving. */
   readonly onRefused: () => void;
-  /** Called when anything about the probe may have changed. */
+  /** Called whenever the result of `probe()` may have changed. */
   readonly onChange: () => void;
 }
 
-/** The poll intervals: short while etcd's state is changing, and longer once the state is stable. */
+/** etcd is polled frequently while its state is changing, and less often once it is stable. */
 export const UNSETTLED_MS = 100;
 const SETTLED_MS = 500;
 /** How long the short poll interval is used after a change. */
@@ -48,7 +48,7 @@ type PollState =
       readonly kind: 'answered';
       /** The number of failed polls since this response. */
       readonly failures: number;
-      /** The monotonic time at which the request was sent. The status is no older than this. */
+      /** The monotonic time at which the status request was sent. */
       readonly atMs: number;
       readonly status: EtcdStatus;
       readonly members: readonly EtcdMember[];
@@ -64,7 +64,7 @@ interface Confirmed {
   readonly members: readonly EtcdMember[] | null;
 }
 
-/** The cached alarm list, and the status errors at the time the list was fetched. */
+/** The cached alarm list, together with the `errors` that etcd's status reported when the list was fetched. */
 interface KnownAlarms {
   readonly errors: string;
   readonly alarms: Probe['alarms'];
@@ -213,8 +213,8 @@ export class EtcdMonitor {
   }
 
   /**
-   * Fetches the alarms only when the status `errors` change, because each alarm request is written to every member's
-   * log. The alarms are not parsed from `errors`, because that text differs between etcd versions.
+   * Fetches the alarms only when the `errors` field of etcd's status changes, because each alarm request adds a raft
+   * log entry. Parsing the alarms from `errors` would be unreliable, because the text differs between etcd versions.
    */
   async #readAlarms(signal: AbortSignal): Promise<void> {
     const errors = this.#seen.kind === 'answered' ? this.#seen.status.errors.join('\n') : '';

@@ -16,7 +16,7 @@ import {
 
 /** Validates incoming orders and executes them one at a time, first in, first out. */
 export interface OrderQueue {
-  /** An invalid order results in an error receipt, never in a rejected promise. */
+  /** Never rejects. If the order is invalid, the returned receipt describes the error. */
   take(signed: SignedOrder): Promise<Receipt>;
   /** Queues `work` so that it never runs concurrently with an order. */
   between(work: () => Promise<void>): Promise<void>;
@@ -28,14 +28,14 @@ export interface OrderQueueOptions {
   readonly task: string;
   readonly schedulerKey: KeyObject;
   readonly fence: () => OrderContext['fence'];
-  /** Stores `fence`, then carries out the order. Never rejects. */
+  /** Persists the order's epoch and generation (`fence`), then executes the order. Never rejects. */
   readonly carryOut: (order: Order, fence: (OrderCheck & { kind: 'accept' })['fence']) => Promise<Receipt>;
 }
 
-/** The number of cached receipts. A duplicate order gets its cached receipt and is not executed again. */
+/** The maximum number of cached order results. A duplicate order gets the cached result instead of running again. */
 const RECEIPTS_MAX = 64;
 const ORDERS_WAITING_MAX = 16;
-/** The overall timeout for an order. It exceeds all specific limits, such as grace periods and etcd timeouts. */
+/** The overall timeout for an order. It is longer than any grace period or etcd request timeout. */
 const ORDER_MS_MAX = 630_000;
 
 export function createOrderQueue(options: OrderQueueOptions): OrderQueue {
@@ -51,7 +51,7 @@ export function createOrderQueue(options: OrderQueueOptions): OrderQueue {
     const check = checkOrder({ cluster, task, fence, counter, remembered }, order);
     if (check.kind === 'answer') return check.receipt;
     const receipt = await options.carryOut(order, check.fence);
-    // Advance the counter only if the order's epoch and generation were stored successfully.
+    // Record the order as handled only if its epoch and generation were persisted.
     if (options.fence()?.generation === order.generation && options.fence()?.epoch === order.epoch) {
       counter = order.counter;
       remember(order, receipt);
@@ -82,7 +82,7 @@ export function createOrderQueue(options: OrderQueueOptions): OrderQueue {
         waiting -= 1;
         inFlight.delete(key);
       });
-      // On timeout the caller gets a receipt, but the queue stays blocked until the work has finished.
+      // On timeout, the caller gets an error response. Later orders still wait until this order has finished.
       const receipt = withDeadline(clock, ORDER_MS_MAX, new AbortController().signal, () => work).catch(
         (error: unknown) => receiptOf(order.id, 'failed', 'timeout', describeError(error)),
       );

@@ -43,7 +43,8 @@ function parseMasterAddress(address: string): string {
     throw badAddress(address, `its scheme is ${scheme}`);
   }
   const url = parseUrl(scheme === undefined ? `http://${address}` : address);
-  if (url === null) throw badAddress(address, 'it is not a host, host:port (1 to 65535) or URL');
+  if (url === null)
+    throw badAddress(address, 'expected a host, host:port or URL, with a port from 1 to 65535');
   if (url.port === '0') throw badAddress(address, 'its port is 0');
   if (url.username !== '' || url.password !== '') {
     throw badAddress(hideUserInfo(address), 'an address must not contain credentials');

@@ -25,14 +25,14 @@ export interface RecordDecoder<T> {
   push(chunk: Uint8Array, onRecord: (record: T) => void): void;
   /** Signals the end of the stream. @throws MesosError `malformed-record` if the last record is incomplete */
   end(): void;
-  /** The bytes received so far for the current record, including its length prefix. 0 between records. */
+  /** The number of bytes received for the current record, including its length prefix, or 0 between records. */
   readonly pendingBytes: number;
 }
 
 /** Consumes a single record chunk by chunk. */
 export interface RecordSink<T> {
   /**
-   * Consumes the next chunk. The sink emits a value when the record is complete, and may emit others earlier.
+   * Consumes the next chunk of the record. Calls `emit` when the record is complete, and may also call it earlier.
    * @throws MesosError if the record is invalid
    */
   take(part: Uint8Array, emit: (value: T) => void): void;

@@ -1,13 +1,12 @@
 /**
- * Validates JSON from masters as leniently as protobuf does. A field is required only if the message is useless without
- * it, and unknown fields and values are kept. A single event can contain 10,000 offers, so this module validates in
- * place, which measured four times faster than zod.
+ * Validates JSON from masters as leniently as protobuf does. Only essential fields are required. Unknown fields and
+ * values are kept. Speed matters because a single event can contain 10,000 offers. Validating in place proved four
+ * times faster than using zod.
  */
 
 /** A validator. Returns the validated value (usually the input itself), or a {@link ShapeMismatch} if it is invalid. */
 export type Shape = (value: unknown) => unknown;
 
-/** A validation failure. */
 export class ShapeMismatch {
   /** The message, prefixed with the value's path, such as `.id.value must be a string, but is 7`. */
   readonly problem: string;
@@ -60,7 +59,7 @@ export function anyOf(item: Shape): Shape {
 export interface Fields {
   /** Fields that must be present and valid. */
   readonly required?: Readonly<Record<string, Shape>>;
-  /** Fields that may be missing but must be valid if present, because dropping them would change the meaning. */
+  /** Optional fields that are too important to drop. An invalid value makes the entire object invalid. */
   readonly decisive?: Readonly<Record<string, Shape>>;
   /** Fields that may be missing, and are dropped if invalid. */
   readonly optional?: Readonly<Record<string, Shape>>;

@@ -7,7 +7,7 @@ import type { VoterSet } from './quorum.ts';
 /** The tarball and etcd options that a task runs with. */
 export type Pinned = Seat['pinned'];
 
-/** A request that needs a Mesos offer. The framework finds a matching offer and stores the result before acting. */
+/** An operation that needs a Mesos offer. The scheduler updates the cluster record before accepting the offer. */
 export type Want =
   /** A new seat for a slot. */
   | { readonly kind: 'place'; readonly slot: string; readonly run: Pinned; readonly reason: string }
@@ -21,12 +21,15 @@ export type Want =
       readonly resources?: Seat['resources'];
       readonly reason: string;
     }
-  /** A name task, which runs on resources that the seat has set aside for it. */
+  /** Launch a name task, using the resources that the seat reserves for that task. */
   | { readonly kind: 'name'; readonly seat: string; readonly task: string; readonly reason: string }
   /** Destroy the volume and release the reservation. */
   | { readonly kind: 'release'; readonly seat: string; readonly reason: string };
 
-/** An action to run after the record is stored. It may be lost or repeated, because every pass decides again. */
+/**
+ * An action to run after the cluster record is stored. Losing or repeating an action is harmless, because each pass
+ * recomputes the actions.
+ */
 export type Action =
   | {
       readonly kind: 'order';
@@ -56,7 +59,7 @@ export interface Decision {
   /** Must be stored before any of the `wants` or `actions` are executed. */
   readonly record: ClusterRecord;
   readonly wants: readonly Want[];
-  /** Contains at most one order that changes the cluster, but may kill or start several members. */
+  /** The actions to run. At most one changes the cluster, although several members may be killed or started. */
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   readonly health: ClusterHealth;
@@ -66,13 +69,13 @@ export interface Decision {
   readonly listed: MemberList | null;
   /** The reason why a verified full backup is needed before continuing, or `null` if none is needed. */
   readonly fullWanted: string | null;
-  /** Whether the uninstall has released all reachable resources, so that the framework can be torn down. */
+  /** Whether the framework can be torn down because the uninstall has released all resources on reachable agents. */
   readonly givenUp: boolean;
   /** Maximum delay until the next pass. */
   readonly wakeMs: number;
 }
 
-/** The state of a seat's member. All code that displays or selects members must use this state. */
+/** The state of a seat's member. This is the single source of truth for displaying and selecting members. */
 export interface MemberState {
   /** The seat's ID. */
   readonly seat: string;
@@ -95,8 +98,9 @@ export interface MemberList {
 
 export interface ClusterHealth {
   /**
-   * `forming` means that the cluster is still bootstrapping, and `unknown` that no member responds. `needs-user` means
-   * that etcd authentication blocks status requests. In that state, members that confirm a quorum count as healthy.
+   * `forming` means that the cluster is still bootstrapping. `unknown` means that no member responds. `needs-user`
+   * means that etcd authentication blocks status requests. In that state, a member counts as healthy if its quorum
+   * check succeeds.
    */
   readonly state: 'forming' | 'healthy' | 'degraded' | 'quorum-lost' | 'needs-user' | 'unknown';
   readonly voters: number;

@@ -78,7 +78,7 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
       live?.end();
       live = null;
       notify();
-      // The next attempt requests a new session.
+      // An expired session does not count as a server failure. The next attempt requests a new session.
       return ticket !== NO_TICKET;
     } catch (error) {
       if (stop.signal.aborted) return false;

@@ -17,9 +17,9 @@ export interface ElectionOptions {
 }
 
 /**
- * The active scheduler steps down early, with a safety margin of one third of the session timeout. This margin covers
- * one heartbeat interval, plus the half tick that a ZooKeeper follower needs to relay a heartbeat to its leader. A
- * session timeout is at least two ticks.
+ * The active scheduler steps down when one third of its session timeout remains. This margin covers one heartbeat
+ * interval, plus the time for a ZooKeeper follower to relay the heartbeat. Relaying takes up to half a tick, which is
+ * at most a quarter of the session timeout.
  */
 const MARGIN_DIVISOR = 3;
 /** Delay between retries while the client reconnects. */
@@ -30,9 +30,9 @@ const WITHDRAWALS_MAX = 50;
 const candidateSchema = z.object({ url: z.string().max(2_000) });
 
 /**
- * Elects the active scheduler using ephemeral sequential nodes. The candidate with the lowest node wins, and every
- * other candidate watches its predecessor and the winner. Node names include the candidate ID, so a candidate can find
- * its node even if the response to the create request was lost.
+ * Elects the active scheduler using ephemeral sequential nodes. The candidate with the lowest sequence number wins. The
+ * other candidates each watch the preceding node and the winner's node. Each node name includes the candidate ID, so
+ * that a candidate can find its node even if the create response was lost.
  */
 export function createElection(options: ElectionOptions): Leadership {
   const { zooKeeper, clock, log } = options;
@@ -103,7 +103,7 @@ async function namesInOrder(session: ZooKeeperSession, folder: string): Promise<
   }
 }
 
-/** Finds our node for this session. Removes our nodes from earlier sessions, which would delay the election. */
+/** Finds this candidate's node in the current session. Removes its older nodes, which would delay the election. */
 async function ownName(
   { id, nodes }: Candidate,
   session: ZooKeeperSession,
@@ -164,11 +164,11 @@ function startTerm(candidate: Candidate, session: ZooKeeperSession, path: string
     while (!over.signal.aborted) {
       try {
         const { stat, changed } = await session.watchStat(path);
-        if (stat?.owner !== session.id) end('its election node is gone');
+        if (stat?.owner !== session.id) end('the election node was deleted');
         await orAborted(over.signal, changed).catch(() => undefined);
       } catch {
         if (session.ended.aborted) end('the session has ended');
-        // While ZooKeeper is unreachable, `watchClock` ends the term before the session can expire.
+        // Retrying is safe, because `watchClock` makes this scheduler step down before its session can expire.
         await clock.sleep(RETRY_MS, over.signal);
       }
     }

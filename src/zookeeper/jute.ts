@@ -43,7 +43,7 @@ export function createJuteWriter(): JuteWriter {
   return writer;
 }
 
-/** Reads ZooKeeper's wire format. Every method throws the {@link ZooKeeperError} `malformed` on truncated input. */
+/** Reads ZooKeeper's wire format. On truncated input, every method throws a `malformed` {@link ZooKeeperError}. */
 export interface JuteReader {
   readonly left: number;
   int(): number;

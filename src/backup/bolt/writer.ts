@@ -15,7 +15,7 @@ import type { Leaf } from './pages.ts';
 
 /** The page fill factor. etcd uses the same value for sequential writes. */
 const FILL = 0.9;
-/** A source page is copied verbatim if it is filled to at least this fraction of {@link FILL}. */
+/** A source page is copied verbatim if its fill ratio is at least `WHOLE_FROM * FILL`. */
 const WHOLE_FROM = 0.75;
 /** Pages are buffered and written in chunks of this size. */
 const PIECE_BYTES = 1024 * 1024;
@@ -49,7 +49,7 @@ export class BoltWriter {
     this.#buckets.push({ name: bucket, root: 0, sequence });
   }
 
-  /** Keys must be ascending and 1 to 32768 bytes long. Do not modify either buffer until the next {@link drain}. */
+  /** Keys must be ascending and 1 to 32768 bytes long. Do not modify `key` or `value` until the next {@link drain}. */
   append(key: Uint8Array, value: Uint8Array): void {
     assert(this.#open !== null, 'no bucket is open');
     this.#open.append(key, value);
@@ -163,8 +163,8 @@ class TreeWriter {
   }
 
   /**
-   * When a page fills up, one element is carried over so that the last page of each level has at least two children.
-   * bbolt cannot rebalance a page that has no sibling.
+   * When a page fills up, its last element is moved to the next page. This gives every branch page at least two
+   * children, which bbolt needs for rebalancing.
    */
   #addChild(number: number, key: Uint8Array, page: number): void {
     const level = this.#level(number);
@@ -177,7 +177,7 @@ class TreeWriter {
         level.elements.reduce((sum, { key: held }) => sum + ELEMENT_BYTES + held.length, 0);
       this.#add(number + 1, full);
     }
-    // Copy the key, because a view into a page would keep the entire block in memory.
+    // Copy the key, because a slice would keep the entire source buffer in memory.
     level.elements.push({ key: Buffer.from(key), value: page });
     level.bytes += bytes;
   }

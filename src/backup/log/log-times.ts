@@ -6,21 +6,22 @@ import { readLog } from './log-reader.ts';
 import { findBounds, type LogBounds, lastSegment, segmentOf } from './log-search.ts';
 import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
 
-/** The part of an epoch's log up to revision `limit` and position `end`. */
+/** The initial part of an epoch's log, ending at revision `limit` and log position `end`. */
 export interface LogPart {
   readonly epoch: Epoch;
   readonly end: LogPosition;
   readonly limit: bigint;
 }
 
-/** Samples get sparser with distance. At distance d from the central segment, they are d / SPREAD apart. */
+/** Controls the sampling density. At a distance of d segments from the target, samples are d / SPREAD apart. */
 const SPREAD = 8;
-/** The maximum number of matching segments to read in full. If more segments match, the newest are used. */
+/** If clock jumps make several segments match a time, at most this many of the newest are read in full. */
 const PLACES_MAX = 4;
 
 /**
- * Collects all revision timestamps from the segments that span `atMs`, plus the first timestamp from sampled segments.
- * Clock jumps can make several segments span `atMs`. Takes a few hundred requests even for a very long log.
+ * Collects revision timestamps around `atMs`. Segments whose time range includes `atMs` are read in full. There can be
+ * several such segments if the clock jumped. The rest of the log is only sampled, so even a very long log needs just a
+ * few hundred requests.
  */
 export async function momentsAround(
   archive: Archive,
@@ -69,8 +70,8 @@ export async function momentsAround(
 }
 
 /**
- * Finds the segments in which the clock may have jumped. The result includes each backward jump and, on either side,
- * the nearest forward jump that is at least as large.
+ * Finds the segments in which the clock may have jumped. Backward jumps are found first. For each, the nearest earlier
+ * and later forward jumps of at least the same size are added.
  */
 async function findJumps(
   samples: readonly number[],

@@ -8,14 +8,14 @@ import type { LogPosition } from '../log/log-segments.ts';
 import { RestoreError } from './restore-error.ts';
 
 /**
- * An epoch and its ancestors. Each ancestor is included up to the revision at which its child forked. Entries that an
- * old scheduler appended to an ancestor's log after the fork are ignored.
+ * An epoch and the earlier epochs that it was restored from. Each ancestor is included up to its fork, which is the
+ * revision from which the next epoch was restored. Log entries after the fork are ignored.
  */
 export interface Ancestry {
   readonly epoch: Epoch;
   /** The ancestors, oldest first, followed by the epoch itself. */
   readonly branches: readonly Branch[];
-  /** The contiguous revision ranges across the logs of all branches, oldest first. */
+  /** The contiguous revision ranges in the logs of all these epochs, oldest first. */
   readonly runs: readonly LogRun[];
   /** The full backups, sorted by revision and then by start time. */
   readonly fulls: readonly Full[];
@@ -26,9 +26,9 @@ export interface Ancestry {
 }
 export interface Branch<E extends Pick<Epoch, 'document'> = Epoch> {
   readonly epoch: E;
-  /** The last revision before the fork. */
+  /** The last revision of this epoch that the next epoch inherited. */
   readonly limit: bigint;
-  /** The end of the epoch's log at the time of the fork, or `null` if the epoch had no log. */
+  /** Where this epoch's log ended when the next epoch was restored from it, or `null` if there was no log. */
   readonly end: LogPosition | null;
 }
 
@@ -65,7 +65,10 @@ export async function findAncestry(
   return { epoch, branches, runs, fulls, damaged, head: logHead > fullHead ? logHead : fullHead };
 }
 
-/** Reads the branches' logs in order from the segment that contains `from`. Each log is cut off at its fork. */
+/**
+ * Reads the logs of all epochs in order, starting at the segment that contains revision `from`. An ancestor's log is
+ * read only up to the revision from which the next epoch was restored.
+ */
 export async function* readLogs(
   archive: Archive,
   { branches }: Ancestry,
@@ -103,7 +106,7 @@ export async function revisionAtTime(
   },
 ): Promise<bigint | null> {
   const begin = ancestry.runs[0]?.after ?? 0n;
-  // If a full backup predates the log, the cluster's revision between the backup and the log's start is unknown.
+  // A full backup from before the log starts matches only its exact time, because later writes were not logged.
   const isKnown = (full: Full): boolean =>
     full.document.finishedAtMs === atMs || (full.document.finishedAtMs < atMs && revisionOf(full) >= begin);
   // Prefer the log's timestamps, because a full backup may have been taken while the clock was wrong.
@@ -121,7 +124,7 @@ export async function revisionAtTime(
   return logged === null || (newest !== null && newest > logged) ? newest : logged;
 }
 
-/** Returns a revision's timestamp from the log or else from a full backup, or `null` if neither has the revision. */
+/** Looks up a revision's timestamp in the log, then in the full backups. Returns `null` if it is not found. */
 export async function timeOfRevision(
   archive: Archive,
   ancestry: Ancestry,
@@ -162,12 +165,12 @@ function chooseEpoch(archive: Archive, { sound, damaged }: Epochs, number: numbe
   if (epoch !== undefined) return epoch;
   const { place } = archive.store;
   if (number === null) {
-    throw new RestoreError('unreachable', `${place} holds no epoch: nothing was archived yet`, {
+    throw new RestoreError('unreachable', `${place} contains no backups yet`, {
       hint: 'If you expected backups here, an epoch.json file may be missing. Run `etcd-mesos backup verify` to check.',
     });
   }
   throw new RestoreError('bad-target', `${place} has no epoch ${number}`, {
-    hint: numbers === '' ? 'Nothing was archived yet.' : `Available epochs: ${numbers}.`,
+    hint: numbers === '' ? 'Nothing has been archived yet.' : `Available epochs: ${numbers}.`,
   });
 }
 

@@ -51,7 +51,8 @@ export class SealedReader {
     const seal = openSeal(this.#key, name, header, this.#describe(name));
     const sizeBytes =
       seal.shape === 'whole' ? plainSizeOf(sealedBytes) : await this.#grownSize(name, sealedBytes, signal);
-    if (sizeBytes === null) throw this.#corrupt(name, `${sealedBytes} bytes is not a valid encrypted size`);
+    if (sizeBytes === null)
+      throw this.#corrupt(name, `${sealedBytes} bytes is not a valid size for an encrypted object`);
     return { seal, sizeBytes };
   }
 
@@ -61,7 +62,7 @@ export class SealedReader {
     for (const frame of this.#frames.keys()) if (frame.startsWith(`${name}#`)) this.#frames.delete(frame);
   }
 
-  /** Computes an appendable object's plaintext size from its last frame. Scans all frames if the last is torn. */
+  /** Computes an appendable object's plaintext size from its last frame. If that frame is partial, scans all frames. */
   async #grownSize(name: string, sealedBytes: number, signal: AbortSignal): Promise<number> {
     const markAt = async (offset: number): Promise<FrameMark | null> =>
       offset < SEAL_HEADER_BYTES || offset + MARK_BYTES > sealedBytes
@@ -174,7 +175,7 @@ async function* openWhole(seal: Seal, sealed: ContentReader): AsyncGenerator<Ope
   }
 }
 
-/** Decrypts an appendable object. Stops before a torn final frame, which a crash can leave behind. */
+/** Decrypts an appendable object. Ignores a partially written final frame, which a crash can leave behind. */
 async function* openGrown(seal: Seal, sealed: ContentReader): AsyncGenerator<OpenedFrame> {
   for (let number = 0; ; number += 1) {
     const begin = await sealed.read(MARK_BYTES);
@@ -182,7 +183,7 @@ async function* openGrown(seal: Seal, sealed: ContentReader): AsyncGenerator<Ope
     const restBytes = (mark?.lengthBytes ?? 0) + SEAL_TAG_BYTES + MARK_BYTES;
     const rest = mark === null ? new Uint8Array() : await sealed.read(restBytes);
     const isTorn = begin.byteLength < MARK_BYTES || (mark !== null && rest.byteLength < restBytes);
-    // The first frame must be intact, because it is written together with the header and authenticates the header.
+    // Never ignore a damaged first frame. That frame is written together with the header and authenticates it.
     if (isTorn && number > 0) return;
     const end = decodeMark(rest.subarray(restBytes - MARK_BYTES));
     const isMarked = mark?.number === number && end !== null && isSame(mark, end);

@@ -6,7 +6,7 @@ import type { LogItem } from '../log/log-reader.ts';
 export interface TalliedRun {
   from: bigint;
   to: bigint;
-  /** When the first and last revisions were archived, according to the archiver's clock. */
+  /** The archiver's timestamps for the first and last revisions. */
   fromMs: number;
   toMs: number;
 }
@@ -31,7 +31,7 @@ export class LogTally {
     if (gap === null) return;
     this.gaps.push(gap);
     this.#isAfterGap = true;
-    // Exclude logged revisions that fall inside the gap, because they are incomplete.
+    // Trim the previous range if it overlaps the gap, because the overlapping revisions are incomplete.
     const last = this.runs.at(-1);
     if (last !== undefined && last.to >= BigInt(gap.from)) last.to = BigInt(gap.from) - 1n;
   }

@@ -35,7 +35,7 @@ export function register(command: Command): void {
     .description('Check every byte of the archive, and restore every full backup as a test')
     .option('--no-restore', 'Only check data integrity, and skip the test restores')
     .option('--work-dir <directory>', WORK_DIR, parsePath)
-    .option('--start', 'Also start a temporary etcd on the newest revision, and check its hash and keys')
+    .option('--start', 'Also restore the newest revision into a temporary etcd, and verify the hash and keys')
     .option('--etcd <program>', 'etcd binary to use with --start; default: search PATH')
     .option('--etcdutl <program>', 'etcdutl or etcdctl binary to use with --start; default: search PATH')
     .addHelpText('after', '\nExit code: 0 if there are no problems, 1 if there are.')

@@ -62,12 +62,16 @@ function registerMaster(command: Command): void {
     )
     .option('--zk <url>', 'ZooKeeper address for leader election among masters', parseZooKeeper)
     .addOption(
-      durationOption('--zk-session-timeout', 'Time after which another master replaces a dead leader', '10s'),
+      durationOption(
+        '--zk-session-timeout',
+        'How long until a standby master takes over from a failed leader',
+        '10s',
+      ),
     )
     .option('--registry-dir <path>', 'Directory that all masters share; needs --zk')
     .option('--credentials <path>', 'File with principals and secrets, in mesos-master format')
     .option('--tokens <path>', 'File with a token and its principal on each line')
-    .option('--authenticate-http-frameworks', 'Require authentication of schedulers')
+    .option('--authenticate-http-frameworks', 'Require schedulers to authenticate')
     .option('--authenticate-http-readonly', 'Require authentication to read /state, /slaves and /tasks')
     .option('--authenticate-http-readwrite', 'Require authentication for the operator API')
     .option('--acls <path>', 'File with access rules, in mesos-master format')

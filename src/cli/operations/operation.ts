@@ -32,7 +32,7 @@ export function addWaitOptions(command: Command, { waits }: { readonly waits: bo
     );
 }
 
-/** The result of an operation; `null` while it is in progress. */
+/** The result of an operation, or `null` while the operation is in progress. */
 export type Result = { readonly isDone: boolean; readonly text: string } | null;
 
 interface ApiResponse {
@@ -51,7 +51,7 @@ export interface Operation<R extends ApiResponse> {
 }
 
 interface Followed {
-  /** The slots whose activity log lines are printed, or `null` to print all lines. */
+  /** Activity log lines are printed only for these slots, or for all slots if `null`. */
   readonly slots: readonly string[] | null;
   readonly resultIn: (view: PublishedView) => Result;
 }

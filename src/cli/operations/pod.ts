@@ -34,7 +34,7 @@ export function register(command: Command): void {
   for (const { verb, about, done } of VERBS) {
     const change = command.command(verb).description(about).argument('<member>', MEMBER);
     if (verb === 'restart' || verb === 'pause') {
-      change.option('--force', 'Proceed even if clients cannot write in the meantime');
+      change.option('--force', 'Proceed even if the cluster would temporarily lose quorum');
     }
     addOperationOptions(change, { waits: true })
       .addHelpText('after', `\nExit code: 0 if ${done}, 1 if not.`)
@@ -52,7 +52,7 @@ const VERBS = [
   },
   {
     verb: 'replace',
-    about: 'Replace a member with a new one, and destroy its old data',
+    about: 'Replace a member, and destroy the old member’s data',
     done: 'the new member is healthy',
   },
   {
@@ -80,7 +80,7 @@ async function changeMember(verb: Verb, slot: string, flags: ChangeFlags): Promi
 
 interface Change {
   readonly slot: string;
-  /** The members that had this slot name before the request was sent. */
+  /** The members in this slot before the request was sent. */
   readonly before: readonly PublishedMember[];
   readonly disruption: string | null;
 }
@@ -99,7 +99,7 @@ const RESULTS: Readonly<Record<Verb, (change: Change, view: PublishedView) => Re
     if (isInProgress(view, change)) return null;
     const [member, ...more] = membersAt(view, slot);
     const isNew = member !== undefined && !before.some(({ task }) => task === member.task);
-    // Wait until the restarted member is healthy. If quorum was lost, other members must start first.
+    // Wait until the restarted member is healthy, which also requires the cluster to have a quorum.
     if (isNew && more.length === 0) return isServing(member) ? done(`${slot} was restarted`) : null;
     return disruption === null ? null : failed(`${slot} was not restarted, or is being replaced`);
   },

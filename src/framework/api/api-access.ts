@@ -59,7 +59,7 @@ function knownQuery(names: readonly string[]): MiddlewareHandler<ApiEnvironment>
     const unknown = Object.keys(context.req.query()).find((name) => !names.includes(name));
     if (unknown === undefined) return await next();
     const { pathname } = new URL(context.req.url);
-    const known = names.length === 0 ? 'It accepts no parameters.' : `It accepts ${names.join(', ')}.`;
+    const known = names.length === 0 ? 'This path accepts no parameters.' : `It accepts ${names.join(', ')}.`;
     return problem(
       context,
       400,
@@ -77,7 +77,7 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
       return problem(
         context,
         403,
-        'without an API token, this path is only available on the machine of the scheduler',
+        'without an API token, this path is only available from the scheduler’s host',
         `Start every scheduler with the same --api-token-file, or ${withoutToken(ownUrl())}.`,
       );
     }
@@ -90,20 +90,23 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
   };
 }
 
-/** Explains how to call the API without a token. Includes the URL because the client may have called a standby. */
+/**
+ * Explains how to call the API without a token. The hint includes the active scheduler's URL, because the request may
+ * have been forwarded by a standby.
+ */
 function withoutToken(ownUrl: string | null): string {
-  if (ownUrl === null) return 'send the request on the machine of the active scheduler';
+  if (ownUrl === null) return 'send the request from the active scheduler’s host';
   const loopbackUrl = new URL(ownUrl);
   loopbackUrl.hostname = '127.0.0.1';
-  return `send the request on the machine of the active scheduler (${ownUrl}), to ${loopbackUrl.origin}`;
+  return `send the request to ${loopbackUrl.origin} from the active scheduler’s host (${ownUrl})`;
 }
 
 /** Tokens are hashed to a fixed length so that they can be compared in constant time. */
 const digestOf = (token: string): Buffer => createHash('sha256').update(token).digest();
 
 /**
- * Whether the request comes directly from a program on this machine. Proxied requests are not local. Requests from
- * third-party pages in a local browser are not local either, even if the page's host name resolves to this machine.
+ * Whether the request comes directly from a program on this machine. Proxied requests do not count. Requests that a
+ * third-party web page sends through a local browser do not count either, even with DNS rebinding.
  */
 function isLocal(context: ApiContext): boolean {
   if (!isLoopback(context.env.remoteAddress)) return false;

@@ -53,7 +53,7 @@ export function forceOf(context: ApiContext): boolean | Response {
 
 const OPERATOR_CHARS_MAX = 120;
 
-/** Identifies the operator by the client's address and the unverified name that the client sent. */
+/** Identifies the operator by client address and user name. The client supplies the name, which is not verified. */
 export function operatorOf(context: ApiContext): string {
   const address = context.env.remoteAddress ?? 'an unknown address';
   const printable = context.req.header(OPERATOR_HEADER)?.replace(/[^\x20-\x7e]/g, '') ?? '';

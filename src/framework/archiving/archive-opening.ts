@@ -19,21 +19,22 @@ import type { ArchiveAccess } from './archive-access.ts';
 import type { ArchiveClaim } from './archive-claim.ts';
 
 /*
- * The archive ID is saved in the cluster record before the archive is created, so the scheduler can detect that an
- * archive was deleted or replaced. This is reported as an error, because creating a new archive would hide the loss.
+ * The archive ID is saved in the cluster record before the archive is created. The scheduler can therefore detect a
+ * deleted or replaced archive. It then reports an error, because silently creating a new archive would hide the loss of
+ * the backups.
  */
 
 export interface OpeningInput {
   readonly store: ArchiveStore;
   /** The configured archive location. */
   readonly place: string;
-  /** See {@link ArchiveAccess.givenUp}. */
+  /** The archive ID from `--archive-given-up`, or `null`. */
   readonly givenUp: string | null;
   /** The stored cluster record. The cluster must already have formed. */
   readonly record: ClusterRecord;
   /** True if this scheduler has not archived anything since it became active. */
   readonly isFirst: boolean;
-  /** Resolves with the cluster record once the claim has been stored in it. Rejects if `signal` aborts. */
+  /** Writes `claim` to the cluster record and resolves with the stored record. Rejects if `signal` aborts. */
   readonly claim: (claim: ArchiveClaim, signal: AbortSignal) => Promise<ClusterRecord>;
   readonly clock: Clock;
   readonly ids: Ids;
@@ -42,13 +43,12 @@ export interface OpeningInput {
 export interface OpenedArchive {
   readonly archive: Archive;
   readonly epoch: Epoch;
-  /** The stored cluster record. */
   readonly record: ClusterRecord;
 }
 
 /**
  * Opens or creates the cluster's archive, and registers the current epoch in it. Rejects with an `ArchiveError` if the
- * archive is missing or belongs to another cluster, or with an `ArchiveStoreError` if the store fails.
+ * archive is missing or belongs to another cluster. Storage failures reject with an `ArchiveStoreError`.
  */
 export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): Promise<OpenedArchive> {
   const { clock, givenUp } = input;
@@ -107,7 +107,7 @@ async function openNew(input: OpeningInput, intended: string | null, signal: Abo
   return await createArchive(store, { archiveId, owner, atMs: clock.wallMs() }, signal);
 }
 
-/** Returns the archive in the store regardless of its owner, or `null` if the store has no archive. */
+/** Opens the store's archive without checking which cluster owns it. Returns `null` if there is no archive. */
 async function archiveIn(store: ArchiveStore, signal: AbortSignal): Promise<Archive | null> {
   try {
     return await openArchive(store, { archiveId: null, owner: null }, signal);
@@ -117,7 +117,7 @@ async function archiveIn(store: ArchiveStore, signal: AbortSignal): Promise<Arch
   }
 }
 
-/** Checks that the archive holds this etcd cluster's data. The archive's owner ID alone does not prove this. */
+/** Checks that the archived epoch has the same etcd cluster ID as the running cluster. */
 async function assertOwnEpoch(archive: Archive, record: ClusterRecord, signal: AbortSignal): Promise<void> {
   const { epoch: number, clusterId } = epochOf(record);
   const epoch = await loadEpoch(archive, number, signal);
@@ -148,15 +148,16 @@ const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
 
 /**
- * Rejects with a {@link SchedulerError} (`not-a-first-start`) if the store already holds an archive, so that an empty
- * cluster never replaces an earlier cluster. Retries until the store is readable. Also rejects if `signal` aborts.
+ * Checks that no archive exists yet, so that a new, empty cluster never takes the place of an earlier cluster. Rejects
+ * with a {@link SchedulerError} (`not-a-first-start`) if an archive exists. Retries until the store is readable, and
+ * rejects if `signal` aborts.
  */
 export async function assertNothingArchived(
   options: {
     readonly access: ArchiveAccess;
     readonly clock: Clock;
     readonly log: Logger;
-    /** Called with the reason when the store is unreadable, and with `null` once it is readable. */
+    /** Called with an error message if the store cannot be read, and with `null` once a read succeeds. */
     readonly onProblem: (problem: string | null) => void;
   },
   signal: AbortSignal,
@@ -176,7 +177,7 @@ export async function assertNothingArchived(
       if (error instanceof ArchiveError) throw notFirst(access, `an archive: ${describeError(error)}`);
       if (!(error instanceof ArchiveStoreError)) throw error;
       signal.throwIfAborted();
-      onProblem(`cannot determine whether this is a first start: ${describeError(error)}`);
+      onProblem(`cannot check the archive for an earlier cluster: ${describeError(error)}`);
       log.warn('waiting for the archive to become readable before creating a cluster', {
         error: describeError(error),
       });
@@ -189,13 +190,17 @@ async function contentOf(archive: Archive, signal: AbortSignal): Promise<string>
   const newest = (await listEpochs(archive, signal)).at(-1);
   if (newest === undefined) return 'the archive is empty';
   const { position } = await findLogEnd(archive, newest, signal);
-  return `it goes up to revision ${position.lastRevision} of epoch ${newest.document.epoch}`;
+  return `the archive ends at revision ${position.lastRevision} of epoch ${newest.document.epoch}`;
 }
 
 function notFirst(access: ArchiveAccess, found: string): SchedulerError {
-  return new SchedulerError('not-a-first-start', `no record is stored, but ${access.place} holds ${found}`, {
-    hint:
-      'Start with the state of that cluster. Or restore its data with etcd-mesos restore. A new cluster needs ' +
-      'a separate --archive, even with --bootstrap=new.',
-  });
+  return new SchedulerError(
+    'not-a-first-start',
+    `no cluster record is stored, but ${access.place} holds ${found}`,
+    {
+      hint:
+        'Start the scheduler with that cluster’s stored state, or recover the data with etcd-mesos restore. ' +
+        'A new cluster needs a separate --archive, even with --bootstrap=new.',
+    },
+  );
 }

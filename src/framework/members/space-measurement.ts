@@ -20,7 +20,7 @@ export async function measureSpace(
 ): Promise<SpaceMeasurement> {
   const seat = record === null || decision === null ? undefined : measuringSeat(record, decision);
   if (record === null || seat === undefined) {
-    const problem = 'measuring requires an available member that runs this release of etcd-mesos';
+    const problem = 'no available member runs a release of etcd-mesos that can measure key prefixes';
     return { slot: null, problem };
   }
   const { slot } = seat;

@@ -17,7 +17,7 @@ interface Window {
   readonly startMs: number;
   /** `null` if the window is open-ended. */
   readonly endMs: number | null;
-  /** When Mesos last reported the window, in monotonic time. */
+  /** The monotonic time at which Mesos last reported this maintenance window. */
   readonly heardAtMs: number;
 }
 interface OpenInverseOffer {
@@ -28,17 +28,18 @@ type Unavailability = NonNullable<Offer['unavailability']>;
 
 export const NO_MAINTENANCE: Maintenance = { windows: new Map(), open: new Map() };
 
-/** Members are moved only if the maintenance starts within this time, because schedules can change. */
+/** How long before scheduled maintenance a member may be moved. Moving earlier is wasteful if the schedule changes. */
 export const HORIZON_MS = 24 * 3_600_000;
 /**
- * Maintenance is considered cancelled if Mesos has not reported it for this long. Mesos keeps resending inverse offers
- * while we use the agent. However, Mesos does not report a cancellation unless an inverse offer is outstanding.
+ * Maintenance is considered cancelled if Mesos has not reported it for this long. A timeout is needed because Mesos
+ * reports a cancellation only while an inverse offer is outstanding. As long as maintenance is scheduled on a member's
+ * agent, Mesos keeps resending the inverse offer.
  */
 const WINDOW_EXPIRY_MS = 300_000;
-/** How long to hold an inverse offer while members move off the agent. It is then declined, and Mesos resends it. */
+/** How long to wait for members to move off an agent before declining its inverse offer. Mesos resends it later. */
 const HOLD_MS = 60_000;
 const REFUSE_SHORT_S = 60;
-/** The filter duration for an inverse offer that is accepted, or whose maintenance is still far in the future. */
+/** The `refuse_seconds` filter for accepted inverse offers, and for maintenance that is far in the future. */
 const REFUSE_LONG_S = 3_600;
 
 export function withInverseOffers(
@@ -108,11 +109,11 @@ export function maintenanceAhead(
 export interface Answers {
   readonly state: Maintenance;
   readonly calls: readonly Call[];
-  /** Milliseconds until the next held inverse offer must be declined. */
+  /** Milliseconds until the next pending inverse offer must be declined. */
   readonly wakeMs: number;
 }
 
-/** Accepts inverse offers for agents that we do not use. Holds or declines the rest until our members have moved. */
+/** Accepts an inverse offer once the cluster no longer uses the agent. Until then, delays or declines the offer. */
 export function answerInverseOffers(
   before: Maintenance,
   input: {

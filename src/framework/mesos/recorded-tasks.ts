@@ -34,14 +34,14 @@ export function tasksOf(record: ClusterRecord): readonly RecordedTask[] {
   );
 }
 
-/** The recorded tasks whose status the master has not reported during the current subscription. */
+/** Returns the tasks in the cluster record that have had no status update since the scheduler last subscribed. */
 export function unansweredTasks(view: MesosView, record: ClusterRecord): readonly RecordedTask[] {
   return tasksOf(record).filter(({ task }) => !view.answered.has(task));
 }
 
 /**
- * Returns the known state of each task. If the RESERVE or CREATE operation for a seat failed, the seat's task is marked
- * `never-ran`, because Mesos does not always send a status update in that case.
+ * Returns the known state of each task. A task is marked `never-ran` if its seat's RESERVE or CREATE operation failed.
+ * Mesos does not always send a task status update in that case.
  */
 export function taskEvidenceOf(
   view: MesosView,

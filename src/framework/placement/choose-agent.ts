@@ -7,7 +7,7 @@ import { type AllocationInput, allocateSeat, type Placement, requirementsOf, roo
 import { isMet, ruleRequirement } from './offer-requirements.ts';
 import { type ConstraintChecks, constraintChecks, isOpenGroup, type SeenValues } from './placement-rules.ts';
 
-/** Chooses the agent for a new member. Prefers agents with few members nearby and the most free resources. Pure. */
+/** Chooses the agent for a new member. Prefers hosts and zones with few members, then the most free resources. */
 
 export interface PlacementInput extends AllocationInput {
   readonly slot: string;
@@ -18,7 +18,6 @@ export interface PlacementInput extends AllocationInput {
   readonly offers: readonly AgentOffer[];
 }
 
-/** The result of evaluating an offer for a slot. */
 export interface EvaluatedOffer {
   readonly slot: string;
   readonly offer: AgentOffer;
@@ -41,8 +40,8 @@ export function choosePlacement(input: PlacementInput): {
 }
 
 /**
- * The members that count toward placement constraints. Members that are being replaced do not count, so that a
- * replacement can use its predecessor's host if no other host is available.
+ * The members that count towards placement constraints. A member that is being replaced is excluded, so that its
+ * replacement can run on the same host if necessary.
  */
 function otherMembers({ record, slot }: PlacementInput): readonly Seat[] {
   return record.seats.filter((seat) => seat.lost === null && seat.slot !== slot);
@@ -127,7 +126,7 @@ function rankOf(
 ): readonly number[] {
   const inSameZone = otherMembers(input).filter((seat) => seat.zone === offer.zone).length;
   const { launchFailures, record, slot } = input;
-  // A member that is being moved gets its new seat on the same agent only if no other agent is suitable.
+  // When moving a member, use its current agent only as a last resort.
   const isSameAgent = record.seats.some((seat) => seat.slot === slot && seat.agentId === offer.agent.id);
   const { host, groups } = checks.crowding(traitsOf(offer));
   return [

@@ -7,7 +7,7 @@ import type { Observation } from '../../reconcile/observation.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-/** Builds each member's status from the cluster record, Mesos, its supervisor and the latest decision. Pure. */
+/** Builds each member's status from the cluster record, the latest decision, and Mesos and supervisor reports. */
 
 type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
 
@@ -57,7 +57,7 @@ function memberOf(seat: Seat, { observation: seen, decision }: Known): Published
   };
 }
 
-/** Prefers the scheduler's own list of etcd defects, because an older supervisor may not know all of them. */
+/** Prefers the scheduler's list of known etcd defects, because an older supervisor's list may be incomplete. */
 function warningsOf(etcdVersion: string | null, status: MemberStatus | null): string[] {
   const version = readEtcdVersion(etcdVersion);
   return version === null ? (status?.warnings ?? []) : [...judgeVersion(version).warnings];

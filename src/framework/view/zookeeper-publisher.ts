@@ -5,7 +5,6 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 
 /** A ZooKeeper node with the cluster's endpoints, for clients that cannot use the API. */
 export interface EndpointsNode {
-  /** Replaces the content of the node. */
   write(text: string): Promise<void>;
 }
 
@@ -17,7 +16,7 @@ export interface EndpointPublisher {
   stop(): Promise<void>;
 }
 
-/** The delay between retries. Retries run in the background because the cluster does not depend on the node. */
+/** The delay before retrying a failed write. Retries run in the background and never block the scheduler. */
 const RETRY_MS = 5_000;
 const WRITE_TIMEOUT_MS = 10_000;
 

@@ -1,4 +1,4 @@
-/** The current time, passed with each input because the master and agent state machines have no clock. */
+/** The current time. The master and agent state machines have no clock, so the time is passed with each input. */
 export interface Instant {
   /** Monotonic time, used for timers. */
   readonly monotonicMs: number;

@@ -7,7 +7,6 @@ import type { AgentToMaster } from '../messages/messages.ts';
 import { LINK_PATH, LINK_PROTOCOL } from './agent-link.ts';
 import { LocalMesosError } from './local-error.ts';
 
-/** The size limit for a request body. */
 const BODY_BYTES_MAX = 64 * 1024 * 1024;
 /** A slow client is disconnected once this many unsent bytes are buffered for its stream. */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
@@ -22,7 +21,7 @@ export interface MasterServerOptions {
 export interface MasterServer {
   /** Resolves with the bound port. Rejects with code `port-in-use` if the port is taken. */
   listen(ip: string, port: number): Promise<number>;
-  /** Ignores outputs for clients and agents that have disconnected. */
+  /** Drops the output if its recipient has disconnected. */
   send(output: Extract<MasterOutput, { exchange: string } | { link: string }>): void;
   /** Closes all connections. */
   disconnect(): void;

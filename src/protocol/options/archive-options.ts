@@ -82,7 +82,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveGivenUp: option({
     name: 'archive-given-up',
-    kind: textKind(/^[A-Za-z0-9-]{1,100}$/, 'the ID of an archive, as the scheduler prints it'),
+    kind: textKind(/^[A-Za-z0-9-]{1,100}$/, 'an archive ID, as printed by the scheduler'),
     initial: null,
     mayBeAbsent: true,
     otherwise: 'the scheduler accepts only the archive recorded in its state',
@@ -183,7 +183,7 @@ export const ARCHIVE_OPTIONS = {
     initial: GIB,
     about:
       'Maximum size of the buffer in --state-dir that is used while the archive is unavailable. ' +
-      'If the buffer fills up, further revisions are read from the members later, unless etcd has compacted them.',
+      'If the buffer fills up, archiving pauses. Revisions that etcd compacts during the pause are not archived.',
     changes: 'restart',
   }),
   archiveKeepFulls: option({
@@ -198,8 +198,7 @@ export const ARCHIVE_OPTIONS = {
     kind: durationKind(HOUR_MS),
     initial: 30 * DAY_MS,
     about:
-      'How far back you can restore. Older backups are deleted, except those that ' +
-      '--archive-keep-fulls keeps.',
+      'How far back you can restore. Older backups are deleted, unless --archive-keep-fulls retains them.',
     changes: 'restart',
   }),
 } as const;

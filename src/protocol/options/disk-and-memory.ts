@@ -17,7 +17,7 @@ const MIB = 1024 ** 2;
 
 /** The baseline memory use of the supervisor and an empty etcd, about 100 MiB each. */
 const PROCESSES_MB = 192;
-/** With small values, etcd's in-memory key index takes about one eighth of the database size. */
+/** If the stored values are small, etcd's in-memory key index takes about one eighth of the database size. */
 const INDEX_FRACTION = 8;
 
 type DiskOptions = Pick<SchedulerOptions, 'diskMb' | 'walDiskMb'>;
@@ -49,7 +49,7 @@ function diskProblems(options: SchedulerOptions): readonly OptionProblem[] {
         '--disk',
         `--disk is ${formatSize(diskMb * MIB)}; a database of ${formatSize(quotaBytes)} needs ` +
           `${DATABASE_COPIES} times its size plus ${besideMb}MiB for ${walDiskMb === null ? 'the log' : 'raft’s snapshots'}, ` +
-          `which is ${formatSize(neededMb * MIB)}`,
+          `for a total of ${formatSize(neededMb * MIB)}`,
         'Raise --disk or lower --quota-backend-bytes.',
       ),
     );
@@ -58,7 +58,7 @@ function diskProblems(options: SchedulerOptions): readonly OptionProblem[] {
     problems.push(
       contradiction(
         '--wal-disk',
-        `--wal-disk is ${formatSize(walDiskMb * MIB)}; etcd’s log needs ${LOG_MB}MiB`,
+        `--wal-disk is ${formatSize(walDiskMb * MIB)}; the write-ahead log needs ${LOG_MB}MiB`,
         'Raise --wal-disk, or remove it to keep the log on the same volume as the database.',
       ),
     );
@@ -84,7 +84,7 @@ function sandboxProblems({ storage, diskType, walDiskMb }: SchedulerOptions): re
   const hint = 'Remove this option, or set --storage persistent.';
   const problems: OptionProblem[] = [];
   if (diskType === 'mount') {
-    const message = '--disk-type is mount, but with --storage sandbox the data is on the agent’s own disk';
+    const message = '--disk-type is mount, but --storage sandbox cannot use MOUNT disks';
     problems.push(contradiction('--disk-type', message, hint));
   }
   if (walDiskMb !== null) {

@@ -28,9 +28,9 @@ function masterProblems({ masterUrls }: GivenOptions): readonly OptionProblem[] 
     {
       code: 'missing',
       where: '--master',
-      message: '--master is missing: it specifies the addresses of the Mesos masters',
+      message: '--master is missing, so the scheduler cannot find the Mesos masters',
       hint:
-        'Set --master http://<host>:5050 or MESOS_MASTER; on DC/OS it is zk://master.mesos:2181/mesos. ' +
+        'Set --master http://<host>:5050 or MESOS_MASTER. On DC/OS, use zk://master.mesos:2181/mesos. ' +
         'To try etcd-mesos without a Mesos cluster, run etcd-mesos local up.',
     },
   ];
@@ -53,7 +53,7 @@ function roleProblems(given: GivenOptions): readonly OptionProblem[] {
   return [
     contradiction(
       '--role',
-      `--role is "${role}", but the Marathon group enforces its own role, "${group}": other roles do not count towards its quota`,
+      `--role is "${role}", but the Marathon group requires the role "${group}" for quota accounting`,
       `Remove --role or set it to ${group}, or configure the group not to enforce its role.`,
     ),
   ];
@@ -116,7 +116,7 @@ function credentialProblems(options: SchedulerOptions): readonly OptionProblem[]
       contradiction(
         '--secret-file',
         '--secret-file and --service-account-file are both set, but the scheduler can only use one of them',
-        'Keep only the option for the authentication method that the masters require.',
+        'Check which authentication method the masters require, and remove the other option.',
       ),
     );
   }

@@ -37,7 +37,7 @@ export interface OptionInputs {
 
 export interface ResolvedOptions {
   readonly options: SchedulerOptions;
-  /** Warnings to log about options that are accepted but are ineffective, dangerous or probably a mistake. */
+  /** Warnings about valid options that have no effect, are dangerous or are probably a mistake. */
   readonly warnings: readonly string[];
 }
 
@@ -91,7 +91,7 @@ export function configFileOf(inputs: Pick<OptionInputs, 'argv' | 'environment'>)
   return fromFlag ?? inputs.environment[`${ENVIRONMENT_PREFIX}CONFIG`] ?? null;
 }
 
-/** Messages refer to options by flag name, so this appends the variable or file key that the user really set. */
+/** Appends the environment variable or config file key that set the option, because messages mention only flags. */
 function withOrigin(problem: OptionProblem, entries: readonly (Entry | null)[]): OptionProblem {
   const origins = entries.flatMap((entry) => {
     if (entry === null) return [];

@@ -38,7 +38,7 @@ function answerScaleCommand(
   if (size === record.size) {
     const message = `the cluster size is already set to ${size}`;
     if (option === (record.sizeOption ?? size)) return already(message);
-    // This command overrides an earlier change to `--cluster-size` that has not been applied yet.
+    // Discard any pending change to `--cluster-size`, because this command takes precedence.
     record.sizeOption = option;
     return done(message);
   }
@@ -51,4 +51,4 @@ function answerScaleCommand(
   return done(message);
 }
 
-const HINT = 'Nothing was changed. `etcd-mesos status` shows what is in progress and what is missing.';
+const HINT = 'Nothing was changed. `etcd-mesos status` shows what the scheduler is waiting for.';

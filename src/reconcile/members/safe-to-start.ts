@@ -7,10 +7,12 @@ import { type Membership, memberOf, witnessesOf } from './membership.ts';
 import { isAwaited } from './timeouts.ts';
 
 /**
- * Whether a member may be restarted with its existing data (S4). With a quorum, the member must be in the member list.
- * Without a quorum, a member that may have been removed is started last, so that the other members have time to report
- * the member list. If no quorum forms, starting the member is safe because Raft cannot elect a removed member. Either
- * the member's own log contains the removal, or the voters have longer logs and refuse to vote for it.
+ * Whether a member may be restarted with its existing data (invariant S4). With a quorum, the member must be in the
+ * member list. Without a quorum, a member that may have been removed is started last. This gives its peers time to
+ * report the member list.
+ *
+ * Starting the member at that point is safe, because Raft cannot elect a removed member. If its log contains the
+ * removal, it does not campaign. Otherwise, the voters have longer logs and refuse to vote for it.
  */
 export function mayResume(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   if (membership !== null) return memberOf(membership, seat) !== undefined;
@@ -51,8 +53,8 @@ function isBeingRemoved({ record: { intent } }: Pass, seat: DraftSeat): boolean 
 }
 
 /**
- * Returns the slot's other seat if it is unclear which of the two has the current member. This can happen after
- * adoption, or after a move until the old seat is released.
+ * Returns the slot's second seat if either seat could hold the current member. This can happen after the scheduler
+ * adopts an existing cluster, or while a moved member's old seat has not been released.
  */
 function rivalOf(pass: Pass, seat: DraftSeat): DraftSeat | undefined {
   const { intent } = pass.record;
@@ -62,7 +64,7 @@ function rivalOf(pass: Pass, seat: DraftSeat): DraftSeat | undefined {
 }
 
 function obstacleTo(pass: Pass, seat: DraftSeat): string | null {
-  if (isUnlisted(pass, seat)) return 'a peer no longer has it in the member list';
+  if (isUnlisted(pass, seat)) return 'a peer no longer lists this member';
   const rival = rivalOf(pass, seat);
   const others = pass.record.seats.filter(
     (other) =>
@@ -90,20 +92,24 @@ function obstacleTo(pass: Pass, seat: DraftSeat): string | null {
     : null;
 }
 
-/** Whether another member's local member list shows that this member has been removed. */
+/** Whether any peer reports a member list that no longer includes this member. */
 function isUnlisted(pass: Pass, seat: DraftSeat): boolean {
   const memberId = seat.data?.memberId ?? null;
   if (memberId === null || !isBeingRemoved(pass, seat)) return false;
   return witnessesOf(pass).some(({ probe }) => {
     const ids = probe.localMembers.map((member) => member.id);
-    // A member that is missing from its own member list has not received the list yet.
+    // Ignore a peer that does not list itself, because that peer has not received the member list yet.
     return ids.includes(probe.memberId) && !ids.includes(memberId);
   });
 }
 
 /**
- * A member's progress towards joining a quorum. The member is `waiting` to be started, `starting` and looking for a
- * leader, `silent` (not responding), or `leaderless` after the timeout. `none` means that the member cannot run.
+ * A member's progress towards joining a quorum.
+ * - `waiting`: etcd has not been started yet.
+ * - `starting`: etcd is looking for a leader.
+ * - `silent`: the supervisor is not responding.
+ * - `leaderless`: etcd did not find a leader in time.
+ * - `none`: the member cannot run.
  */
 type Prospect = 'waiting' | 'starting' | 'silent' | 'leaderless' | 'none';
 
@@ -140,9 +146,9 @@ function isAhead(one: DraftSeat, other: DraftSeat): boolean {
 }
 
 /**
- * Whether so many members may have been removed that they could elect a leader among themselves. That requires a
- * majority of the former voters. The minimum is two, because a sole voter is never removed before its replacement is
- * promoted.
+ * Whether the members that may have been removed are numerous enough to elect their own leader. They would need a
+ * majority of the former voters. One member alone is never enough, because a sole voter is removed only after its
+ * replacement is promoted.
  */
 function isTooMany(pass: Pass): boolean {
   const slots = new Set(

@@ -6,8 +6,8 @@ import { block, type Draft, type DraftSeat, type Pass } from '../pass.ts';
 import { changesMinor, isMinorUpgrade } from './etcd-upgrades.ts';
 
 /*
- * If an update fails or etcd cannot be downgraded, rolling back requires a backup from the old version. When an archive
- * is configured, a full backup is therefore taken and verified before any member changes its minor version.
+ * If an archive is configured, a full backup is taken and verified before any member changes its etcd minor version.
+ * The backup is needed for a rollback if the update fails or etcd cannot be downgraded.
  */
 
 /** The name of the backup step in the `update` plan. */
@@ -20,9 +20,9 @@ export function fullBackupWaiver({
   return plans.forced.find(({ plan, step }) => plan === 'update' && step === FULL_STEP);
 }
 
-/** Returns when the rollout's full backup completed, or `null` if there is no such backup yet. */
+/** Returns the completion time of the rollout's full backup, or `null` if there is no such backup yet. */
 export function fullBackupTimeOf({ record, seen }: Pass, rollout: Pick<Rollout, 'id'>): number | null {
-  // Use the recorded backup, so that a scheduler that takes over during the rollout does not take a second one.
+  // Reuse the recorded backup, so that a scheduler failover during the rollout does not trigger another backup.
   if (record.upgradeFull?.rollout === rollout.id) return record.upgradeFull.atMs;
   const full = seen.archive?.verifiedFull;
   return full?.rollout === rollout.id ? full.finishedAtMs : null;
@@ -37,7 +37,7 @@ export function recordFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Draf
   pass.record.upgradeFull = { rollout: rollout.id, etcd, atMs };
 }
 
-/** Whether the target changes the member's etcd minor version. Returns `false` if either version is unknown. */
+/** Whether updating to `target` changes the member's etcd minor version. `false` if either version is unknown. */
 export function changesMemberMinor(pass: Pass, seat: DraftSeat, target: Target): boolean {
   return changesMinor(etcdVersionOf(pass, seat), readPin(target.artifact).etcd);
 }
@@ -68,9 +68,9 @@ export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Dra
 }
 
 /**
- * Checks whether a newer etcd minor version may replace a tarball that is no longer available. If a full backup is
- * needed first, requests the backup and returns a message. Any backup verified since this scheduler started is valid
- * for a rollback, because this scheduler introduced the newer etcd version.
+ * Checks whether a member whose tarball is missing may be launched with a newer etcd minor version. If a full backup is
+ * needed first, this function requests the backup and returns the reason for waiting. The backup must have been
+ * verified since this scheduler started, which is when the newer version became available.
  */
 export function objectionToSubstitute(pass: Pass, from: string | null, to: string | null): string | null {
   const { record, seen } = pass;
@@ -88,7 +88,7 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
       `etcd-mesos update start, then etcd-mesos plan force-complete update etcd ${FULL_STEP}`
     );
   }
-  // Record the backup only if no member has been upgraded yet, because it could otherwise come from the newer etcd.
+  // Once any member has been upgraded, the backup may come from the newer etcd and be unusable for a rollback.
   const isFirst = record.seats.every((seat) => !isMinorUpgrade(from, etcdVersionOf(pass, seat)));
   if (from !== null && isFirst && record.upgradeFull?.atMs !== atMs) {
     record.upgradeFull = { rollout: rollout?.id ?? `substitute-${seen.freshId}`, etcd: from, atMs };

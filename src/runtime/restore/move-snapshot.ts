@@ -12,8 +12,8 @@ import {
 const NO_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK'];
 
 /**
- * Syncs a snapshot and moves it to `target`, which must be on the same file system. Only an empty file is overwritten.
- * Rejects with a `RestoreError` (`bad-output`) if anything else exists at `target`, or if `target` cannot be created.
+ * Syncs a snapshot and moves it to `target`, which must be on the same file system. If `target` exists, it must be an
+ * empty file. Rejects with a `RestoreError` (`bad-output`) if `target` is occupied or cannot be created.
  */
 export async function moveSnapshot(file: WorkFile, target: string): Promise<void> {
   await file.close();
@@ -37,7 +37,7 @@ async function renameWithoutLoss(source: string, target: string): Promise<void> 
     isOurs = true;
   } catch (cause) {
     if (!hasCode(cause, 'EEXIST')) throw notWritable(directory, cause);
-    // Accept an empty file, which an earlier restore may have left if it was killed at this point.
+    // An empty file may be overwritten, because an interrupted restore can leave one behind.
     const found = await stat(target).catch(() => null);
     if (found === null || !found.isFile() || found.size > 0) throw alreadyExistsError(target);
   }

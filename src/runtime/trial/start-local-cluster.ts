@@ -41,7 +41,7 @@ export async function startLocalCluster(
   };
 }
 
-/** Returns the command line that starts another instance of the running `etcd-mesos`. */
+/** Returns the command line that runs this same `etcd-mesos` program in a new process. */
 export function thisProgram(): [string, ...string[]] {
   const source = join(import.meta.dirname, '../../cli/main.ts');
   const isSource = import.meta.filename.endsWith('.ts') && existsSync(source);

@@ -19,7 +19,7 @@ import type { SubscribeCall } from './parse-call.ts';
 
 const HEARTBEAT_INTERVAL_SECONDS = 15;
 
-/** Opens a scheduler's event stream. Either registers a new framework or replaces a framework's previous scheduler. */
+/** Opens a scheduler's event stream. If the framework is already registered, its previous scheduler is replaced. */
 export function subscribe(master: Master, exchange: string, { subscribe: body }: SubscribeCall): void {
   const streamId = master.ids.uuid();
   master.outputs.push({

@@ -73,11 +73,10 @@ function operationProblem(
 }
 
 interface OperationContext {
-  /** The role of the offer. */
+  /** The role that the offer was made to. */
   readonly role: string;
   /** The framework's principal. */
   readonly principal: string | undefined;
-  /** The agent's total resources. */
   readonly total: Resources;
   /** The resources in use on the agent. */
   readonly used: Resources;
