@@ -7,7 +7,7 @@ const LOOPBACK = /^(localhost|127\.\d{1,3}\.\d{1,3}\.\d{1,3}|\[::1\])$/i;
  */
 export function parseHttpAddress(text: string, defaultPort: number): URL | null {
   const trimmed = text.trim();
-  // The URL parser would accept a bare number as a host, and would parse `http:/host` as the host "http".
+  // Reject a bare number and `http:/host`. The URL parser would mistake the number or "http" for a host name.
   if (/^(\d+|https?:\/?[^/].*)$/i.test(trimmed)) return null;
   const hasScheme = SCHEME.test(trimmed);
   const url = /\s/.test(trimmed) ? null : URL.parse(hasScheme ? trimmed : `http://${trimmed}`);
@@ -27,7 +27,6 @@ export function baseOf(url: URL): string {
   return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`;
 }
 
-/** Whether the URL's host is a loopback address. */
 export function isLoopback({ hostname }: URL): boolean {
   return LOOPBACK.test(hostname);
 }

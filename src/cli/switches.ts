@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 
 /**
- * Lets users write boolean flags as `--wait=true` or `--wait=false`, as etcdctl and kubectl do. A flag is left
- * unchanged if any command defines it as taking a value.
+ * Lets users write boolean flags as `--wait=true` or `--wait=false`, as etcdctl and kubectl do. A flag is not rewritten
+ * if another command has an option with the same name that takes a value.
  */
 export function normalizeBooleanFlags(argv: readonly string[], program: Command): readonly string[] {
   const options = commandsIn(program).flatMap((command) => command.options);

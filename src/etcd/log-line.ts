@@ -9,7 +9,7 @@ export function reportsRemoval(line: string): boolean {
   return line.includes('the member has been permanently removed from the cluster');
 }
 
-/** Whether etcd reports that it accepts peer connections. 3.4 and 3.5 log the first message, 3.6 the second. */
+/** Whether etcd reports that it accepts peer connections. etcd 3.6 logs a different message than 3.4 and 3.5. */
 export function reportsServingPeers(line: string): boolean {
   return line.includes('serving peer traffic') || line.includes('cmux::serve');
 }
@@ -19,7 +19,7 @@ export function reportsInconsistency(line: string): boolean {
   return line.includes('found data inconsistency with peers');
 }
 
-/** Whether etcd reports a full file system, which is fatal. Exceeding the backend quota is not fatal. */
+/** Whether etcd reports a full disk. Unlike an exceeded backend quota, a full disk makes etcd exit. */
 export function reportsDiskFull(line: string): boolean {
   return line.includes('no space left on device');
 }

@@ -11,9 +11,9 @@ export interface EtcdClient {
   clusterVersion(signal: AbortSignal): Promise<string | null>;
   /** Performs a linearizable read to confirm that the member can reach a quorum. Learners reject this call. */
   confirmQuorum(signal: AbortSignal): Promise<QuorumResult>;
-  /** Cluster.MemberList, from local state. Call {@link confirmQuorum} first to see all committed changes. */
+  /** Returns this member's local copy of the member list. To ensure it is current, call {@link confirmQuorum} first. */
   members(signal: AbortSignal): Promise<readonly EtcdMember[]>;
-  /** Maintenance.Alarm GET, which needs a quorum. */
+  /** Lists the active alarms. Requires a quorum. */
   alarms(signal: AbortSignal): Promise<readonly { readonly memberId: string; readonly alarm: string }[]>;
   memberAddLearner(peerUrl: string, signal: AbortSignal): Promise<{ readonly memberId: string }>;
   memberRemove(memberId: string, signal: AbortSignal): Promise<void>;
@@ -24,7 +24,7 @@ export interface EtcdClient {
    * e.g. `3.5`. Rejects with `downgrade-enabled` if a downgrade is already enabled.
    */
   enableDowngrade(to: string, signal: AbortSignal): Promise<void>;
-  /** Maintenance.Downgrade CANCEL. If no downgrade is enabled, it does nothing or rejects with `no-downgrade`. */
+  /** Cancels a downgrade. If no downgrade is enabled, the call either does nothing or rejects with `no-downgrade`. */
   cancelDowngrade(signal: AbortSignal): Promise<void>;
   /**
    * Maintenance.Defragment. The member rewrites its database without the free pages and may be unresponsive meanwhile.
@@ -36,16 +36,14 @@ export interface EtcdClient {
    * this member has freed the pages. Rejects with `compacted` if the revision is already compacted.
    */
   compact(revision: string, physical: boolean, signal: AbortSignal): Promise<void>;
-  /** Maintenance.Alarm DEACTIVATE, which needs a quorum. Disarming an inactive alarm is a no-op. */
+  /** Disarms an alarm (Maintenance.Alarm DEACTIVATE). Requires a quorum. Does nothing if the alarm is inactive. */
   disarm(memberId: string, alarm: AlarmName, signal: AbortSignal): Promise<void>;
   /**
-   * Maintenance.HashKV. Hashes all keys in the member's local store up to `revision`. Hashes are comparable only if
-   * both the revision and the compact revision match. Rejects with `compacted` or `future-revision` if out of range.
+   * Hashes all keys in the member's local store up to `revision`. Two hashes are comparable only if they have the same
+   * revision and compact revision. If `revision` is unavailable, rejects with `compacted` or `future-revision`.
    */
   hashKv(revision: string, signal: AbortSignal): Promise<KvHash>;
-  /**
-   * Returns the sizes of up to `countMax` keys from the local store, in order, starting at the non-empty key `from`.
-   */
+  /** Lists up to `countMax` keys and their sizes from the local store. Starts at `from`, which must not be empty. */
   keySizes(from: Uint8Array, countMax: number, signal: AbortSignal): Promise<KeySizes>;
   /** Closes the channel. Pending and future calls reject with `aborted`. */
   close(): void;
@@ -53,8 +51,8 @@ export interface EtcdClient {
 
 export interface QuorumResult {
   /**
-   * True if etcd confirmed the quorum but then rejected the read because authentication is enabled. In that case etcd
-   * also rejects some other calls, depending on its version.
+   * True if the cluster has a quorum but etcd rejected the read because it requires authentication. Depending on its
+   * version, etcd will reject some other calls for the same reason.
    */
   readonly needsUser: boolean;
 }
@@ -111,19 +109,18 @@ export interface StreamClient {
   /** See {@link EtcdClient.hashKv}. */
   hashKv(revision: string, signal: AbortSignal): Promise<KvHash>;
   /**
-   * Returns the auth revision, which increases whenever users or roles change. Watches do not report such changes. The
-   * call needs a quorum. Returns `null` before etcd 3.5, which added Auth.AuthStatus.
+   * Returns the auth revision, which increases whenever users or roles change. Watches do not report such changes.
+   * Requires a quorum. Returns `null` on etcd 3.4, which does not support Auth.AuthStatus.
    */
   authRevision(signal: AbortSignal): Promise<bigint | null>;
   /** See {@link EtcdClient.close}. */
   close(): void;
 }
 
-/** One `WatchResponse`. */
 export interface WatchResponse {
   readonly clusterId: string;
   readonly memberId: string;
-  /** The member's store revision. It indicates the watch's position only in a progress notification. */
+  /** The member's current revision. The watch may lag behind this revision, except in a progress notification. */
   readonly revision: bigint;
   readonly created: boolean;
   readonly cancelled: boolean;
@@ -160,9 +157,9 @@ export interface EtcdStatus {
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
   readonly errors: readonly string[];
-  /** The oldest version that can read the member's files, e.g. `3.5.0`. `null` if unknown or before etcd 3.6. */
+  /** The oldest etcd version that can read the member's files, or `null` if not reported (as before etcd 3.6). */
   readonly storageVersion: string | null;
-  /** The downgrade target version, e.g. `3.5.0`. `null` if no downgrade is enabled or before etcd 3.6. */
+  /** The target version of the downgrade in progress, e.g. `3.5.0`, or `null`. Always `null` before etcd 3.6. */
   readonly downgradeTo: string | null;
 }
 

@@ -32,7 +32,7 @@ export const VOLUME_RETRY_MS = 5_000;
 
 const NEVER = new AbortController().signal;
 
-/** Manages this member's etcd process, watches its ports, and checks its status against the volume. */
+/** Manages this member's etcd process and its ports. Checks that etcd's status matches what the volume records. */
 export class MemberEtcd {
   readonly process: EtcdProcess;
   readonly #options: MemberEtcdOptions;
@@ -164,7 +164,7 @@ export class MemberEtcd {
     if (this.#running === running) this.#running = null;
   }
 
-  /** Polls the volume until etcd has created its WAL, which happens well before etcd serves. Retries on errors. */
+  /** Polls the volume until etcd has created its WAL. etcd does this well before it starts serving requests. */
   async #awaitLog(ended: AbortSignal): Promise<void> {
     while (!ended.aborted) {
       await this.#volume.readData();
@@ -203,8 +203,9 @@ export class MemberEtcd {
   }
 
   /**
-   * Stops etcd after a response showed the wrong cluster or member ID. If our port is still in use afterwards, the
-   * response came from an unrelated process, so our data is not marked as foreign.
+   * Stops etcd after a status response contained the wrong cluster or member ID. If the port is still in use
+   * afterwards, an unrelated process sent that response. Otherwise, the data on the volume is marked as belonging to
+   * another member.
    */
   async #endForeign(message: string): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);

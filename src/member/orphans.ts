@@ -3,14 +3,14 @@ import { CodedError } from '../base/errors.ts';
 /** Finds and kills processes left behind by a previous supervisor of this member. */
 export interface Orphans {
   /**
-   * Kills this member's leftover supervisors, then its leftover etcd processes, and waits for them to exit. Unrelated
-   * processes that use our ports are only reported. Rejects with an {@link OrphanError} if a process does not exit.
+   * Kills this member's leftover supervisors and then its leftover etcd processes. Waits for them to exit, and rejects
+   * with an {@link OrphanError} if they do not. Unrelated processes on the member's ports are reported but not killed.
    */
   sweep(signal: AbortSignal): Promise<SweepReport>;
 }
 export interface SweepReport {
   readonly killed: readonly FoundProcess[];
-  /** Unrelated processes that are using one of our ports. */
+  /** Unrelated processes that are using one of this member's ports. */
   readonly foreign: readonly PortHolder[];
 }
 export interface FoundProcess {

@@ -6,13 +6,13 @@ export type StatusDraft = Omit<MemberStatus, 'sequence'>;
 /** Assigns sequence numbers to status changes and wakes long-polling callers. */
 export interface StatusBoard {
   readonly sequence: number;
-  /** Increments the sequence number if the status has changed significantly. */
+  /** Increments the sequence number if the status has changed. Changes caused only by etcd writes are rate-limited. */
   publish(draft: StatusDraft): void;
   /** Resolves when the sequence number differs from `after`, when `waitMs` elapses, or when `signal` aborts. */
   wait(after: number, waitMs: number, signal: AbortSignal): Promise<void>;
 }
 
-/** Routine write progress is published at most once per interval. Learners use a shorter interval. */
+/** The minimum interval between status updates that only report write progress, such as a new Raft index. */
 const PROGRESS_MS = 1_000;
 const LEARNER_PROGRESS_MS = 250;
 
@@ -49,7 +49,7 @@ export function createStatusBoard(clock: Clock): StatusBoard {
   };
 }
 
-/** Fields of the probe that change with every write. */
+/** The status fields that change constantly while etcd is handling writes. */
 const MOVING = ['ageMs', 'raftIndex', 'raftAppliedIndex', 'revision', 'dbSizeBytes', 'dbSizeInUseBytes'];
 
 /** Serializes the status fields whose changes are published immediately. */

@@ -5,14 +5,14 @@ import { describeError, hasCode } from '../base/errors.ts';
 import { VolumeError } from './volume.ts';
 
 /**
- * Used to check that a volume will outlive its task. Mesos either links the volume into the sandbox (posix isolation)
- * or mounts it there (linux isolation). An agent that does neither may leave a plain directory, which is deleted with
- * the sandbox.
+ * The information needed to check that a volume will outlive its task. Mesos either links the volume into the sandbox
+ * (posix isolation) or mounts it there (linux isolation). If the path is neither a link nor a mount, it is a plain
+ * directory and will be deleted with the sandbox.
  */
 export interface VolumeLocation {
   /** The absolute path of the task's sandbox. */
   readonly sandbox: string;
-  /** With `sandbox`, the supervisor creates a plain directory in the sandbox for the data. */
+  /** If set to `sandbox`, the data is stored in a plain directory that the supervisor creates in the sandbox. */
   readonly storage: 'persistent' | 'sandbox';
   /** Lists the mount points. By default, they are read from `/proc`. */
   readonly mountPoints?: () => Promise<ReadonlySet<string>>;

@@ -13,7 +13,7 @@ import {
 
 /** A problem that prevents a member from serving. */
 export interface Trouble {
-  /** The resulting data problem, or `null` if the error may be temporary. */
+  /** Why the data is permanently unusable, or `null` if the error may be temporary. */
   readonly dataProblem: DataProblem | null;
   readonly message: string;
 }
@@ -23,9 +23,11 @@ export interface KnownVolume {
   readonly identity: StoredIdentity | null;
   /** The last known state of the data directory for `identity.epoch`. */
   readonly data: DataState;
-  /** True once a WAL has been seen for this identity. After that, a missing WAL means data loss (invariant S5). */
+  /** True once a WAL has been seen in this data directory. If the WAL then disappears, data was lost (invariant S5). */
   readonly logSeen: boolean;
-  /** The highest Raft log position stored on the volume. Only a stored position may be reported (invariant S4). */
+  /**
+   * The highest Raft log position saved on the volume. A position is reported only after it is saved (invariant S4).
+   */
   readonly floor: LogPosition | null;
   /** Why the volume cannot be used at all. */
   readonly trouble: Trouble | null;
@@ -54,7 +56,7 @@ export interface VolumeStateOptions {
   readonly onOpen: () => void;
 }
 
-/** The minimum interval between writes of the log position, which advances with every etcd write. */
+/** The minimum interval between saves of the Raft log position. Without it, every etcd write could trigger a save. */
 const FLOOR_MS = 2_000;
 
 /** Caches the state of the supervisor's volume and serializes all writes to the volume. */
@@ -102,7 +104,7 @@ export class VolumeState {
     this.#note({ dataTrouble });
   }
 
-  /** Like `storeIdentity` and `createData`, rejects with a `VolumeError` if the write fails. */
+  /** Stores the highest accepted epoch and generation. Rejects with a `VolumeError` if the write fails. */
   async raiseFence(fence: Fence): Promise<void> {
     await this.#inTurn(async () => {
       await this.#options.volume.writeFence(fence);
@@ -180,7 +182,7 @@ export class VolumeState {
     }
   }
 
-  /** Performs a best-effort write, whose failure does not stop etcd. Skips the write if `data` has been replaced. */
+  /** Writes to the volume, logging any failure instead of throwing. Does nothing if the data directory was replaced. */
   async #tryToWrite(event: string, data: StoredIdentity, work: () => Promise<void>): Promise<void> {
     try {
       await this.#inTurn(async () => {
@@ -215,7 +217,7 @@ function troubleOf(error: unknown): Trouble {
     case 'newer':
     case 'full':
     case 'io':
-      // These errors may be temporary (a downgrade, a full disk, an I/O error), so the data must not be replaced.
+      // A version mismatch, a full disk or an I/O error may be temporary, so do not report the data as unusable.
       return { dataProblem: null, message };
   }
 }

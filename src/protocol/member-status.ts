@@ -3,9 +3,9 @@ import { etcdId, logPosition, slotName, uint64Text } from './identifiers.ts';
 import { PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './launch.ts';
 
 /*
- * The response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. It uses the highest
- * protocol version that both sides support. New versions may only add fields, which older readers ignore. If you add an
- * enum value, {@link toProtocolVersion} must translate it for older readers.
+ * Defines the response to `GET /v1/status?protocol=<n>`. The response describes a supervisor and its etcd process, in
+ * the highest protocol version that both sides support. New versions may only add fields, because older readers ignore
+ * unknown fields. If you add an enum value, {@link toProtocolVersion} must translate it for older readers.
  */
 
 const position = z.object(logPosition.shape);
@@ -38,10 +38,10 @@ const probeSchema = z.object({
   revision: uint64Text,
   dbSizeBytes: z.number(),
   dbSizeInUseBytes: z.number(),
-  /** The `errors` in etcd's Status response, and alarms such as `NOSPACE` and `CORRUPT`. */
+  /** The `errors` field of etcd's Status response. */
   errors: z.array(z.string()),
   alarms: z.array(z.object({ memberId: etcdId, alarm: z.string() })),
-  /** The oldest minor version that can read the member's files, such as `3.5.0`; `null` before etcd 3.6. */
+  /** The oldest etcd version that can read the member's files, such as `3.5.0`. Always `null` before etcd 3.6. */
   storageVersion: z.string().nullable().default(null),
   /** The target version of the downgrade in progress, such as `3.5.0`, or `null` if there is none. */
   downgradeTo: z.string().nullable().default(null),
@@ -65,7 +65,7 @@ export const SUPERVISOR_PHASES = [
   'running',
   /** etcd has exited, and the supervisor will restart it after a delay. */
   'backing-off',
-  /** etcd exited because the member was removed from the cluster. It is never restarted (invariant S4). */
+  /** etcd exited because the member was removed from the cluster. The supervisor never restarts etcd (invariant S4). */
   'removed',
   /** The supervisor cannot continue; `problem` contains the reason. */
   'failed',
@@ -79,9 +79,9 @@ export const kvHashSchema = z.object({
 });
 export type KvHashAt = z.infer<typeof kvHashSchema>;
 
-/** The results of the latest database maintenance orders since the supervisor started. */
+/** The results of this supervisor's most recent defragmentation, compaction and HashKV call. */
 const spaceSchema = z.object({
-  /** The run ID of the last defragmentation. */
+  /** The ID that the scheduler assigned to the last completed defragmentation. */
   defragmented: z.string().nullable(),
   /** The highest revision that was compacted. */
   compacted: uint64Text.nullable(),
@@ -99,15 +99,15 @@ export const memberStatusSchema = z.object({
   slot: slotName,
   seat: z.string(),
   task: z.string(),
-  /** Increases with every relevant change. Long-poll with `GET /v1/status?after=<sequence>&waitMs=<n>`. */
+  /** Increases when the status changes. To wait for a change, use `GET /v1/status?after=<sequence>&waitMs=<n>`. */
   sequence: z.number().int().min(0),
   phase: z.enum(SUPERVISOR_PHASES),
   problem: z.string().nullable(),
-  /** The problem that makes this volume unusable and requires replacing the member, or `null` if none. */
+  /** Why the volume's data is unusable, or `null` if there is no such problem. If set, the member must be replaced. */
   dataProblem: z
     .enum(['data-missing', 'data-foreign', 'data-rolled-back', 'volume-missing', 'corrupt'])
     .nullable(),
-  /** The highest (epoch, generation) pair in any accepted order. Both are 0 before the first order. */
+  /** The highest epoch and generation for which an order has been accepted. Both are 0 before the first order. */
   fence: z.object({ epoch: z.number().int().min(0), generation: z.number().int().min(0) }),
   /** Identifies the member that owns the data on the volume. `null` if the volume is empty. */
   identity: z
@@ -121,7 +121,7 @@ export const memberStatusSchema = z.object({
       memberId: etcdId.nullable(),
     })
     .nullable(),
-  /** The highest log position that this member has ever reported. */
+  /** The highest Raft log position that this member has ever reported. */
   floor: position.nullable(),
   etcd: z
     .object({
@@ -144,8 +144,8 @@ export const memberStatusSchema = z.object({
   /** Set while etcd is defragmenting and may therefore not respond. Added in protocol version 2. */
   busy: z.enum(['defragmenting']).nullable().default(null),
   /**
-   * Set if etcd is running but requires credentials because authentication is enabled. Depending on its version, etcd
-   * then rejects changes or even status requests. Added in protocol version 2.
+   * Set if etcd is running but requires authentication. etcd then rejects the supervisor's changes, and some versions
+   * also reject its status requests. Added in protocol version 2.
    */
   needsUser: z
     .object({
@@ -166,8 +166,8 @@ export type SupervisorPhase = MemberStatus['phase'];
 export type LogPosition = z.infer<typeof position>;
 
 /**
- * Converts a status to a protocol version that the reader supports. This lets a scheduler from the previous release,
- * which rejects newer status formats, take over supervisors from this release.
+ * Converts a status to a protocol version that the reader supports. Schedulers from the previous release reject newer
+ * formats, so they could not manage this supervisor without the conversion.
  */
 export function toProtocolVersion(status: MemberStatus, readerVersion: number): unknown {
   if (readerVersion >= PROTOCOL_VERSION) return status;

@@ -19,7 +19,7 @@ import { LocalTrialError } from './trial/local-trial-error.ts';
 /** See `docs/reference/exit-codes.md`. */
 const EXIT = {
   ok: 0,
-  /** The command ran, but the result is negative, such as an unhealthy cluster. */
+  /** The command ran but found a problem, such as an unhealthy cluster. */
   failed: 1,
   badOptions: 2,
   noMaster: 3,

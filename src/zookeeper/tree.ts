@@ -51,15 +51,16 @@ export async function forgetFramework(session: ZooKeeperSession, nodes: Framewor
 }
 
 /**
- * Restricts `path` and its descendants to our credentials. Returns the nodes that were accessible to others. Rejects
- * with the `ZooKeeperError` `no-auth` if we lack permission to change their ACLs.
+ * Restricts `path` and its descendants to this session's credentials. Returns the nodes that other clients could access
+ * before. Rejects with a `ZooKeeperError` (`no-auth`) if the session is not allowed to change an ACL.
  */
 export async function restrictTree(session: ZooKeeperSession, path: string): Promise<readonly string[]> {
   const open: string[] = [];
-  // Restrict each node before listing its children, so that nobody can add a child that we would miss.
+  // Restrict each node before listing its children, so that other clients cannot add a child after the listing.
   await nodesBelow(session, path, async (node) => {
     const acl = await session.acl(node);
-    // ZooKeeper stores `CREATOR_ACL` as a single digest entry. The entry must be ours because we were able to read it.
+    // Skip nodes that are already restricted. Such a node has a single digest entry. This session could read the ACL,
+    // so the entry must match the session's credentials.
     if (acl.length === 1 && acl[0]?.scheme === 'digest' && acl[0].perms === ALL_PERMS) return;
     await session.setAcl(node, CREATOR_ACL);
     open.push(node);

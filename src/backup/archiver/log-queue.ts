@@ -19,13 +19,13 @@ export interface LogQueueOptions {
 }
 export interface Spooling {
   readonly spool: Spool;
-  /** The revision that immediately precedes the first revision to be queued. */
+  /** The queue starts with the next revision after this one. */
   readonly after: bigint;
   /** Whether the archive store is currently unavailable. */
   readonly isStoreAway: () => boolean;
   /**
-   * Called after the queue was cleared because the spool is unreadable. Must return the last archived revision and
-   * arrange for all later revisions to be re-read from a member.
+   * Called when an unreadable spool has forced the queue to discard its entries. The callback must return the last
+   * archived revision, and ensure that all later revisions are read from a member again.
    */
   readonly onLost: () => bigint;
   readonly logger: Logger;
@@ -53,7 +53,7 @@ type Item =
 
 /** How often to check whether entries need to move to the spool. */
 const CHECK_MS = 1_000;
-/** If the store is down for this many consecutive checks, all entries move to disk so that they survive a crash. */
+/** After this many consecutive checks find the archive unavailable, all entries are spooled to survive a crash. */
 const AWAY_CHECKS = 5;
 
 /**
@@ -66,7 +66,7 @@ export class LogQueue {
   /** The entries in memory, which are always newer than the entries in the spool. */
   #items: Item[] = [];
   #itemsBytes = 0;
-  /** The number of gap and proof entries in memory. */
+  /** The number of entries in memory that are gaps or proofs rather than revisions. */
   #markers = 0;
   /** The entry that {@link peek} last returned. Cleared by {@link drop}. */
   #head: { readonly entry: LogEntry; isSpooled: boolean } | null = null;
@@ -135,7 +135,7 @@ export class LogQueue {
       const head = this.#head;
       this.#head = null;
       if (head?.isSpooled === false) this.#removeFromMemory(head.entry);
-      // The entry may have moved to the spool after it was peeked, so peek the spool before dropping the entry.
+      // `spool.drop()` requires a preceding peek at the spool. The caller's peek may have read from memory instead.
       else if (head !== null && (await this.#peekSpool(NEVER)) !== null) this.#options.spooling?.spool.drop();
     });
   }
@@ -155,7 +155,9 @@ export class LogQueue {
     }
   }
 
-  /** Closes the spool and leaves its files for the next archiver. @param keep whether to spill memory to disk first */
+  /**
+   * Closes the spool and leaves its files for the next archiver. If `keep` is set, spools all buffered entries first.
+   */
   async close(keep: boolean): Promise<void> {
     const { spooling } = this.#options;
     if (keep && spooling !== null) await this.#spillAll(spooling);
@@ -209,7 +211,7 @@ export class LogQueue {
     let sizeBytes = 0;
     for (const item of this.#items) {
       if (item.kind !== 'revision' || sizeBytes >= this.#options.batchBytesMax) break;
-      // Start a new batch if the clock went backwards, because no revision may be older than its batch.
+      // A revision's timestamp must not precede its batch's timestamp, so end the batch if the clock went backwards.
       if (item.atMs < first.atMs) break;
       const isLater = item.atMs > first.atMs;
       revisions.push(isLater ? { ...item.revision, atMs: item.atMs } : item.revision);
@@ -232,7 +234,7 @@ export class LogQueue {
     this.#notify();
   }
 
-  /** If the spool is unreadable, clears the queue so that the revisions are re-read from a member. */
+  /** Returns the oldest spooled entry. If the spool is unreadable, discards all queued entries and calls `onLost`. */
   async #peekSpool(signal: AbortSignal): Promise<LogEntry | null> {
     const { spooling } = this.#options;
     if (spooling === null) return null;

@@ -1,7 +1,9 @@
 import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 
-/** Prunes old backups in the background, because deleting a day's segments is slow. Runs never overlap. */
+/**
+ * Prunes old backups in the background, because deleting many segments is slow. Only one pruning job runs at a time.
+ */
 export class Pruner {
   readonly #prune: ((signal: AbortSignal) => Promise<void>) | null;
   readonly #logger: Logger;
@@ -15,19 +17,19 @@ export class Pruner {
     this.#logger = logger;
   }
 
-  /** The error message of the last run, or `null` if the run succeeded. */
+  /** The error message from the last pruning attempt, or `null` if it succeeded. */
   get problem(): string | null {
     return this.#problem;
   }
 
-  /** Starts another run as soon as the current run finishes, unless `signal` has aborted by then. */
+  /** Schedules pruning to start after any pruning in progress. Nothing is pruned if `signal` has aborted by then. */
   soon(signal: AbortSignal): void {
     if (this.#isDue) return;
     this.#isDue = true;
     this.#runs = this.#runs.then(async () => await this.#run(signal));
   }
 
-  /** Resolves when no run is in progress. */
+  /** Waits for all scheduled pruning to finish. */
   async idle(): Promise<void> {
     await this.#runs;
   }

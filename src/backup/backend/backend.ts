@@ -36,7 +36,7 @@ export const META = {
 } as const;
 const KNOWN_META: ReadonlySet<string> = new Set(Object.values(META).map(String));
 
-/** The file's schema, identified by etcd minor version. The `key` bucket is the same in all three schemas. */
+/** The etcd minor version whose schema the file uses. The `key` bucket has the same format in all three versions. */
 export type BackendSchema = '3.4' | '3.5' | '3.6';
 
 /** An etcd member's data file, which holds the leases, the users and all revisions since the last compaction. */
@@ -45,7 +45,7 @@ export interface EtcdBackend {
   readonly schema: BackendSchema;
   /** The current revision as etcd would report it. A new store is at revision 1. */
   readonly revision: bigint;
-  /** The revision of the last scheduled compaction, or 0 if there was none. Older records may still exist. */
+  /** The revision of the last scheduled compaction, or 0 if there was none. That compaction may not have finished. */
   readonly compactRevision: bigint;
   /** The revision of the last completed compaction, or 0 if there was none. */
   readonly finishedCompactRevision: bigint;
@@ -66,7 +66,7 @@ export interface StoredLease {
   readonly ttlSeconds: bigint;
 }
 export interface StoredMember {
-  /** Hex without leading zeros, as etcd prints it. */
+  /** The member ID in hexadecimal without leading zeros, as etcd prints it. */
   readonly id: string;
   /** The JSON that etcd stores for the member. */
   readonly description: string;
@@ -103,7 +103,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   return {
     database,
     schema: schemaOf(meta),
-    // Compaction may have removed the newest record if that record was a tombstone.
+    // Compaction removes tombstones, so the newest remaining record can be older than the compact revision.
     revision: newest > compactRevision ? newest : compactRevision,
     compactRevision,
     finishedCompactRevision: finished,
@@ -218,6 +218,6 @@ const malformed = (what: string): BackendError => new BackendError('malformed', 
 
 function unknownSchema(what: string): BackendError {
   return new BackendError('schema-unknown', `the database was not written by etcd 3.4 to 3.6: ${what}`, {
-    hint: 'Restore the file with the matching etcdutl, and upgrade to an etcd-mesos that supports that etcd version.',
+    hint: 'Restore the file with etcdutl from the etcd version that wrote it. Then upgrade etcd-mesos.',
   });
 }

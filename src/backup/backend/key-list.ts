@@ -59,7 +59,7 @@ export async function* recordsUpTo(
     for (let index = 0; index < count; index += 1) {
       const [recordKey, record] = [leaf.key(index), leaf.value(index)];
       checkRevisionKey(recordKey);
-      // Skip the empty record that marks a revision bump.
+      // Skip empty records. A restore writes an empty record only to raise the revision number.
       if (record.length > 0) yield { key: keyOf(record), isDeleted: isTombstone(recordKey), record };
     }
     if (count < leaf.count) return;

@@ -7,8 +7,8 @@ const KEY_TAG = 0x0a;
 const LENGTH_BYTES_MAX = 5;
 
 /**
- * Returns the key of a stored KeyValue without copying it or decoding the other fields. The key is empty if the record
- * marks a revision bump. Throws {@link BackendError} (`malformed`) if the record is invalid.
+ * Returns the key of a stored KeyValue without copying the key or decoding the other fields. An empty record has an
+ * empty key. Throws {@link BackendError} (`malformed`) if the record is invalid.
  */
 export function keyOf(record: Buffer): Buffer {
   if (record.length === 0) return record;

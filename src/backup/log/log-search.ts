@@ -7,7 +7,7 @@ export interface LogBounds {
   readonly last: number;
 }
 
-/** Returns the first and last of the consecutive segment numbers, or `null` if the log has no segments. */
+/** Returns the numbers of the log's first and last segments, or `null` if it has none. Assumes no number is skipped. */
 export async function findBounds(
   archive: Archive,
   epoch: Epoch,
@@ -46,7 +46,7 @@ export async function readableSegmentOf(
   return last === found ? found : await readableSegmentOf(archive, epoch, { first, last }, revision, signal);
 }
 
-/** Finds the segment that contains `revision`, or a later segment whose header is unreadable. */
+/** Finds the segment that contains `revision`. If some headers are unreadable, the result may be a later segment. */
 export async function segmentOf(
   archive: Archive,
   epoch: Epoch,

@@ -18,9 +18,8 @@ export interface LogPosition {
 export interface SegmentAuthor {
   readonly archive: Archive;
   readonly epoch: Epoch;
-  /** The generation of the active scheduler. */
   readonly generation: number;
-  /** A UUID that identifies this run of the active scheduler. */
+  /** A UUID that distinguishes this writer from any other writer of the same log. */
   readonly writer: string;
   readonly clock: Clock;
 }
@@ -61,7 +60,7 @@ export function newSegmentHeader(
   };
 }
 
-/** Returns the later of `revision` and the gap's end. A gap can also cover older, incompletely logged revisions. */
+/** Returns `revision` or the gap's last revision, whichever is higher. */
 export function laterOf(revision: bigint, gap: Gap | null): bigint {
   return gap !== null && BigInt(gap.to) > revision ? BigInt(gap.to) : revision;
 }
@@ -85,7 +84,6 @@ export async function* segmentItems(
   }
 }
 
-/** Creates the error for a segment that has disappeared. */
 export function segmentGone(archive: Archive, key: string): ArchiveError {
   return new ArchiveError('missing', `${key} no longer exists in ${archive.store.place}`, {
     hint: 'Old segments may have been pruned in the meantime. Try again.',
@@ -116,7 +114,7 @@ export const startOfLog = (epoch: Epoch): LogPosition => ({
   lastRevision: BigInt(epoch.document.parent?.forkRevision ?? '0'),
 });
 
-/** Returns `null` if the object does not exist, or 0 if damage makes its size impossible to determine. */
+/** Returns the object's size in bytes, or `null` if it does not exist. Returns 0 if it is too damaged to measure. */
 export async function sizeOf(archive: Archive, key: string, signal: AbortSignal): Promise<number | null> {
   try {
     return (await archive.store.head(key, signal))?.sizeBytes ?? null;
@@ -180,7 +178,7 @@ export async function openSegment(
   }
 }
 
-/** `null` if the header is unreadable, or the segment does not exist. */
+/** Reads a segment's header. Returns `null` if the segment is missing or its header is unreadable. */
 export async function headerOf(
   archive: Archive,
   epoch: Epoch,

@@ -74,7 +74,7 @@ export function renderFull(full: FullSurvey, paint: Paint): string {
   ]);
 }
 
-/** Renders one finding, which `etcd-mesos backup verify` prints while it is still running. */
+/** Renders one finding. `etcd-mesos backup verify` prints each finding as soon as it is available. */
 export function renderFinding(found: Finding, paint: Paint): string {
   const finding = printableAll(found);
   return linesOf(
@@ -82,7 +82,7 @@ export function renderFinding(found: Finding, paint: Paint): string {
   );
 }
 
-/** Renders the summary of `backup verify`. @param isComplete false if an error interrupted the verification */
+/** Renders the summary of `backup verify`. `isComplete` is false if an error interrupted the verification. */
 export function renderVerdict(
   { epochs, problems }: Pick<Verification, 'epochs' | 'problems'>,
   startCheck: StartCheck | null,

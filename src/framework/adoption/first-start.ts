@@ -20,7 +20,7 @@ import { type AdoptionPorts, adoptCluster } from './adopt-cluster.ts';
 import { frameworkIdOf, notFirstStart } from './adopted-record.ts';
 import { type Findings, findOurs, type MasterFacts } from './found-seats.ts';
 
-/** The initial cluster record, created either for a new cluster or for a cluster whose record was lost. */
+/** The cluster record to start with if none is stored. It describes either a new cluster or an adopted one. */
 export interface FirstStart {
   readonly record: ClusterRecord;
   readonly text: string;
@@ -78,9 +78,9 @@ function describeAdoption({ cluster, epoch, seats }: ClusterRecord): string {
 }
 
 /**
- * Detects a stale cluster record that was restored from an old copy. During bootstrap, every seat is recorded before it
- * is reserved, so an unknown seat in Mesos proves that the record is stale. The cluster is then adopted as if no record
- * were stored. Returns `null` if the record is valid. Rejects with the same errors as {@link firstStart}.
+ * Adopts the running cluster if the stored cluster record is an outdated copy. During bootstrap, the scheduler records
+ * every seat before reserving it. The record is therefore outdated if Mesos has a seat that the record does not list.
+ * Returns `null` if the record is valid. Rejects with the same errors as {@link firstStart}.
  */
 export async function adoptedInstead(
   input: FirstStartInput,
@@ -119,7 +119,9 @@ function freshRecord({
   });
 }
 
-/** Waits for the master and its agents, then searches for our seats. Returns `null` if access is denied. */
+/**
+ * Waits for the master and its agents, then searches for this framework's seats. Returns `null` if access is denied.
+ */
 async function findInMesos(input: FirstStartInput, signal: AbortSignal): Promise<Findings | null> {
   const { config, ports, log } = input;
   const { clock } = ports;
@@ -131,16 +133,16 @@ async function findInMesos(input: FirstStartInput, signal: AbortSignal): Promise
       const findings = findOurs(await readFacts(client, signal), config.framework.name);
       answeredAtMs ??= clock.monotonicMs();
       if (findings.agentsAwaited === 0) return findings;
-      // Wait longer if our cluster exists, because some of its members may be on the missing agents.
+      // If any seats were found, wait longer, because the agents that have not re-registered may hold more seats.
       const isOurs = findings.seats.length > 0;
       const timeoutMs = Math.max(AGENTS_AWAITED_MS, isOurs ? config.spec.unreachableTimeoutMs : 0);
       if (clock.monotonicMs() - answeredAtMs >= timeoutMs) {
         if (isOurs) return findings;
         throw notFirstStart(
-          `${findings.agentsAwaited} agents that have not registered again, so their reservations are unknown`,
+          `${findings.agentsAwaited} agents that have not re-registered and may hold an existing cluster`,
         );
       }
-      log.info('waiting for agents to register with the master again', { agents: findings.agentsAwaited });
+      log.info('waiting for agents to re-register with the master', { agents: findings.agentsAwaited });
     } catch (error) {
       if (isAccessDenied(error)) return null;
       if (!(error instanceof MesosError) || isFinal(error) || signal.aborted) throw error;
@@ -166,7 +168,7 @@ function rejectRival(findings: Findings, config: SchedulerConfig): void {
   throw new SchedulerError(
     'already-running',
     `a scheduler of framework '${config.framework.name}' is connected as ${rival.id}`,
-    { hint: 'Stop it first, or choose another --framework-name.' },
+    { hint: 'Stop that scheduler first, or choose another --framework-name.' },
   );
 }
 

@@ -43,7 +43,7 @@ export function backupRoutes({ view, fulls }: BackupSource): readonly ApiRoute[]
             context,
             409,
             'too many full backups are already pending',
-            'Try again when they are complete.',
+            'Try again when the pending backups are complete.',
           );
         }
         return await respondWithOutcome(context, fulls, id);
@@ -59,7 +59,7 @@ async function reasonOf(context: ApiContext): Promise<string | Response> {
   const text = await context.req.text();
   const body = bodySchema.safeParse(text.trim() === '' ? {} : jsonOf(text));
   if (!body.success) {
-    const hint = 'Send {"reason": "…"} with 1 to 200 characters, or no body.';
+    const hint = 'Send an empty body or {"reason": "…"}. The reason must have 1 to 200 characters.';
     return problem(context, 400, `the body is not valid: ${JSON.stringify(text.slice(0, 80))}`, hint);
   }
   const by = `requested by ${operatorOf(context)}`;
@@ -77,13 +77,13 @@ function objectionTo(
       return null;
     case 'refused':
       return {
-        message: `nothing is written to the archive ${archive.place}${why}`,
-        hint: 'Correct this first.',
+        message: `the scheduler refuses to write to the archive ${archive.place}${why}`,
+        hint: 'Fix this problem, then try again.',
       };
     case 'away':
       return {
-        message: `the archive ${archive.place} accepts no writes${why}`,
-        hint: 'Try again when it is available.',
+        message: `the archive ${archive.place} is not accepting writes${why}`,
+        hint: 'Try again when the archive is available.',
       };
     case 'waiting':
     case 'starting':

@@ -39,13 +39,13 @@ export interface MesosDriverOptions {
   readonly mayRegisterAgain: () => boolean;
   readonly onEvent: (event: ConnectionEvent) => void;
   readonly onRemoved: (removal: Removal) => Promise<void>;
-  /** Called when the Mesos view changes or a call to the master fails. */
+  /** Called when the known state of Mesos (`view`) changes, or when a call to the master fails. */
   readonly onChange: () => void;
 }
 
 /** How long to wait before resending KILL for a task that is still running. */
 const KILL_RETRY_MS = 5_000;
-/** How often to check whether the ID of a removed framework has been cleared from the cluster record. */
+/** After Mesos removes the framework, the cluster record is polled at this interval until the framework ID is gone. */
 const RECORD_POLL_MS = 20;
 
 /**

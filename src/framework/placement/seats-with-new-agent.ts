@@ -4,12 +4,12 @@ import type { AgentOffer } from './agent-offers.ts';
 import { labelledFor } from './offered-seats.ts';
 
 /**
- * Updates a seat's agent ID if its volumes are now offered under a different ID. An agent gets a new ID after it is
- * unregistered or reboots with different resources, but it keeps its reservations and volumes. The agent's address must
- * be unchanged, because the member's peers would not find the member otherwise.
+ * Updates a seat's agent ID if the seat's volumes are now offered under a different agent ID. An agent gets a new ID if
+ * it is unregistered, or if it reboots with different resources. It still keeps its reservations and volumes. The seat
+ * is updated only if the agent's address is unchanged, because the other members connect to that address.
  *
  * An abandoned seat normally stays abandoned, because its replacement may already have been launched. While the cluster
- * is being adopted there are no replacements yet, so the seat is put back into use. Pure.
+ * is being adopted, no replacements exist yet, so an abandoned seat is put back into use.
  */
 export function withNewAgents(record: ClusterRecord, offers: readonly AgentOffer[]): ClusterRecord {
   const isAdopting = record.epoch.phase === 'adopting';

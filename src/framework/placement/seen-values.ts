@@ -5,14 +5,14 @@ import { fieldValue } from './agent-traits.ts';
 import type { EvaluatedOffer } from './choose-agent.ts';
 import { isOpenGroup, type SeenValues } from './placement-rules.ts';
 
-/** Tracks which groups (such as racks) appear in recent offers, for GROUP_BY constraints without a count. Pure. */
+/** Tracks the groups, such as racks, in recent offers. A GROUP_BY constraint uses them if it has no group count. */
 
-/** When each field value was last seen in an offer, keyed by field and value. */
+/** Maps each constraint field (such as `rack`) and each of its values to the time of the last matching offer. */
 export type ValueSightings = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
 /**
- * How long a field value is remembered after it was last seen in an offer. During placement, Mesos re-offers every
- * agent with free resources every few seconds, so only the values of full or removed agents expire.
+ * How long to remember a value, such as a rack name, after it last appeared in an offer. During placement, Mesos offers
+ * free resources every few seconds. A value therefore expires only if all its agents are full or gone.
  */
 export const SEEN_MS = 120_000;
 
@@ -20,7 +20,7 @@ export function seenValuesOf(sightings: ValueSightings, nowMs: number): SeenValu
   return new Map([...sightings].map(([field, values]) => [field, new Set(recent(values, nowMs).keys())]));
 }
 
-/** Records the field values of agents that meet all requirements, ignoring GROUP_BY constraints without a count. */
+/** Records the group of each offering agent that could host a member if GROUP_BY did not have to balance the groups. */
 export function withSightings(
   before: ValueSightings,
   judged: readonly EvaluatedOffer[],

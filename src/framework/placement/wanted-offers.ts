@@ -6,7 +6,7 @@ import { ownerOf } from '../mesos/labels.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import type { Match } from './match-offers.ts';
 
-/** Decides when the scheduler needs offers and which offers it holds. Pure. */
+/** Pure functions that decide when the scheduler needs offers, and which offers it keeps instead of declining. */
 
 /** Returns one key for each reason why the scheduler needs offers. A new key triggers a REVIVE. */
 export function wantedKeys(
@@ -16,7 +16,7 @@ export function wantedKeys(
     isConfirmed,
     ageMs,
   }: {
-    /** Whether the scheduler is allowed to act on its cluster record. */
+    /** False during a first start, until the scheduler has confirmed that no cluster with this name already exists. */
     readonly isConfirmed: boolean;
     /** The scheduler's uptime, measured with the monotonic clock. */
     readonly ageMs: number;
@@ -28,7 +28,8 @@ export function wantedKeys(
   const leaving = match.record.leaving
     .filter((entry) => isUninstalling(match.record) || needsOffers(entry, seen))
     .map(({ seat }) => `leaving:${seat.id}:${seen.mesos.tasks.get(seat.task)?.kind === 'over'}`);
-  // An uninstall stops the members first. A seat's key changes when its task terminates, which triggers a REVIVE.
+  // An uninstall needs a fresh offer for each seat once its task has terminated. The key includes the task's state, so
+  // that termination produces a new key and triggers a REVIVE.
   const stopped = isUninstalling(match.record)
     ? match.record.seats.map(({ id, task }) => `stopped:${id}:${seen.mesos.tasks.get(task)?.kind === 'over'}`)
     : [];
@@ -41,22 +42,23 @@ const RESCAN_INTERVAL_MS = 3_600_000;
 const RESCAN_DURATION_MS = 60_000;
 
 /**
- * Whether to request offers for a seat that is waiting to be released. The agent may never return, so offers are
- * requested for ten minutes and then for only one minute per hour. The hourly check is needed because only an offer
- * reveals that an unreachable agent was rebuilt. The wall clock affects only the timing of these checks.
+ * Whether to request offers for a seat that is waiting to be released. The seat's agent may never return, so after the
+ * first ten minutes, offers are requested for only one minute per hour. The requests never stop entirely, because only
+ * an offer can show that the agent was rebuilt. A wall-clock jump merely shifts this schedule.
  */
 function needsOffers({ seat, sinceMs }: Leaving, seen: Observation): boolean {
   if (consequencesOf(seat)?.keepsVolume === true) return false;
   const evidence = seen.mesos.tasks.get(seat.task);
   if (evidence?.kind === 'alive') return true;
-  // Restart the timer when the task terminates. The wait is bounded because the agent may fail without notice.
+  // If the task terminated after the seat was queued for release, measure the waiting time from the termination.
   const ageMs = seen.wallMs - (evidence?.kind === 'over' ? Math.max(sinceMs, evidence.end.atMs) : sinceMs);
   return ageMs < INITIAL_SCAN_MS || isRescanDue(ageMs);
 }
 
 /**
- * Whether to scan offers for our own seats that are missing from the cluster record. Adoption misses the seats on
- * agents that are unreachable at the time. Those agents can return at any time, and only offers reveal their seats.
+ * Whether to scan offers for seats that belong to this cluster but are missing from the cluster record. A seat can be
+ * missing if its agent was unreachable when the cluster was adopted. If the agent returns, only an offer reveals the
+ * seat.
  */
 function scansForStrays(record: ClusterRecord, ageMs: number): boolean {
   const { epoch } = record;
@@ -70,9 +72,9 @@ function isRescanDue(ageMs: number): boolean {
 }
 
 /**
- * Returns the offers to hold, because a declined offer would not come back in time. An offer with a member's seat is
- * held so that the member can be relaunched without delay. An offer with an unrecorded seat is held so that the seat
- * can be released as soon as its data is known to be unneeded.
+ * Returns the offers to keep instead of declining, because Mesos would take too long to offer the resources again.
+ * Keeping the offer for a member's seat allows an immediate relaunch. An offer is also kept if its seat is missing from
+ * the cluster record. That seat can then be released as soon as its data proves unnecessary.
  */
 export function keptOffers(
   seen: Observation,

@@ -8,10 +8,10 @@ const VIP = { name: 'client', port: 2379 } as const;
 /** The default domain of Mesos-DNS. */
 const MESOS_DOMAIN = 'mesos';
 const VIP_DOMAIN = 'l4lb.thisdcos.directory';
-/** RFC 1123. */
+/** The maximum length of a DNS label (RFC 1123). */
 const LABEL_LENGTH_MAX = 63;
 
-/** The label of the VIP on a discovery port. It must be the same for all members, because it identifies the VIP. */
+/** The port label that adds a member to the virtual IP (VIP). All members must use the same label to share one VIP. */
 export const VIP_LABEL = { key: 'VIP_0', value: `${VIP.name}:${VIP.port}` } as const;
 
 /** Returns the domain for `--discovery-srv`. For example, `/prod/k8s-a/etcd` becomes `prodk8s-aetcd.mesos`. */

@@ -4,8 +4,8 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 
 /**
  * Returns the URLs of the voters in etcd's member list. Unreachable voters are included to keep the endpoints stable.
- * Learners are excluded because they do not serve clients, and surplus members because they are about to be removed. If
- * the member list is unavailable, every seat with a known member ID is used.
+ * Learners are excluded because they do not serve clients. Members that a scale-down is about to remove are also
+ * excluded. If the member list is unavailable, the URLs come from the seats that have a member ID.
  */
 export function endpointsOf(
   record: ClusterRecord,

@@ -12,13 +12,13 @@ import { membersOf } from './published-members.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { warningsOf } from './warnings.ts';
 
-/** The build and election status of the scheduler that publishes the view. */
+/** Identifies the scheduler that reports the cluster status, including whether it is active or on standby. */
 export interface Publisher {
   readonly build: string;
   readonly scheduler: PublishedView['scheduler'];
 }
 
-/** Converts a scheduler snapshot into the view used by the API, the metrics and the CLI. Pure. */
+/** Converts a scheduler snapshot into the cluster status that the API, the metrics and the CLI report. */
 export function publishedViewOf(
   snapshot: SchedulerSnapshot,
   config: SchedulerConfig,
@@ -111,7 +111,7 @@ function intentOf(intent: Intent, listed: readonly EtcdMember[] | null): Publish
   return { slot, reason, step: stepOf(remove?.memberId ?? null, add?.peerUrl ?? null, listed) };
 }
 
-/** Describes the current step of a membership change. `listed` is `null` if no quorum confirms the member list. */
+/** Describes the current step of a membership change. `listed` is etcd's member list, or `null` without a quorum. */
 function stepOf(removes: string | null, adds: string | null, listed: readonly EtcdMember[] | null): string {
   if (listed === null) return 'waiting for a quorum';
   const removing = listed.some((member) => member.id === removes);

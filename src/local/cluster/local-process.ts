@@ -60,7 +60,9 @@ export async function awaitStart(
       await clock.sleep(POLL_MS);
       continue;
     }
-    const how = isAlive(identity) ? `is not up after ${Math.round(waitedMs)} ms` : 'exited during startup';
+    const how = isAlive(identity)
+      ? `was not ready after ${Math.round(waitedMs)} ms`
+      : 'exited during startup';
     throw new LocalMesosError('start-failed', `${what} ${how}; its log ends with: ${lastLine(logPath)}`, {
       hint: `see ${logPath}`,
     });

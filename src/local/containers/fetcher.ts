@@ -29,9 +29,9 @@ export interface FetchOptions {
   readonly clock: Clock;
   /** Cancels the fetch, which then rejects with the abort reason. */
   readonly signal: AbortSignal;
-  /** Default {@link FETCH_BYTES_MAX}. */
+  /** Defaults to {@link FETCH_BYTES_MAX}. */
   readonly bytesMax?: number;
-  /** Default {@link FETCH_DEADLINE_MS}. */
+  /** Defaults to {@link FETCH_DEADLINE_MS}. */
   readonly deadlineMs?: number;
 }
 

@@ -78,7 +78,7 @@ async function repeat(
   onOutcome: (succeeded: boolean) => boolean,
 ): Promise<void> {
   const intervalMs = (check.interval_seconds ?? INTERVAL_SECONDS) * 1000;
-  // Mesos treats a timeout of zero as unlimited. Use the default instead, so that a probe cannot hang.
+  // Mesos treats a timeout of zero as unlimited. Here, zero selects the default timeout so that a probe cannot hang.
   const timeoutMs = (check.timeout_seconds || TIMEOUT_SECONDS) * 1000;
   for (let waitMs = (check.delay_seconds ?? DELAY_SECONDS) * 1000; ; waitMs = intervalMs) {
     await clock.sleep(waitMs, signal);

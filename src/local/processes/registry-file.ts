@@ -19,7 +19,7 @@ interface StoredRegistry {
   readonly registry: Registry | null;
 }
 
-/** Stores the registry in a directory shared by all masters. This takes the place of Mesos's replicated log. */
+/** Stores the registry in a directory shared by all masters. Real Mesos uses a replicated log instead. */
 export function createRegistryFile(directory: string): RegistryStore {
   const path = join(directory, REGISTRY_FILE);
   mkdirSync(directory, { recursive: true });

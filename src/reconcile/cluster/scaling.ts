@@ -29,8 +29,8 @@ import { isEveryVoterHealthy, type Objection, objectionToRemoval, quorumOf } fro
  */
 
 /**
- * Delays removing a healthy member until its DNS name is withdrawn, so that clients can switch to other members. The
- * timeout uses wall-clock time because safety does not depend on this delay.
+ * Whether a healthy member's removal must wait until its DNS name is withdrawn. The delay lets clients switch to other
+ * members. The timeout can use the wall clock, because a clock jump would only change the length of the delay.
  */
 export function waitsForName(pass: Pass, membership: Membership, intent: Draft<Intent>): boolean {
   const { memberId, seat: seatId } = intent.remove ?? { memberId: '', seat: null };
@@ -62,7 +62,7 @@ export function objectionToSize(pass: Pass, membership: Membership | null, size:
   return size < pass.record.size ? objectionToShrink(pass, membership, size) : null;
 }
 
-/** Checks that the members remaining after a scale-down would have a healthy quorum (S1). */
+/** Checks that enough healthy members would remain after a scale-down to form a quorum (invariant S1). */
 function objectionToShrink(pass: Pass, { set, ...rest }: Membership, size: number): Objection {
   const staying = slotsOf(size).filter((slot) =>
     seatsOf(pass, slot).some((seat) => {
@@ -81,7 +81,7 @@ export function scalingFrom(record: ClusterRecord, by: string, atMs: number): Cl
   return { from: Math.max(record.size, record.scaling?.from ?? 1), by, atMs, waitedMs: 0, standInMs: 0 };
 }
 
-/** Applies `--cluster-size`, and abandons surplus seats that have no voter. */
+/** Applies `--cluster-size`. Seats beyond that size are abandoned immediately unless they host a voter. */
 export function applySize(pass: Pass, membership: Membership | null): void {
   applySizeOption(pass, membership);
   if (membership === null) return;
@@ -100,7 +100,7 @@ function applySizeOption(pass: Pass, membership: Membership | null): void {
   const { record, spec, seen } = pass;
   const option = optionOf(record, spec);
   if (option === (record.sizeOption ?? record.size)) return;
-  // No safety check is needed during adoption, when the size only indicates how many members to look for.
+  // Skip the safety check while adopting a cluster. The size then only tells the scheduler how many members to find.
   const isFree = option === record.size || record.epoch.phase === 'adopting';
   const objection = isFree ? null : objectionToSize(pass, membership, option);
   if (objection !== null) {
@@ -120,7 +120,7 @@ interface SurplusVoter {
   readonly seat: DraftSeat | null;
 }
 
-/** Returns the voters that a scale-down removes. Unhealthy voters come first, followed by the highest slots. */
+/** Returns the voters that a scale-down removes, with unhealthy voters first and then by descending slot number. */
 export function surplusVoters(pass: Pass, membership: Membership): SurplusVoter[] {
   const { voters, healthy } = membership.set;
   const placed = pass.record.seats.flatMap((seat) => {
@@ -142,7 +142,7 @@ const SLOT = /^etcd-\d$/;
 
 type Removal = Pick<Draft<Intent>, 'slot' | 'reason' | 'remove' | 'add'>;
 
-/** Chooses the next surplus voter to remove, and abandons its seat. */
+/** Chooses the next voter that a scale-down removes, and abandons its seat. */
 export function removalOfSurplusVoter(
   pass: Pass,
   membership: Membership,
@@ -174,8 +174,8 @@ function reasonOf(pass: Pass, slot: string): string {
 }
 
 /**
- * Returns why a surplus voter cannot be removed yet. A healthy voter is kept while another voter is down. If a lost
- * voter cannot get a new seat, the surplus voter is eventually removed anyway, because that may free an agent.
+ * Returns why a scale-down cannot remove this voter yet. A healthy voter is normally kept while another voter is down.
+ * If no agent is available to replace the failed voter, the removal eventually proceeds, because it may free an agent.
  */
 function objectionToDecommission(pass: Pass, membership: Membership, voter: SurplusVoter): Objection {
   const { record } = pass;
@@ -194,7 +194,7 @@ function objectionToDecommission(pass: Pass, membership: Membership, voter: Surp
   return 'another member is still waiting for an agent';
 }
 
-/** How long to keep a healthy surplus voter while a lost voter is waiting for a new seat. */
+/** How long a scale-down delays removing a healthy voter while a failed voter is waiting for a new seat. */
 const STAND_IN_MS_MAX = 60_000;
 
 /** Returns the unhealthy voters. `hasNoSeat` is true if the voter's seat is lost and has no replacement yet. */
@@ -212,7 +212,7 @@ function unhealthyVotersOf(
   });
 }
 
-/** Returns the surplus voter that the current intent removes, if that voter is still in the member list. */
+/** Returns the voter that a scale-down is currently removing, if that voter is still in the member list. */
 function openRemoval(pass: Pass, membership: Membership): SurplusVoter | undefined {
   const { intent } = pass.record;
   if (intent === null || intent.add !== null || intent.remove === null) return undefined;
@@ -224,7 +224,7 @@ function openRemoval(pass: Pass, membership: Membership): SurplusVoter | undefin
   return isScaleDown ? { member, seat, slot: intent.slot } : undefined;
 }
 
-/** Cancels a removal that is no longer wanted or safe. An order that was already sent must time out first. */
+/** Cancels a removal that has become unnecessary or unsafe. If the order was already sent, waits for it to time out. */
 function reviewRemoval(pass: Pass, membership: Membership): void {
   const { intent, scaling } = pass.record;
   const open = openRemoval(pass, membership);
@@ -247,7 +247,7 @@ function reviewRemoval(pass: Pass, membership: Membership): void {
 /** An order that has not taken effect within this time is assumed to have failed. */
 const ORDER_MS_MAX = 15_000;
 
-/** Whether the intent adds a member that is no longer wanted and has not appeared in the member list yet. */
+/** Whether a scale-down has made a pending member addition unnecessary before etcd has listed the new member. */
 function isUnwantedAdditionPending(pass: Pass, { members }: Membership, { add }: Draft<Intent>): boolean {
   const seat = add === null ? undefined : seatById(pass, add.seat);
   if (add === null || seat?.lost?.cause !== 'surplus') return false;
@@ -267,7 +267,7 @@ function dropRemoval(pass: Pass, { seat }: SurplusVoter): void {
   if (seat?.lost?.cause === 'surplus') reinstateSeat(seat);
 }
 
-/** Abandons surplus seats that have no voter. Reinstates a voter's seat if the scale-down was reverted. */
+/** Abandons the seats beyond the cluster size, unless they host a voter. Reinstates voters that are needed again. */
 function giveUpJoiners(pass: Pass, membership: Membership): void {
   for (const seat of pass.record.seats) {
     const member = memberOf(membership, seat);
@@ -293,7 +293,7 @@ function closeScaling(pass: Pass, membership: Membership): void {
     record.scaling = null;
 }
 
-/** Retires surplus seats whose member was removed. `mayDestroyVolume` decides when their data is destroyed. */
+/** During a scale-down, queues the seats of removed members for release. See also {@link mayDestroyVolume}. */
 export function retireSurplus(pass: Pass, membership: Membership): void {
   const { intent } = pass.record;
   for (const seat of [...pass.record.seats]) {
@@ -307,7 +307,7 @@ export function retireSurplus(pass: Pass, membership: Membership): void {
   }
 }
 
-/** A surplus member's data may be destroyed only after the member is removed and all voters are healthy (S8). */
+/** After a scale-down, keeps a member's data until the member is removed and all voters are healthy (invariant S8). */
 export function mayDestroyVolume(membership: Membership | null, seat: DraftSeat): boolean {
   if (seat.lost?.cause !== 'surplus' || seat.data?.started !== true) return true;
   if (membership === null || memberOf(membership, seat) !== undefined) return false;

@@ -19,7 +19,7 @@ import { objectionToTarget } from '../updates/update-objections.ts';
 import { forcedStep, seatsToUpdate, stepName, targetOf } from '../updates/update-target.ts';
 import { FULL_STEP, fullBackupWaiver, needsFullBackup } from '../versions/upgrade-backup.ts';
 
-/** The operations on a plan. The names match DC/OS. */
+/** The operations on a plan, named as in DC/OS. */
 export const PLAN_VERBS = ['start', 'interrupt', 'continue', 'restart', 'forceComplete'] as const;
 export type PlanVerb = (typeof PLAN_VERBS)[number];
 
@@ -29,7 +29,7 @@ export interface PlanCommand {
   readonly verb: PlanVerb;
   /** The step name, or `null` for the entire plan. */
   readonly step: string | null;
-  /** Proceed even if the cluster loses quorum while a member restarts (overrides S9). */
+  /** Whether to proceed even if restarting a member costs the cluster its quorum. This overrides invariant S9. */
   readonly force: boolean;
   readonly by: string;
 }
@@ -53,7 +53,7 @@ function answerPlanCommand(pass: Pass, command: PlanCommand): CommandAnswer {
   if (plan === 'update') return answerUpdateCommand(pass, command);
   const request = pendingRequest(record);
   if (plan === 'deploy' && request !== null) {
-    return refused('a plan command cannot confirm that the data may be destroyed', request);
+    return refused('a plan command cannot be used to confirm that the data may be destroyed', request);
   }
   if (verb === 'continue') return already(`the ${plan} plan is not paused`);
   if (verb === 'start') {
@@ -63,7 +63,7 @@ function answerPlanCommand(pass: Pass, command: PlanCommand): CommandAnswer {
     );
   }
   return refused(
-    `steps of the ${plan} plan cannot be forced or restarted because they reflect the cluster's current state`,
+    `steps of the ${plan} plan cannot be forced or restarted because they only report the cluster's state`,
     'Pause the plan to prevent new steps from starting, or use pod replace to move a member to another agent.',
   );
 }
@@ -108,7 +108,7 @@ function resumePlan(pass: Pass, { plan }: PlanCommand): CommandAnswer {
   return done(`"${plan}" plan has been resumed`);
 }
 
-/** Starts a rollout. This command is required for a new tarball, and for every change with the `canary` strategy. */
+/** Starts a rollout. Rollouts wait for this command if the tarball has changed or the strategy is `canary`. */
 function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
   const { record, spec } = pass;
   const target = targetOf(spec);
@@ -150,7 +150,7 @@ function riskOf(pass: Pass, force: boolean): { readonly message: string; readonl
   return { message: `cannot update the members: ${message}`, hint };
 }
 
-/** Continues an update that is waiting after the canary member or after a failure. */
+/** Continues an update that has paused after updating the first (canary) member, or after a failed step. */
 function continueUpdate(pass: Pass, command: PlanCommand): CommandAnswer {
   const { rollout } = pass.record;
   if (rollout === null) return already('the update plan is not paused');
@@ -160,7 +160,7 @@ function continueUpdate(pass: Pass, command: PlanCommand): CommandAnswer {
     rollout.by = command.by;
     return done('continuing the update with the remaining members');
   }
-  // If a new tarball is waiting for confirmation, treat `continue` as `start`.
+  // A rollout of a new tarball may be waiting for the operator to start it, so treat `continue` as `start`.
   return startUpdate(pass, command);
 }
 

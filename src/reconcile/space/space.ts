@@ -18,25 +18,24 @@ import { handleCorruption, startMajorityUnchecked } from './corruption.ts';
 
 /*
  * Manages space in etcd's database. Members are defragmented one at a time. If the database is full, the scheduler
- * tries each safe way to free space once, and then reports the problem to operators. The next step is derived from the
- * recorded stage and the members' status.
+ * defragments and compacts it. If that frees too little space, the scheduler reports the problem to operators.
  */
 
 /** NOSPACE alarms are disarmed when usage is below this fraction of the quota. Higher usage triggers a warning. */
 export const QUOTA_WARNING_RATIO = 0.8;
 /** Defragmentation is worthwhile only if at least this fraction of the database file is free. */
 const FRAGMENTED = 0.2;
-/** Maximum defragmentation rounds per NOSPACE recovery, including extra rounds for members that were down. */
+/** The maximum number of defragmentation rounds for one NOSPACE alarm. A round defragments each member at most once. */
 const ROUNDS_MAX = 6;
 /** Timeout for compacting and for disarming an alarm. */
 const STEP_MS_MAX = 120_000;
-/** How long compaction waits for a lagging archive before compacting only the revisions already archived. */
+/** How long to wait for the archive to catch up. After this time, only the archived revisions are compacted. */
 const ARCHIVE_MS_MAX = 10_000;
 /** A failed NOSPACE recovery is retried once usage has dropped by this fraction. */
 const FREED = 0.1;
 /** Maximum number of failed defragmentations per round. */
 const FAILURES_MAX = 3;
-/** The value of `by` for operations that the scheduler starts automatically. */
+/** Recorded as the requester of operations that the scheduler starts automatically. */
 export const BY_SCHEDULER = 'etcd-mesos';
 
 export const NO_SPACE_WORK: SpaceRecord = { round: null, relief: null, hashes: null, disarm: null };
@@ -100,7 +99,7 @@ function defragmentNext(pass: Pass, membership: Membership | null, space: DraftS
   round.begun += 1;
 }
 
-/** Identifies one member's defragmentation within a round, so that it is not repeated once complete. */
+/** Returns the ID of a member's defragmentation in this round. The ID prevents the work from being done twice. */
 function runOf(roundId: string, { slot }: DraftSeat): string {
   return `${roundId}-${slot}`;
 }
@@ -170,7 +169,7 @@ const isLarge = ({ sizeBytes, quotaBytes }: DbUsage): boolean =>
 const isFragmented = ({ sizeBytes, inUseBytes }: DbUsage): boolean =>
   sizeBytes - inUseBytes >= FRAGMENTED * sizeBytes;
 
-/** Tries each safe way to free space once. If that is not enough, an operator must intervene. */
+/** Handles a NOSPACE alarm by defragmenting and compacting. If that frees too little, an operator must intervene. */
 function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): void {
   if (alarmsOf(membership, 'NOSPACE').length === 0) {
     space.relief = null;
@@ -179,7 +178,7 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
   space.relief ??= newRelief(pass);
   const { relief } = space;
   const usages = usagesOf(membership);
-  // Do not compact during a CORRUPT alarm. Wait for the corrupt member to be replaced first.
+  // While a CORRUPT alarm is active, postpone compaction until the corrupt member has been replaced.
   const isHeld = alarmsOf(membership, 'CORRUPT').length > 0;
   if (space.round !== null || usages.length === 0 || isHeld) return;
   wakeWithin(pass, BUSY_WAKE_MS);
@@ -197,17 +196,17 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
       else disarmAlarms(pass, membership, relief, usages);
       return;
     case 'compacted':
-      // Defragment every large database, because etcd 3.4 does not update its free-space figure while writes are
-      // blocked.
+      // Defragment every large database, even if it does not appear fragmented. etcd 3.4 reports outdated usage while
+      // writes are blocked.
       enterStage(relief, 'settled');
       beginRound(pass, space, usages.filter(isLarge));
       return;
     case 'settled': {
-      // A member that was down during the earlier rounds may still be fragmented.
+      // A member may still be fragmented if it was down while the other members were defragmented.
       const left = usages.filter((usage) => isLarge(usage) && isFragmented(usage));
       const available = left.filter(({ witness }) => witness.seat.lost === null);
       if (available.length > 0 && relief.rounds < ROUNDS_MAX) beginRound(pass, space, available);
-      // Keep waiting, because the lost member will either return or be replaced.
+      // A fragmented member has been lost. Leave the alarm active until that member returns or is replaced.
       else if (available.length < left.length) blockNoSpace(pass, usages);
       else disarmAlarms(pass, membership, relief, usages);
       return;
@@ -247,7 +246,7 @@ function beginRound(pass: Pass, space: DraftSpace, usages: readonly DbUsage[]): 
   });
 }
 
-/** Compacts all but the newest `compactKeepRevisions` revisions, and never past the last archived revision. */
+/** Compacts etcd's history. Keeps the latest `compactKeepRevisions` revisions and any that are not archived yet. */
 function compact(pass: Pass, membership: Membership, relief: Relief): void {
   if (relief.compactTo === null && relief.waitedMs < ARCHIVE_MS_MAX && isArchiveBehind(pass, membership)) {
     relief.waitedMs += pass.seen.elapsedMs;
@@ -273,7 +272,7 @@ function compactionTarget(pass: Pass, membership: Membership): string | null {
   return target > 0n ? target.toString() : null;
 }
 
-/** The highest revision that `compactKeepRevisions` allows to be compacted. */
+/** Returns the highest revision that can be compacted while keeping the latest `compactKeepRevisions` revisions. */
 function windowOf(pass: Pass, { contact }: Membership): bigint {
   return BigInt(contact.probe.revision) - BigInt(pass.spec.compactKeepRevisions);
 }
@@ -299,7 +298,7 @@ function stopRelief(relief: Relief, usages: readonly DbUsage[]): void {
   relief.inUseBytes = Math.max(0, ...usages.map(({ inUseBytes }) => inUseBytes));
 }
 
-/** Whether there is enough free space to retry, because keys were deleted or compacted, or the quota was raised. */
+/** Whether database usage has dropped far enough to retry NOSPACE recovery, for example after keys were deleted. */
 function wasFreed(relief: Relief, usages: readonly DbUsage[]): boolean {
   return usages.every(
     ({ inUseBytes, quotaBytes }) =>
@@ -307,7 +306,7 @@ function wasFreed(relief: Relief, usages: readonly DbUsage[]): boolean {
   );
 }
 
-/** Whether to retry because the alarm is still active despite enough free space, for example after a lost order. */
+/** Whether to retry NOSPACE recovery because the alarm has stayed active even though there is enough free space. */
 function isDueAgain(relief: Relief, usages: readonly DbUsage[]): boolean {
   const isFree = usages.every(({ inUseBytes, quotaBytes }) => inUseBytes < QUOTA_WARNING_RATIO * quotaBytes);
   return isFree && relief.waitedMs >= STEP_MS_MAX;
@@ -332,7 +331,7 @@ function blockNoSpace(pass: Pass, usages: readonly DbUsage[]): void {
     pass,
     'no-space',
     witness.seat.slot,
-    `etcd refuses writes: ${share} % of the quota is in use, and no more can be freed without an operator. ` +
+    `etcd refuses writes: ${share} % of the quota is in use, and no more can be freed automatically. ` +
       '`etcd-mesos space` shows the largest prefixes. Delete keys or raise --quota-backend-bytes, ' +
       'then run `etcd-mesos defragment`',
   );

@@ -18,13 +18,13 @@ export interface SchedulerClient {
   view(): Promise<PublishedView>;
   /** `GET /v1/debug/offers`. */
   offers(): Promise<DebugOffers>;
-  /** Returns the response to `GET` as text. */
+  /** Sends a GET request and returns the response body. */
   text(path: string): Promise<string>;
-  /** Returns the response to `POST` as text. */
+  /** Sends a POST request and returns the response body. */
   post(path: string, body: unknown): Promise<string>;
 }
 
-/** A failed request to the scheduler. With the code `refused`, the message is the scheduler's own explanation. */
+/** A failed request to the scheduler. If the code is `refused`, the error message comes from the scheduler. */
 export class SchedulerClientError extends CodedError<
   | 'unreachable'
   | 'not-a-scheduler'
@@ -113,7 +113,7 @@ function unreadable(file: string, reason: string, cause: unknown): SchedulerClie
   });
 }
 
-/** Only retries if the scheduler cannot have received the request. */
+/** Sends a request. Retries only if it is certain that the scheduler did not receive the request. */
 async function sendWithRetries(
   http: HttpTransport,
   base: string,
@@ -172,7 +172,7 @@ function operatorName(): string {
   return `${userName()}@${hostname()}`.replace(/[^\x21-\x7e]/g, '');
 }
 
-/** Some user IDs have no name, for example in a container. */
+/** Returns the user's name. Falls back to the user ID if there is no name, as can happen in a container. */
 function userName(): string {
   try {
     return userInfo().username;

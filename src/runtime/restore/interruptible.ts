@@ -1,6 +1,6 @@
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 
-/** Runs `work` and aborts it on SIGINT or SIGTERM. In that case, rejects with `interrupted` after cleanup. */
+/** Runs `work`. On SIGINT or SIGTERM, aborts `work`, waits for it to clean up, and rejects with `interrupted`. */
 export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const stop = new AbortController();
   const interrupted = new RestoreError(

@@ -29,7 +29,7 @@ export async function assertFreeSpace(
     if (freeBytes >= bytes) continue;
     throw new RestoreError(
       'no-room',
-      `the disk of ${directory} has ${sizeText(freeBytes)} free, but the restore may need ${sizeText(bytes)}`,
+      `the disk containing ${directory} has ${sizeText(freeBytes)} free, but the restore may need ${sizeText(bytes)}`,
       {
         hint:
           'Free some space, or put the temporary files on another disk with --work-dir. ' +
@@ -39,7 +39,7 @@ export async function assertFreeSpace(
   }
 }
 
-/** A restore turns a full backup into a snapshot, then into a data directory. Each step needs room for two copies. */
+/** Estimates the space needed in each directory. Each restore step keeps both its input and its output on disk. */
 function needsOf(
   { fulls }: RestorePlan,
   kind: 'snapshot' | 'data-directory',

@@ -20,9 +20,9 @@ import { StartError } from '../start-error.ts';
  */
 export interface OrderKeyNode {
   /**
-   * Returns the key for the active scheduler. If a cluster record exists, the node is preferred over the local copy.
-   * Without a record, the local copy is preferred, because members that trust it may still be running. If there is no
-   * record and no key, a new key is generated but not written until {@link store} is called.
+   * Returns the key for the active scheduler. If a cluster record exists, the key in ZooKeeper takes precedence.
+   * Otherwise the local copy takes precedence, because running members may still trust that key. If neither a record
+   * nor a key exists, generates a new key. Call {@link store} to save it.
    */
   open(hasRecord: boolean): Promise<OrderKey>;
   /** Writes the key returned by `open` to the node. Call this before saving the first cluster record. */
@@ -85,7 +85,7 @@ export function createOrderKeyNode(options: OrderKeyNodeOptions): OrderKeyNode {
   const warnOnce = (): void => {
     if (nodes.isProtected || hasWarned) return;
     hasWarned = true;
-    log.warn('everybody can read the order key in zookeeper', {
+    log.warn('anyone can read the order key in zookeeper', {
       node: nodes.orderKey,
       hint: 'anyone with this key can control the members; set --zk-auth-file to protect it',
     });
@@ -142,7 +142,7 @@ async function withStateErrors<T>(work: () => Promise<T>): Promise<T> {
 function missing(nodes: FrameworkNodes): StartError {
   return new StartError(
     'order-key-missing',
-    `the order key ${nodes.orderKey} is missing in ZooKeeper, but a cluster exists`,
+    `the order key ${nodes.orderKey} is missing from ZooKeeper, but a cluster exists`,
     {
       hint: 'The members only accept orders that are signed with this key. Set --order-key-file to a copy of it.',
     },
@@ -160,7 +160,7 @@ async function readCopy(file: string): Promise<string | null> {
   }
 }
 
-/** If the copy cannot be written, the scheduler starts anyway. */
+/** Saves a local copy of the key. A failure is logged and does not prevent the scheduler from starting. */
 async function writeCopy(file: string, pem: string, log: Logger): Promise<void> {
   try {
     if ((await readCopy(file)) === pem) return;

@@ -31,8 +31,8 @@ import { openZooKeeperStateStore } from './zookeeper-state-store.ts';
 export interface SchedulerState {
   readonly store: StateStore;
   /**
-   * Joins the election among the schedulers that share the state. `url` is the base URL of this scheduler's API. This
-   * is `null` if the state is stored in files, because the file lock allows only one scheduler.
+   * Joins the election for the active scheduler. `url` is the base URL of this scheduler's API. `election` is `null` if
+   * the state is stored in files, because the file lock allows only one scheduler.
    */
   readonly election: ((url: string) => Leadership) | null;
   /** The ZooKeeper node that holds the cluster's endpoints, or `null` if the state is stored in files. */
@@ -44,11 +44,11 @@ export interface SchedulerState {
   connected(signal: AbortSignal): Promise<void>;
   readonly masters: MasterSource;
   /**
-   * Returns the key that signs orders. Only the active scheduler may call this, because it may create the key if no
-   * cluster record exists. Rejects with a `StartError` or an `OrderKeyError`.
+   * Returns the key that signs orders, and may create the key if no cluster record exists. For that reason, only the
+   * active scheduler may call this method. Rejects with a `StartError` or an `OrderKeyError`.
    */
   orderKey(): Promise<OrderKey>;
-  /** Lets a standby save a copy of the key in case ZooKeeper loses its data. Rejects like {@link orderKey}. */
+  /** Saves a local copy of the key on a standby, in case ZooKeeper loses its data. See {@link orderKey} for errors. */
   rememberOrderKey(): Promise<void>;
   /** Removes the ZooKeeper nodes left after `store.clear()` (order key, election, base node). This is idempotent. */
   removeRest(): Promise<void>;

@@ -58,7 +58,7 @@ export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOption
     await inSession(options, isTransient, async (session) => {
       const open = await restrictTree(session, nodes.base);
       if (open.length > 0) {
-        log.warn('restricted access to unprotected zookeeper nodes', {
+        log.warn('found unprotected zookeeper nodes and restricted their ACLs', {
           count: open.length,
           nodes: open.slice(0, 10),
         });
@@ -84,7 +84,7 @@ export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOption
       inSession(options, isTransient, (session) => readEntries(session, logFolder(nodes, kind))),
     clear: () =>
       inSession(options, isTransient, async (session) => {
-        // The record is removed last, so that after a crash the remaining logs can still be identified.
+        // Remove the cluster record last, so that a crash cannot leave logs behind without their record.
         for (const kind of LOG_KINDS) await removeTree(session, logFolder(nodes, kind));
         await removeTree(session, nodes.logs);
         await removeRecord(session, nodes.record);
@@ -101,7 +101,8 @@ async function loadRecord(
   path: string,
 ): Promise<{ bytes: Uint8Array; version: string } | null> {
   try {
-    // Read the marker child first, so that the next save fails if the node is recreated between the two reads.
+    // Read the `life-*` child before the data. If the node is recreated in between, the returned version names the old
+    // child, so the next save fails.
     const [life, ...others] = await livesOf(session, path);
     const { data, stat } = await session.get(path);
     if (life === undefined || others.length > 0)

@@ -13,9 +13,8 @@ const LISTEN_MS_MAX = 60_000;
 /** The number of trailing stderr lines to include in the error message. */
 const ERROR_LINES_MAX = 20;
 
-/** The scheduler's process. */
 export interface TrialScheduler {
-  /** Resolves with the API port once the scheduler listens. Rejects with a `LocalTrialError` if it exits first. */
+  /** Resolves with the API port once it is open. Rejects with a `LocalTrialError` if the scheduler exits first. */
   port(signal: AbortSignal): Promise<number>;
   /** Returns how the scheduler exited, or `null` while it is running. */
   end(): SchedulerEnd | null;

@@ -26,7 +26,7 @@ function isIndex(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
 }
 
-/** A refined reservation must be dynamic, and its role must be a descendant of the previous reservation's role. */
+/** Checks a stack of reservations. Each one after the first must be dynamic and use a sub-role of the previous role. */
 function reservationProblem(reservations: readonly ReservationInfo[]): string | null {
   for (const [at, { type, role }] of reservations.entries()) {
     if (role === '*') return 'Invalid reservation: role "*" cannot be reserved';
