@@ -30,7 +30,7 @@ export function createProcOrphans(options: ProcOrphansOptions): Orphans {
     async sweep(signal) {
       let processes = readProcesses(options);
       const killed: FoundProcess[] = [];
-      // Kill supervisors first so that they cannot restart etcd. Then rescan, in case they have just started an etcd.
+      // Kill supervisors first so that they cannot restart etcd. Then scan again to catch any newly started etcd.
       for (const kind of ['supervisor', 'etcd'] as const) {
         if (killed.length > 0) processes = readProcesses(options);
         const found = processes.filter((process) => process.kind === kind);
@@ -88,8 +88,8 @@ function isLaunchOf(text: string | undefined, options: ProcOrphansOptions): bool
 }
 
 /**
- * Whether a process has opened the etcd database or WAL on our volume. Compares device and inode numbers, because the
- * process may see the volume at a different path. Other open files and the working directory are ignored.
+ * Whether a process has opened the etcd database or WAL on this member's volume. Compares device and inode numbers,
+ * because the process may see the volume at a different path. Other uses of the volume do not count.
  */
 function holdsLog(pid: number, volumePath: string): boolean {
   const volume = attempt(() => statSync(volumePath));
@@ -97,7 +97,7 @@ function holdsLog(pid: number, volumePath: string): boolean {
   return openFiles(pid).some(({ link, path }) => {
     const layout = /^(.*)\/epoch-\d+\/data\/member\/(?:snap\/db|wal\/[^/]+\.wal)$/.exec(path);
     if (layout === null) return false;
-    // Resolve the path against that process's root directory.
+    // The process may be in another mount namespace, so resolve the path through `/proc/<pid>/root`.
     const root = attempt(() => statSync(`/proc/${pid}/root${layout[1] ?? ''}`));
     const file = attempt(() => statSync(link));
     return root !== null && file !== null && root.dev === volume.dev && root.ino === volume.ino;
@@ -113,7 +113,7 @@ function openFiles(pid: number): readonly { readonly link: string; readonly path
   });
 }
 
-/** Returns the processes that are still listening on our ports after the orphans have exited. */
+/** Returns the processes that are listening on this member's ports. Call this after killing leftover processes. */
 function portHolders(options: ProcOrphansOptions): readonly PortHolder[] {
   const inodes = new Map<string, number>();
   for (const table of ['tcp', 'tcp6']) {
@@ -150,7 +150,7 @@ function killProcess(process: ProcessInfo, options: ProcOrphansOptions): void {
     if (hasCode(error, 'ESRCH')) return;
     throw new OrphanError('still-alive', `pid ${process.pid} (${process.command}): ${describeError(error)}`, {
       cause: error,
-      hint: 'The process is left over from this member. Kill it manually, as root or as the user that owns it.',
+      hint: 'An earlier task left this process running. Kill it manually, as root or as the user that owns it.',
     });
   }
 }
@@ -175,8 +175,8 @@ async function waitForExit(
 }
 
 /**
- * A zombie counts as dead, because it holds no resources and its parent may never reap it. However, if only the main
- * thread is a zombie, the process keeps its resources until all other threads have exited.
+ * A zombie process counts as dead, because it holds no resources and may never be reaped. The exception is a process
+ * whose main thread has exited while other threads are still running, because it still holds its resources.
  */
 function isAlive(process: ProcessInfo): boolean {
   const now = attempt(() => statOf(process.pid));

@@ -16,10 +16,10 @@ const RAFT_MS_MAX = 8_000;
 const COMPACT_MS_MAX = 60_000;
 /** Hashing reads the entire database, at about 2 GiB per second. */
 const HASH_MS_MAX = 60_000;
-/** Extra time beyond a measurement's time limit, to finish reading the current page of keys. */
+/** The extra time that a `measure-space` order gets after its time limit, to finish reading the last page of keys. */
 const PAGE_MS_MAX = 5_000;
 
-/** Adds the result of a completed order to the member's space status. */
+/** Adds the result of a completed order to the maintenance results that the supervisor reports. */
 export function withDone(
   before: MaintenanceResults,
   { kind, args }: SpaceOrder,

@@ -1,8 +1,8 @@
 import { CodedError } from '../base/errors.ts';
 
 /**
- * A failed request to a Mesos master. After `refused-*`, `framework-removed` or `failed-over`, a retry cannot succeed
- * until an operator or another scheduler has fixed the cause.
+ * A failed request to a Mesos master. The codes `refused-*`, `framework-removed` and `failed-over` are permanent.
+ * Retrying cannot help until an operator or another scheduler has fixed the cause.
  */
 export class MesosError extends CodedError<
   | 'bad-master-address'

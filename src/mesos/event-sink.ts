@@ -20,7 +20,7 @@ export function createEventSink(lengthBytes: number): RecordSink<SchedulerEvent>
 export const PIECEMEAL_BYTES_MIN = 256 * 1024;
 /** The first bytes of an OFFERS event, without white space. */
 const HEAD = '{"type":"OFFERS","offers":{"offers":[';
-/** Maximum length of {@link HEAD}, including white space. */
+/** The maximum number of bytes to read when looking for {@link HEAD}, which may arrive with extra white space. */
 const HEAD_BYTES_MAX = 256;
 const OFFER_BYTES_MAX = 8 * 1024 * 1024;
 /** An event is emitted when this many bytes of offers have arrived. */
@@ -132,7 +132,7 @@ function createOffersSink(lengthBytes: number, shell: Uint8Array): RecordSink<Sc
 }
 
 interface Found {
-  /** Called for a complete offer. `from` is negative if the offer started in an earlier part. */
+  /** Called with the offsets of each complete offer. `from` is negative if the offer started in an earlier chunk. */
   offer(from: number, to: number): void;
   /** Called for the bracket that closes the list. */
   end(at: number): void;
@@ -140,7 +140,9 @@ interface Found {
 
 /** Finds the object boundaries in a JSON array that arrives in chunks. */
 function createScan(): {
-  /** Returns the start offset (see {@link Found}) of a trailing incomplete offer, or `null` if there is none. */
+  /**
+   * Scans one chunk. If the chunk ends inside an offer, returns that offer's start offset. Otherwise returns `null`.
+   */
   over(part: Uint8Array, found: Found): number | null;
 } {
   let depth = 0;

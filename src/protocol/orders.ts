@@ -9,9 +9,8 @@ import { kvHashSchema } from './member-status.ts';
 
 const url = z.string().regex(/^https?:\/\//, 'must be a URL');
 /**
- * The voters that the scheduler assumed when it judged the change to be safe (invariant S1). The supervisor rejects
- * the change if a quorum confirms a different set of voters. This guards against a stale member list, such as one read
- * from a member that has not applied the last change.
+ * The voters on which the scheduler based its safety check (invariant S1). The supervisor rejects the change if the
+ * actual voters differ. This can happen if the scheduler read the member list from a member that was lagging.
  */
 const voters = z.array(etcdId).max(32).readonly();
 
@@ -21,11 +20,11 @@ export const DEFRAGMENT_MS_MAX = 600_000;
 const MEASURE_MS_MAX = 30_000;
 
 const kinds = [
-  /** Fence off older schedulers by raising the accepted (epoch, generation). A new scheduler sends this first. */
+  /** Make the supervisor reject orders from older schedulers. A newly active scheduler sends this order first. */
   z.strictObject({ kind: z.literal('fence'), args: z.strictObject({}) }),
   /**
-   * Create an empty data directory for this epoch and attempt, replacing any earlier attempt that never formed a
-   * cluster. The order can be repeated, but is rejected once etcd has been started (invariant S5).
+   * Create an empty data directory for this epoch and bootstrap attempt. Data from an earlier, failed attempt is
+   * replaced. The order can be repeated, but is rejected once etcd has been started (invariant S5).
    */
   z.strictObject({ kind: z.literal('prepare'), args: z.strictObject({ token: z.string().min(1) }) }),
   /** Start etcd. The order completes once the process is running. Poll the status to see when etcd is ready. */
@@ -49,8 +48,9 @@ const kinds = [
        */
       floor: logPosition.nullable(),
       /**
-       * Skip the initial corruption check once, because a single diverged peer would keep all other members from
-       * starting. This flag is valid only in `resume` mode, and only if the supervisor reports `differs`.
+       * Skip etcd's initial corruption check for this start. Otherwise, one peer with diverged data could keep all
+       * other members from starting. Allowed only in `resume` mode, after the check has failed (`differs` in the
+       * status).
        */
       unchecked: z.literal(true).optional(),
     }),
@@ -69,8 +69,8 @@ const kinds = [
   /** Transfer leadership to the given voter, if the local member is the leader. */
   z.strictObject({ kind: z.literal('move-leader'), args: z.strictObject({ memberId: etcdId }) }),
   /**
-   * Enable a cluster downgrade to the previous minor version, such as `3.5`, or cancel the downgrade if `to` is `null`.
-   * The order is idempotent. Only supervisors that report `program` in their status support this order.
+   * Enable a downgrade to the previous minor version, such as `3.5`. If `to` is `null`, cancel the downgrade instead.
+   * The order is idempotent. Older supervisors, whose status has no `program` field, do not support this order.
    */
   z.strictObject({
     kind: z.literal('downgrade'),
@@ -83,7 +83,8 @@ const kinds = [
   }),
   /**
    * Defragment the member's database and respond when finished. In the meantime, etcd may be unresponsive and the
-   * status reports `busy`. The scheduler derives `limitMs` from the database size. Each run ID is executed only once.
+   * status reports `busy`. `limitMs` depends on the database size. Repeating an order with the same `run` ID does not
+   * defragment again.
    */
   z.strictObject({
     kind: z.literal('defragment'),
@@ -115,9 +116,9 @@ const envelope = z.object({
   task: z.string().min(1),
   epoch: z.number().int().min(1),
   attempt: z.number().int().min(1),
-  /** A fencing token. Supervisors reject an order if they have already accepted a higher (epoch, generation). */
+  /** The sender's generation. A supervisor rejects the order if it has accepted a newer epoch or generation. */
   generation: z.number().int().min(1),
-  /** Increases within a generation. Supervisors reject an order that reuses another order's counter. */
+  /** Numbers the orders within a generation. Supervisors reject an order that reuses another order's number. */
   counter: z.number().int().min(1),
 });
 
@@ -203,7 +204,7 @@ export const prefixReportSchema = z.object({
   /** `false` if the scan timed out, in which case the report covers only the keys up to `lastKey`. */
   complete: z.boolean(),
   lastKey: z.string().nullable(),
-  /** The largest prefixes by size. Prefixes are one to three path segments deep, so they can overlap. */
+  /** The prefixes that hold the most data. Each has one to three path segments, so one prefix can contain another. */
   prefixes: z.array(z.object({ prefix: z.string(), keys: z.number().int(), bytes: z.number() })).max(64),
 });
 export type PrefixReport = z.infer<typeof prefixReportSchema>;
@@ -222,7 +223,7 @@ export const receiptSchema = z.object({
   message: z.string(),
   /** The ID of the member that a `member-add` order added. */
   memberId: etcdId.nullable(),
-  /** `null` if the order returns no data or the kind of data is unknown. Added in protocol version 2. */
+  /** The data that the order returned, or `null` if it is absent or unrecognized. Added in protocol version 2. */
   finding: findingSchema.nullable().default(null).catch(null),
 });
 export type Receipt = z.infer<typeof receiptSchema>;

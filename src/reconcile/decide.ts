@@ -42,12 +42,12 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   recordEvidence(pass);
   if (isUninstalling(pass.record)) return decideUninstall(pass);
   const forming = pass.record.epoch.phase !== 'formed';
-  // Do not bootstrap while unknown members are running, because the record may be an old copy from before bootstrap.
+  // Do not bootstrap while unrecorded members are running. The cluster record may be an outdated copy.
   const isRecordStale = forming && unknownMembers(pass).length > 0;
   if (forming && !isRecordStale) formOrAdopt(pass);
   const membership = membershipOf(pass);
   const objection = authenticationObstacle(pass);
-  // Do not start or continue changes that etcd would reject because authentication is enabled.
+  // If etcd requires authentication, it would reject membership changes, so suspend them.
   const changeable = objection === null ? membership : null;
   if (objection !== null)
     block(pass, 'needs-user', null, `${objection}; membership changes are suspended until then`);
@@ -104,8 +104,8 @@ function formOrAdopt(pass: Pass): void {
 }
 
 /**
- * Whether the master has reported the state of the tasks that this request affects. Unrelated tasks are ignored,
- * because a new master can take ten minutes to report tasks on agents that have not re-registered.
+ * Whether the master has reported the state of every task that `want` affects. Other tasks are not awaited. After a
+ * failover, the master can take ten minutes to report the tasks of agents that have not re-registered.
  */
 function isReconciled(pass: Pass, want: Want): boolean {
   const { unanswered, agentsGone } = pass.seen.mesos;
@@ -131,12 +131,12 @@ function isReconciled(pass: Pass, want: Want): boolean {
 const NO_QUORUM = 'membership changes are suspended because no member can complete a linearizable read';
 
 /**
- * Holds back orders until a majority of the supervisors with data have accepted this scheduler's generation. The
- * remaining supervisors are fenced as soon as they respond, so that they stop obeying the previous scheduler.
+ * Holds back orders until a majority of the supervisors accept this scheduler as the active one. Only supervisors that
+ * have etcd data count. The rest receive a `fence` order when they respond, so they stop obeying the old scheduler.
  */
 function permittedActions(pass: Pass): Action[] {
   const { generation } = pass.record;
-  // Ignore supervisors on abandoned or long-unreachable seats, because they may never respond.
+  // Do not wait for supervisors whose seat is abandoned or has long been unreachable. They may never respond.
   const holders = pass.record.seats.filter((seat) => seat.data?.started === true && isAwaited(pass, seat));
   const unfenced = holders.filter((seat) => (freshStatus(pass, seat)?.fence.generation ?? 0) < generation);
   if (holders.length === 0 || holders.length - unfenced.length >= quorumOf(holders.length)) {
@@ -167,7 +167,7 @@ function fence(pass: Pass, seat: DraftSeat): void {
   );
 }
 
-/** Drops every cluster-changing order after the first, as a final safeguard for invariant S2. */
+/** Keeps only the first order that changes membership or leadership. This is a final safeguard for invariant S2. */
 function withOneClusterChange(actions: readonly Action[]): Action[] {
   let taken = false;
   return actions.filter((action) => {

@@ -11,13 +11,13 @@ import { objectionToPromotion, objectionToRemoval, objectionToStoppingVoter } fr
 
 /*
  * Safety checks that every decision must pass before it is stored and executed. The invariants are defined in
- * docs/contributing/spec/invariants.md. Only the decision's changes are checked, so that a cluster record that already
- * violates an invariant can still be repaired.
+ * docs/contributing/spec/invariants.md. The checks cover only the changes that a decision makes. An existing violation
+ * in the cluster record therefore does not block repairs.
  */
 
 /** A decision that is about to be stored. */
 export interface Proposal {
-  /** The record that the decision was made from. */
+  /** The cluster record before the decision. */
   readonly before: ClusterRecord;
   readonly seen: Observation;
   readonly decision: Decision;
@@ -100,7 +100,7 @@ function isExplained(body: OrderBody, { intent, disruption }: ClusterRecord): bo
     case 'member-remove': {
       if (intent === null || !intent.committed) return false;
       const { memberId } = body.args;
-      // The intent may not have the member ID of a lost learner, only its peer URL.
+      // If the intent has not recorded its new learner's ID yet, accept any ID so that the learner can be removed.
       return (
         intent.remove?.memberId === memberId ||
         (intent.add !== null && (intent.add.memberId ?? memberId) === memberId)
@@ -144,7 +144,7 @@ const secondBootstrap = checkEachOrder(({ body, seat }, { decision: { record } }
   if (body.kind === 'prepare') {
     const { data } = record.seats.find(({ id }) => id === seat.id) ?? seat;
     return data?.started === true
-      ? `${seat.id} would be prepared again although etcd has already run there`
+      ? `${seat.id} would get an empty data directory although etcd has already run there`
       : null;
   }
   if (body.kind !== 'start' || body.args.mode !== 'bootstrap') return null;
@@ -159,7 +159,7 @@ const secondBootstrap = checkEachOrder(({ body, seat }, { decision: { record } }
 const forgottenStart: Check = ({ before, after }) => {
   const isOtherAttempt =
     before.epoch.number !== after.epoch.number || before.epoch.attempt !== after.epoch.attempt;
-  // During adoption, the `started` flags are rebuilt from the volumes.
+  // Skip this check while adopting a cluster, because the `started` flags are then reloaded from the volumes.
   const isAdopting = before.epoch.phase === 'adopting' || after.epoch.phase === 'adopting';
   if (isOtherAttempt || isAdopting) return null;
   const seats = new Map(seatsOf(after).map((seat) => [seat.id, seat]));
@@ -223,7 +223,7 @@ const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
     const { disruption } = record;
     if (disruption?.seat === seat.id && disruption.forced) return null;
     if (disruption?.seat !== seat.id && seat.paused === null)
-      return `${seat.slot} would be stopped without a reason in the record`;
+      return `${seat.slot} would be stopped although no pause or disruption is recorded for it`;
     const member = listed === null ? undefined : memberOf(listed, seat);
     if (listed === null) return `${seat.slot} would be stopped without a member list confirmed by a quorum`;
     const objection = member === undefined ? null : objectionToStoppingVoter(listed.set, member.id);
@@ -231,7 +231,7 @@ const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
   });
 };
 
-/** The seat whose etcd the action stops. */
+/** Returns the seat on which the action would stop etcd, if any. */
 function stoppedBy(action: Action, { seats }: ClusterRecord): Seat | undefined {
   if (action.kind === 'kill') return seats.find(({ task }) => task === action.task);
   const isStop = action.body.kind === 'stop' || action.body.kind === 'defragment';

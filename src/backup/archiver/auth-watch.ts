@@ -19,8 +19,8 @@ export interface AuthWatchOptions {
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
- * Polls for changes to users and roles until `signal` aborts, because watches do not report such changes. etcd versions
- * before 3.5 do not expose the auth revision, so their changes are archived only by the next full backup.
+ * Polls for changes to users and roles until `signal` aborts. Polling is needed because watches do not report these
+ * changes. etcd 3.4 does not support this query, so on that version the changes wait for the next full backup.
  */
 export async function watchAuth(options: AuthWatchOptions, signal: AbortSignal): Promise<void> {
   const { clock } = options;

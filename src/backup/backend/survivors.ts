@@ -5,14 +5,14 @@ import { firstKeyOf, isTombstone } from './revision-key.ts';
 
 /** The memory limit, which fits about a million keys. Larger key sets are processed one partition at a time. */
 const KEY_BYTES_MAX = 64 * 1024 * 1024;
-/** The maximum number of partitions. Once this number is reached, the memory limit is ignored. */
+/** The keys are split into at most this many partitions, even if a partition then exceeds the memory limit. */
 const PARTS_MAX = 256;
 
 /** Describes which records survive a compaction. Records are identified by their position in the bucket. */
 export interface Survivors {
   /** The number of records up to the compaction's revision. */
   readonly count: number;
-  /** Whether the record is the latest version of its key at the compaction revision and is not a tombstone. */
+  /** Whether the record survives. Compaction keeps the latest version of each key, unless that is a tombstone. */
   isKept(ordinal: number): boolean;
   /** Whether the record survives the compaction and is still the latest version of its key at `revision`. */
   isNewest(ordinal: number): boolean;
@@ -21,8 +21,9 @@ export interface Survivors {
 }
 
 /**
- * Determines which records survive a compaction at `compactRevision`, and which survivors are still current at
- * `revision`. Requires `revision >= compactRevision`. Uses two bits per record, plus bounded memory for the keys.
+ * Determines which records survive a compaction at `compactRevision`. Also determines which of them are still the
+ * latest version of their key at `revision`. Requires `revision >= compactRevision`. Uses two bits per record, plus a
+ * limited amount of memory for the keys.
  */
 export async function survivorsOf(
   keys: BoltBucket,
@@ -63,7 +64,7 @@ interface Part {
   readonly part: number;
 }
 
-/** Marks the records of one key partition. Returns `null` if the partition exceeds the memory limit. */
+/** Marks the surviving records for one subset of the keys. Returns `null` if those keys exceed the memory limit. */
 async function markPart(keys: BoltBucket, part: Part, marks: Marks): Promise<number | null> {
   const newest = new KeyPlaces();
   const [compactEnd, end] = [firstKeyOf(part.compactRevision + 1n), firstKeyOf(part.revision + 1n)];

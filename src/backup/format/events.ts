@@ -7,7 +7,7 @@ export interface RevisionEvents {
   readonly events: readonly Uint8Array[];
 }
 
-/** The fields of an event that an archive needs. */
+/** The fields of an etcd watch event that are needed for archiving. */
 export interface EtcdEvent extends KeyValueFields {
   readonly type: 'put' | 'delete';
   /** The raw `KeyValue` message. In a delete event, only the key and revision are set. */

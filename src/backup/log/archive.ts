@@ -34,7 +34,7 @@ export interface Epoch {
   readonly damage: string | null;
 }
 
-/** Returns the fields of `archive.json` and `epoch.json` that are duplicated in full backups and segments. */
+/** Returns the metadata that backups and segments carry so that `archive.json` and `epoch.json` can be rebuilt. */
 export function lineageOf({ owner, createdAtMs }: Archive, { document }: Epoch): Lineage {
   const { parent, createdAtMs: epochCreatedAtMs } = document;
   return { owner, archiveCreatedAtMs: createdAtMs, parent, epochCreatedAtMs };
@@ -74,9 +74,11 @@ async function putOnce(
 }
 
 /**
- * Opens the archive in a store. If `archive.json` is lost or damaged, it is reconstructed from other objects. Rejects
- * with an {@link ArchiveError}: `missing` if there is no archive, `other-archive` or `other-owner` if the archive does
- * not match `expected`, or `encrypted` if the store must be wrapped in a `sealedStore`.
+ * Opens the archive in a store. If `archive.json` is lost or damaged, it is reconstructed from other objects.
+ * Rejects with an {@link ArchiveError} that has one of these codes:
+ * - `missing` if there is no archive
+ * - `other-archive` or `other-owner` if the archive does not match `expected`
+ * - `encrypted` if the store must be wrapped in a `sealedStore`
  * @param expected the expected ID and owner. Fields that are `null` are not checked.
  */
 export async function openArchive(
@@ -113,7 +115,7 @@ export async function openArchive(
   return { store, id: archiveId, owner, createdAtMs, damage };
 }
 
-/** `identity` is `null` if there is no archive. */
+/** Reads the archive's identity. The returned `identity` is `null` if the store contains no archive. */
 async function identityOf(
   store: ArchiveStore,
   signal: AbortSignal,
@@ -135,7 +137,7 @@ type ReadOrDamage<T> =
   | { readonly document: T; readonly bytes: Buffer; readonly damage: null; readonly error: null }
   | { readonly document: null; readonly damage: string; readonly error: ArchiveError | null };
 
-/** Reads and validates a document. On failure, sets `damage`, and also sets `error` if the document exists. */
+/** Reads and validates a document. The result has `damage` if it is missing, or `damage` and `error` if corrupt. */
 async function readOrDamage<T>(
   store: ArchiveStore,
   key: string,
@@ -158,8 +160,8 @@ async function readOrDamage<T>(
 export type NewEpoch = Pick<EpochDocument, 'epoch' | 'clusterId' | 'parent'> & { readonly atMs: number };
 
 /**
- * Creates an epoch, or opens it if it exists. Rejects with {@link ArchiveError} (`other-owner`) if the epoch belongs
- * to another cluster, so that two clusters never write to the same log.
+ * Creates an epoch, or opens it if it exists. Two clusters must never write to the same log. If the epoch belongs to
+ * another cluster, the call therefore rejects with {@link ArchiveError} (`other-owner`).
  */
 export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: AbortSignal): Promise<Epoch> {
   const { store, id: archiveId, owner, createdAtMs } = archive;
@@ -167,7 +169,7 @@ export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: Abor
   if (archive.damage !== null) {
     await putOnce(store, ARCHIVE_KEY, archiveDocument({ archiveId, owner, createdAtMs }), signal);
   }
-  // A lost `epoch.json` must be rewritten byte for byte, because its hash seeds the log's hash chain.
+  // The log's hash chain starts from the hash of `epoch.json`. If the file was lost, recreate it byte for byte.
   const before = await loadEpoch(archive, epoch, signal);
   const identity = { archiveId, epoch, clusterId, parent, createdAtMs: atMs };
   await putOnce(store, epochKey(epoch), before?.document ?? epochDocument(identity), signal);
@@ -178,7 +180,9 @@ export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: Abor
     throw new ArchiveError(
       'other-owner',
       `epoch ${epoch} in ${archive.store.place} belongs to cluster ${found.document.clusterId}, not ${clusterId}`,
-      { hint: 'Use a separate archive for a cluster that was not restored from this archive.' },
+      {
+        hint: 'Use a separate archive. A new cluster can continue an archive only if it was restored from it.',
+      },
     );
   }
   return found;
@@ -186,7 +190,7 @@ export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: Abor
 
 type EpochIdentity = Pick<EpochDocument, 'archiveId' | 'epoch' | 'clusterId' | 'parent' | 'createdAtMs'>;
 
-/** Parsing with the schema fixes the property order, which makes the encoding deterministic. */
+/** Builds the content of `epoch.json`. The schema sets the property order, so the encoded bytes are reproducible. */
 function epochDocument(identity: EpochIdentity): EpochDocument {
   return epochDocumentSchema.parse({ format: 'etcd-mesos epoch', version: 1, ...identity });
 }
@@ -249,7 +253,7 @@ export async function scanEpochs(archive: Archive, signal: AbortSignal): Promise
   return { sound, damaged };
 }
 
-/** The numbers of all epochs that have objects, sorted. */
+/** Yields the number of each epoch in the store, in ascending order. */
 async function* epochNumbers(
   store: ArchiveStore,
   signal: AbortSignal,

@@ -45,8 +45,9 @@ const MEMBER = { name: 'private', peerUrl: 'http://127.0.0.1:2380' } as const;
 const TOKEN = 'private';
 
 /**
- * Starts a temporary etcd from a snapshot and passes it to `use`. The snapshot is deleted once the data directory
- * exists, and the directory is deleted at the end. Rejects with `not-run` if etcd is not ready within a minute.
+ * Starts a temporary etcd from a snapshot and calls `use` with that etcd. The snapshot is deleted once the data
+ * directory exists. The data directory is deleted after `use` finishes. Rejects with `not-run` if etcd is not ready
+ * within a minute.
  */
 export async function withPrivateEtcd<T>(
   { etcd, restore }: EtcdPrograms,

@@ -7,11 +7,11 @@ export interface RestoreOptions {
   readonly archive: Archive;
   readonly plan: RestorePlan;
   readonly work: WorkDirectory;
-  /** If set, the restored revision is bumped by this amount and marked as compacted. */
+  /** If set, this amount is added to the restored revision, and all earlier revisions are marked as compacted. */
   readonly raiseBy?: bigint | undefined;
   /** Whether to accept restored data that does not match a member's hash. By default, a mismatch is an error. */
   readonly acceptsMismatch?: boolean | undefined;
-  /** The maximum number of recorded hashes to check the result against. By default, all are checked. */
+  /** The maximum number of archived hashes to compare with the restored data. By default, there is no limit. */
   readonly proofsMax?: number | undefined;
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
   readonly signal: AbortSignal;

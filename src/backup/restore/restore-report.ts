@@ -21,14 +21,14 @@ export interface RestoreReport {
   readonly revision: string;
   /** When the revision was archived, or `null` if unknown. */
   readonly atMs: number | null;
-  /** The revision that the restored etcd will report. Equals `revision` unless the revision was bumped. */
+  /** The revision that the restored etcd will report. It is higher than `revision` only if `--raise-by` was used. */
   readonly headRevision: string;
   readonly sizeBytes: number;
   /** The hex IDs of the leases whose TTL is not recorded in the archive. */
   readonly unknownLeases: readonly string[];
 }
 
-/** The raw result of a splice or replay, from which the report is built. */
+/** The raw result of a restore, from which the {@link RestoreReport} is built. */
 export interface RestoreOutcome
   extends Pick<RestoreReport, 'method' | 'segments' | 'proofs' | 'events' | 'sizeBytes'> {
   readonly fullRevision: bigint;

@@ -102,7 +102,7 @@ async function restoreFrom(
   }
 }
 
-/** Wraps `file` to report write progress. The backup's size serves as the total until the file outgrows it. */
+/** Wraps `file` to report write progress. The full backup's size is used as an estimate of the total. */
 function withProgress(
   file: WorkFile,
   { document }: Full,
@@ -140,7 +140,7 @@ async function compareHashes(
   const from = earliest > compactRevision ? earliest : compactRevision + 1n;
   await collectProofs(proofs, archive, ancestry, { from, to: full.revision, signal });
   await collectProofs(proofs, archive, ancestry, { from: revision, to: revision, signal });
-  // Ignore any revision bump, because the members computed their hashes without it.
+  // Use the revisions from before `--raise-by` was applied, because the archived hashes refer to them.
   const result = { ...(await openBackend(databaseIn(file))), revision, compactRevision };
   return await compareProofs(result, proofs.within(compactRevision + 1n, revision), {
     countMax: proofsMax,

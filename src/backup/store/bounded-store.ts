@@ -3,9 +3,9 @@ import type { Clock } from '../../base/ports.ts';
 import { type ArchiveStore, ArchiveStoreError, throwIfAborted } from './store-port.ts';
 
 /**
- * Wraps a store so that `head`, `remove` and each step of `read` and `list` reject with `unavailable` after
- * `callMsMax`. The timeout applies even if the store ignores its abort signal, as a hung mount does. `put` has no
- * timeout because its duration depends on the content.
+ * Adds a timeout of `callMsMax` to `head`, `remove`, and each iteration of `read` and `list`. A call that times out
+ * rejects with `unavailable`, even if the store ignores the abort signal (for example, on a hung mount). `put` has no
+ * timeout because its duration depends on the size of the content.
  */
 export function boundedStore(store: ArchiveStore, clock: Clock, callMsMax: number): ArchiveStore {
   const limited = async <T>(signal: AbortSignal, work: (within: AbortSignal) => Promise<T>): Promise<T> => {
@@ -40,7 +40,7 @@ export function boundedStore(store: ArchiveStore, clock: Clock, callMsMax: numbe
       }
     } finally {
       stop.abort();
-      // Skip `return()` while a step is still pending, because the call would hang too.
+      // If the iterator's `next()` is still pending, skip `return()` because it would hang too.
       if (isIdle) await steps.return?.();
     }
   };

@@ -5,9 +5,11 @@ import { type ArchiveStore, ArchiveStoreError, type ObjectContent } from './stor
 
 /**
  * Wraps a store to encrypt its objects. Object names, sizes and timestamps remain visible to the underlying store. The
- * wrapper reports plaintext sizes. Reads reject with an `ArchiveError`: `corrupt` if the object was modified, truncated
- * or renamed, `wrong-key` if it uses another key, or `not-encrypted` if it is plaintext. Truncation is tolerated only
- * for appendable objects, whose last frame can be torn by a crash.
+ * wrapper reports plaintext sizes. Reads reject with an `ArchiveError` that has one of these codes:
+ * - `corrupt` if the object was modified, truncated or renamed
+ * - `wrong-key` if the object was encrypted with another key
+ * - `not-encrypted` if the object is plaintext
+ * A truncated appendable object is not an error, because a crash can leave its last frame incomplete.
  */
 export function sealedStore(store: ArchiveStore, key: ArchiveKey): ArchiveStore {
   const { growing } = store;

@@ -6,13 +6,13 @@ import { branchesOf } from '../restore/ancestry.ts';
 
 /** Regardless of the policy, at least one full backup that can restore the latest revision is always kept. */
 export interface RetentionPolicy {
-  /** The minimum number of recent full backups to keep, along with all later changes. Must be at least 1. */
+  /** The minimum number of recent full backups to keep, at least 1. The log since those backups is also kept. */
   readonly keepFulls: number;
   /** How far back point-in-time restores must remain possible. */
   readonly keepMs: number;
 }
 
-/** The full backups and log coverage of one epoch. */
+/** The full backups of one epoch, and the range of revisions that its log covers. */
 export interface EpochHoldings {
   readonly document: EpochDocument;
   readonly fulls: readonly HeldFull[];
@@ -33,18 +33,18 @@ export interface RetentionDecision {
   readonly wayBack: Full | null;
 }
 
-/** A retention cutoff beyond all revisions. Used when an epoch must be kept but its log is not needed. */
+/** A value higher than any revision. Using it as the first revision to keep preserves an epoch but not its log. */
 const AFTER_ALL = 2n ** 63n - 1n;
 
 /**
- * Applies a retention policy. In the latest epoch and its ancestors, the policy keeps the `keepFulls` newest full
- * backups, all backups within the retention window, and the last backup before the window. The logs that follow these
- * backups are kept too. Other epochs are kept until they fall outside the window.
+ * Applies a retention policy. In the latest epoch and the epochs it was restored from, these full backups are kept:
+ * - the newest `keepFulls` backups
+ * - all backups within the retention period, and the last backup before that period
+ * The logs that follow these backups are also kept. Other epochs are kept until their retention period expires.
  *
- * The newest full backup from an older etcd minor version is always kept, because it is the only way to roll back an
- * upgrade.
+ * Rolling back an upgrade requires a full backup from an older etcd minor version, so the newest one is always kept.
  *
- * Returns `null` (keep everything) if no full backup in the latest epoch can restore the latest revision.
+ * If no full backup in the latest epoch can restore the latest revision, returns `null` to keep everything.
  * @param epochs all epochs, oldest first
  */
 export function whatToKeep(
@@ -66,7 +66,7 @@ export function whatToKeep(
     (full) => full.document.epoch === document.epoch && (base === null || revisionOf(full) >= base),
   );
   if (anchor === -1) return null;
-  // A timestamp in the future comes from a wrong clock, so that backup's age is inferred from its neighbours.
+  // Find the first backup within the retention period. Ignore future timestamps, which come from a wrong clock.
   const young = history.findIndex((full) => takenMs(full) > sinceMs && takenMs(full) <= nowMs);
   const before = (young === -1 ? history.length : young) - 1;
   const first = Math.max(0, Math.min(anchor, before, history.length - policy.keepFulls));
@@ -77,7 +77,7 @@ export function whatToKeep(
   const logs = logsToKeep(epochs, kept, sinceMs);
   const wayBack = findRollbackBackup(history);
   if (wayBack === null || kept.has(wayBack)) return { fulls: kept, logs, wayBack: null };
-  // Keep the intermediate epochs too, because they link the rollback backup to the latest epoch.
+  // Keep every epoch from the rollback backup's epoch onward, so that the chain of parent epochs stays intact.
   const numbers = branches.map(({ epoch }) => epoch.document.epoch);
   for (const number of numbers.slice(numbers.indexOf(wayBack.document.epoch))) {
     if (!logs.has(number)) logs.set(number, AFTER_ALL);

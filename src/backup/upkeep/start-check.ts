@@ -22,7 +22,9 @@ export interface StartCheck {
   readonly problems: readonly string[];
 }
 
-/** Restores the latest revision into a temporary etcd and checks etcd's hash and key count against the snapshot. */
+/**
+ * Restores the latest revision and starts a temporary etcd on it. Verifies the hash and key count that etcd reports.
+ */
 export async function startNewest(
   archive: Archive,
   programs: EtcdPrograms,

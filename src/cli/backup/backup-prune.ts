@@ -7,7 +7,7 @@ import { type ArchiveFlags, addArchiveOptions } from './archive-flags.ts';
 
 interface PruneFlags extends ArchiveFlags {
   readonly keepFulls: number;
-  /** The retention period in milliseconds. */
+  /** How long revisions stay restorable, in milliseconds. */
   readonly keep?: number;
   readonly yes?: boolean;
 }

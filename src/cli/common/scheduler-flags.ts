@@ -6,7 +6,6 @@ import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 const API_PORT = 23_400;
 export const DEFAULT_URL = `http://127.0.0.1:${API_PORT}`;
 
-/** The flags that specify how to connect to the scheduler. */
 export interface ConnectionFlags {
   readonly scheduler: string;
   readonly tokenFile?: string;
@@ -17,7 +16,6 @@ export interface QueryFlags extends ConnectionFlags {
   readonly json?: true;
 }
 
-/** Adds `--json` and `--scheduler`. */
 export function addQueryOptions(command: Command): Command {
   return command.option('--json', 'Print the API response as JSON').addOption(schedulerOption());
 }

@@ -10,28 +10,28 @@ import { type FirstStartInput, MASTER_RETRY_MS } from './first-start.ts';
 import { isUnconfirmed } from './seats-found-in-offers.ts';
 
 /**
- * Prevents a scheduler from creating a new cluster if a cluster with the same framework name already exists. If the
- * master lists our own framework, we can assume that it would also list the existing cluster's framework. Otherwise an
- * operator must confirm the first start with `--bootstrap=new`.
+ * Prevents a scheduler from creating a new cluster if one with the same framework name already exists. The master's
+ * framework list is trusted only if it includes this scheduler's own framework. If it does not, an operator must
+ * confirm the first start with `--bootstrap=new`.
  */
 export interface FirstStartCheck {
   readonly isConfirmed: boolean;
   begin(record: ClusterRecord): void;
   /**
-   * Returns the milliseconds until the check finishes. Throws a {@link SchedulerError} if another cluster exists or
-   * cannot be ruled out.
+   * Returns the time in milliseconds until the check finishes. Throws a {@link SchedulerError} if a cluster with this
+   * name exists, or if the scheduler cannot determine whether one exists.
    */
   check(evidence: FirstStartEvidence): number;
 }
 export interface FirstStartEvidence {
   readonly view: MesosView;
   readonly record: ClusterRecord;
-  /** The owners of offered reservations that have our framework name but belong to other clusters. */
+  /** Identifies the offered reservations that belong to another cluster with the same framework name. */
   readonly foreign: readonly Ownership[];
   readonly signal: AbortSignal;
 }
 
-/** How long to wait for offers that could reveal an existing cluster, if the master hides its frameworks. */
+/** If the master hides its frameworks, wait this long for an offer that reveals an existing cluster. */
 const OFFER_WAIT_MS = 3_000;
 
 export function createFirstStartCheck(input: FirstStartInput, onChange: () => void): FirstStartCheck {
@@ -77,16 +77,16 @@ function otherClusterError(name: string, cluster: string, slot: string): Schedul
     `no cluster record is stored, but agents have reservations of framework '${name}' for cluster ${cluster} (${slot})`,
     {
       hint:
-        'Start with the state directory of that cluster, or with --bootstrap=new to create another one without ' +
-        'touching these reservations.',
+        'Start with the state directory of that cluster. To create a separate cluster and keep these ' +
+        'reservations, use --bootstrap=new.',
     },
   );
 }
 
 /**
- * Checks whether the master lists our own framework. The master silently omits anything we are not authorized to view,
- * so if our framework is missing, an existing cluster could be missing too. Retries until the master responds. Rejects
- * if `signal` aborts or a non-retryable `MesosError` occurs.
+ * Checks whether the master lists this scheduler's framework. The master silently omits frameworks that the principal
+ * may not view. If it omits this framework, it could also be hiding an existing cluster. Retries until the master
+ * responds. Rejects if `signal` aborts or a non-retryable `MesosError` occurs.
  */
 async function canSeeOwnFramework(
   { ports, log }: FirstStartInput,
@@ -112,8 +112,8 @@ function hiddenFrameworksError({ bootstrap, framework }: SchedulerConfig): Sched
   const code = bootstrap === 'adopt' ? 'nothing-to-adopt' : 'not-a-first-start';
   return new SchedulerError(
     code,
-    `no cluster record is stored, and the master does not show us the frameworks named '${framework.name}', ` +
-      'not even our own',
+    `no cluster record is stored, and the master hides all frameworks named '${framework.name}', ` +
+      'so the scheduler cannot check for an existing cluster',
     {
       hint:
         'Allow the principal to view frameworks, tasks and roles. Or, if you are certain that no cluster of this ' +

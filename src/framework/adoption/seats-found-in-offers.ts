@@ -6,8 +6,8 @@ import { adoptingEpoch } from './adopted-record.ts';
 import { type FoundSeat, recordedSeat, reservationsIn } from './found-seats.ts';
 
 /**
- * Pure functions that adopt seats discovered through offers. Mesos offers our unused reservations with all their
- * labels, even if we are not authorized to query the master for them.
+ * Pure functions that adopt seats discovered through offers. Offers include the framework's unused reservations and
+ * their labels. This works even if the scheduler is not authorized to query the master for reservations.
  */
 export interface OfferedSeatsInput {
   readonly record: ClusterRecord;
@@ -20,10 +20,10 @@ export interface OfferedSeatsInput {
 
 /**
  * Adds offered seats to the cluster record in three cases:
- * - During adoption, every offered seat of the cluster is added.
- * - During bootstrap, an unknown seat proves that the record is stale, so the cluster is adopted.
- * - During an unconfirmed first start, an existing cluster is adopted instead of creating a new cluster.
- *   If the offers show several clusters, the record is left unchanged and the first start check fails.
+ * - While a cluster is being adopted, all of its offered seats are added.
+ * - During bootstrap, an unrecorded seat shows that the record is outdated, so the existing cluster is adopted.
+ * - On a first start, a cluster that is found in the offers is adopted instead of creating a new cluster.
+ *   If the offers show several clusters, the record is left unchanged and the scheduler refuses to start.
  */
 export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boolean): ClusterRecord {
   const { record, wallMs } = input;
@@ -43,7 +43,7 @@ export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boole
   return withFoundSeats({ ...record, cluster, epoch: adoptingEpoch(found, wallMs) }, input);
 }
 
-/** Appends the IDs of seats that were removed from the cluster record, keeping only the most recent IDs. */
+/** Adds the IDs of the seats that are in `before` but not in `after` to `forgotten`. The oldest IDs are dropped. */
 export function withForgotten(
   forgotten: readonly string[],
   before: ClusterRecord,
@@ -55,7 +55,7 @@ export function withForgotten(
 }
 const FORGOTTEN_MAX = 1_000;
 
-/** Switches a stale cluster record to the `adopting` phase, so that every volume is read again. */
+/** Switches an outdated cluster record to the `adopting` phase, in which it is rebuilt from the members' volumes. */
 function asAdopting(record: ClusterRecord, found: readonly FoundSeat[], wallMs: number): ClusterRecord {
   const epoch = adoptingEpoch(found, wallMs);
   const number = Math.max(epoch.number, record.epoch.number);

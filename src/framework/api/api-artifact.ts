@@ -15,9 +15,9 @@ export const artifactPath = (name: string): string => `/v1/artifacts/${encodeURI
 /** The maximum number of tarballs listed in an error hint. */
 const LISTED_MAX = 5;
 
-/** Tarballs are served without authentication because they contain only programs. */
+/** Tarballs are served without authentication because they contain only Node.js, etcd-mesos and etcd. */
 export function artifactRoute(artifacts: readonly ServedArtifact[]): ApiRoute {
-  return status('/v1/artifacts/:name', 'the tarballs that members run from', (context) => {
+  return status('/v1/artifacts/:name', 'the tarballs that member tasks download', (context) => {
     const artifact = artifacts.find(({ name }) => name === context.req.param('name'));
     if (artifact === undefined) {
       const available = artifacts.slice(0, LISTED_MAX).map(({ name }) => artifactPath(name));

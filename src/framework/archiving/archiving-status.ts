@@ -4,11 +4,11 @@ import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 
 export type ArchivingState =
-  /** Archiving is waiting for the cluster to form, for the store to open, or for a retry after an error. */
+  /** No archiver is running because the cluster has not formed, the store is still opening, or an error occurred. */
   | { readonly kind: 'waiting' | 'starting' | 'away' | 'refused'; readonly problem: string | null }
   | { readonly kind: 'archiving'; readonly archiver: Archiver };
 
-/** Tracks the archiving state. The latest archiver's statistics remain available after it stops. */
+/** Tracks the archiving state. When an archiver stops, its last statistics remain available. */
 export class ArchivingStatus {
   state: ArchivingState = { kind: 'waiting', problem: null };
   /** `null` until the archive is open. */

@@ -11,7 +11,7 @@ export interface StatusWatch {
   follow(targets: readonly WatchTarget[]): void;
   /** Skips the current retry delay for a task's supervisor. Called when Mesos sends an update for the task. */
   askNow(task: string): void;
-  /** Keyed by seat ID. */
+  /** Returns the latest known state of each member, keyed by seat ID. */
   views(): ReadonlyMap<string, MemberView>;
   sequenceOf(seatId: string): number | null;
   stop(): void;
@@ -31,7 +31,7 @@ const RESPONSE_MS = 2_000;
 const RETRY_FIRST_MS = 100;
 /** Failed polls are retried without backoff for this long, because the supervisor may still be starting. */
 const EAGER_MS = 10_000;
-/** The maximum retry delay until a task has reported its first status. `RETRY_MAX_MS` applies afterwards. */
+/** The maximum retry delay for a supervisor that has never responded. Other supervisors use `RETRY_MAX_MS`. */
 const RETRY_AWAITED_MS = 1_000;
 const RETRY_MAX_MS = 5_000;
 
@@ -40,7 +40,7 @@ interface Watch {
   readonly ended: AbortController;
   retry: AbortController;
   status: MemberStatus | null;
-  /** Monotonic time. */
+  /** When the supervisor last responded, according to the monotonic clock. */
   answeredAtMs: number;
   failingSinceMs: number | null;
   /** When the member first reported that it was not serving clients. */
@@ -155,7 +155,7 @@ function viewOf(watch: Watch, nowMs: number): MemberView {
     status: watch.status,
     ageMs: watch.status === null ? Number.POSITIVE_INFINITY : nowMs - watch.answeredAtMs,
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
-    // Count only up to the latest status, because etcd may be serving while its supervisor is unreachable.
+    // Stop counting at the last response. If the supervisor has been unreachable since, etcd may have recovered.
     notServingMs: watch.notServingSinceMs === null ? 0 : watch.answeredAtMs - watch.notServingSinceMs,
   };
 }

@@ -43,7 +43,6 @@ export interface Piece {
   readonly resource: Resource;
 }
 
-/** A new seat on an agent. */
 export interface Placement {
   readonly offer: AgentOffer;
   readonly ports: Seat['ports'];
@@ -67,7 +66,7 @@ export function reservedShare({ resources, storage }: Pick<SeatNeed, 'resources'
   return { cpus: rounded(cpus + NAME_SHARE.cpus), memMb: memMb + NAME_SHARE.memMb };
 }
 
-/** Compares what a seat needs with what the agent offers. */
+/** Compares a seat's requirements with the agent's offered resources. */
 export function requirementsOf(offer: AgentOffer, input: AllocationInput): readonly OfferRequirement[] {
   const { need } = input;
   const share = reservedShare(need);
@@ -112,7 +111,7 @@ export function allocateSeat(offer: AgentOffer, input: AllocationInput): Placeme
     ['cpus', need.resources.cpus, share.cpus],
     ['mem', need.resources.memMb, share.memMb],
   ] as const) {
-    // Use one pool for both tasks, so that their resources share a reservation and can later be split by amount.
+    // The member task and the name task must share one reservation, so take their resources from the same source.
     const source = pools.find((pool) => atLeast(pool[name], total));
     if (source === undefined) return null;
     const piece = (task: Piece['task'], value: number): Piece => ({
@@ -155,7 +154,7 @@ function cutDisks(
   let { pools, mounts } = offer;
   const pieces: Piece[] = [];
   const isVolume = need.storage.kind === 'persistent';
-  // Allocate the smaller volume first, so that both volumes get a disk whenever possible.
+  // Allocate the smaller volume first. This order finds disks for both the data and the WAL whenever possible.
   for (const disk of disksOf(need).toSorted((a, b) => a.diskMb - b.diskMb)) {
     const volume = isVolume ? disk.volume : null;
     if (disk.type === 'mount') {

@@ -23,7 +23,7 @@ export interface OfferMatcherOptions {
   readonly onChange: () => void;
 }
 
-/** Wraps {@link matchOffers} with in-memory placement hints, such as recent launch failures. A restart clears them. */
+/** Calls {@link matchOffers} and keeps placement hints, such as recent launch failures, in memory between calls. */
 export class OfferMatcher {
   readonly #options: OfferMatcherOptions;
   readonly #launchFailures = createRecentLaunchFailures();

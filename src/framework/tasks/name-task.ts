@@ -33,7 +33,7 @@ export function nameTaskInfoOf({ framework, owner, seat, task, resources }: Name
     agent_id: { value: seat.agentId },
     resources,
     command: { shell: true, user: framework.user, value: commandOf(client) },
-    // This task carries the VIP label, so its health determines whether DC/OS routes clients to the member.
+    // This task has the virtual IP label, so DC/OS routes clients to the member only while this check passes.
     health_check: clientCheckOf(client),
     labels: taskLabels(owner, seat),
     discovery: {
@@ -73,7 +73,7 @@ function commandOf(port: number): string {
   ].join('; ');
 }
 
-/** The largest uint32, so that Mesos never kills an unhealthy member. Only the scheduler may kill members. */
+/** Allows so many failed health checks (the largest uint32) that Mesos never kills an unhealthy member. */
 const FAILURES_NEVER_KILL = 4_294_967_295;
 
 /** Builds a Mesos health check that tests whether the client port accepts connections. */

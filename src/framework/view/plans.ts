@@ -12,9 +12,9 @@ import type { SchedulerSnapshot } from './snapshot.ts';
 import { updatePlan, withPauseStatus } from './update-plan.ts';
 
 /**
- * Presents the scheduler's work as DC/OS plans, phases and steps. Plans are not stored, but derived from the cluster
- * record and the observed state. An uninstall is reported as the `deploy` plan, because DC/OS waits for that plan to
- * complete before it removes the scheduler. Pure.
+ * Presents the scheduler's work as DC/OS plans, phases and steps. Plans are derived from the cluster record and the
+ * observed state, and are not stored. DC/OS waits for the `deploy` plan to complete before removing a scheduler, so an
+ * uninstall is reported as that plan.
  */
 export function plansOf(
   snapshot: Pick<SchedulerSnapshot, 'record' | 'observation' | 'decision' | 'uninstalled'>,

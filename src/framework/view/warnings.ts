@@ -69,7 +69,7 @@ function crowded(
 function concentration(kind: 'zone' | 'host', name: string, count: number, size: number): ViewWarning {
   return {
     code: `${kind}-holds-majority`,
-    message: `${kind} ${name} has ${count} of ${size} members: if it fails, the quorum is lost`,
+    message: `${kind} ${name} has ${count} of ${size} members, so its failure would break the quorum`,
   };
 }
 
@@ -95,14 +95,14 @@ export function quotaWarningsOf(
     const growth = `its history has not been compacted for ${Math.floor(uncompactedMs / 3_600_000)} hours: set --auto-compaction-retention`;
     if (share >= QUOTA_WARNING_RATIO) {
       const cause = isGrowing ? `, and ${growth}` : '';
-      const message = `${used}; at 100 % etcd rejects writes: see etcd-mesos space${cause}`;
+      const message = `${used} (etcd rejects writes at 100 %; see etcd-mesos space)${cause}`;
       return [{ code: 'nearly-full', message }];
     }
     return isGrowing ? [{ code: 'history-not-compacted', message: `${used}, and ${growth}` }] : [];
   });
 }
 
-/** Warns if a member runs an etcd version with a serious defect. New clusters cannot be created with such versions. */
+/** Warns if a member runs an etcd version that etcd-mesos rejects for new clusters because of a serious defect. */
 export function defectiveMembersOf(members: readonly PublishedMember[]): readonly ViewWarning[] {
   const refused = members.flatMap(({ slot, etcdVersion }) => {
     const refusal = refusalOf(etcdVersion);

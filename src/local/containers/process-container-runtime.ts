@@ -135,7 +135,7 @@ export function createProcessContainerRuntime(
     },
     recover: (found) => {
       for (const container of found) recoverContainer(runtime, container);
-      // Delete stale directories left behind by spare executors and by finished tasks.
+      // Delete the directories left behind by finished tasks and by executors that were started but never used.
       for (const name of inherited) {
         const path = join(directory, name);
         if (containers.has(name) || ownerOf(join(path, EXECUTOR_IDENTITY)) !== null) continue;

@@ -44,7 +44,7 @@ export interface MasterMachineOptions {
   readonly standsBy?: boolean;
   /** How long agents have to re-register after a failover before they are marked unreachable. */
   readonly agentReregisterTimeoutMs?: number;
-  /** Default 200. */
+  /** Defaults to 200 ms. */
   readonly allocationIntervalMs?: number;
   /** Given the monotonic time of an allocation, returns the time of the next one. Defaults to a fixed interval. */
   readonly nextAllocationMs?: (nowMs: number) => number;
@@ -92,7 +92,9 @@ export function createMasterMachine(options: MasterMachineOptions): MasterMachin
     },
   };
 
-  /** Prepends a `store` output if the registry changed, so that changes are persisted before they are announced. */
+  /**
+   * If the registry has changed, puts a `store` output first. The change is then saved before any message reports it.
+   */
   function withStore(): readonly MasterOutput[] {
     const registry = registryOf(master);
     const text = JSON.stringify(registry);

@@ -46,8 +46,8 @@ export interface MasterProcess {
 }
 
 /**
- * Runs a master as an HTTP server. All state is in memory, except for the registry that multiple masters share. A
- * restarted master therefore has a new ID, and learns about agents and frameworks as they reconnect. Rejects with a
+ * Runs a master as an HTTP server. The master keeps its state in memory, except for the registry that multiple masters
+ * share. After a restart, it has a new ID and learns about agents and frameworks as they reconnect. Rejects with a
  * {@link LocalMesosError} whose code is `not-loopback` or `port-in-use`.
  */
 export async function startMaster(options: MasterProcessOptions): Promise<MasterProcess> {

@@ -24,7 +24,7 @@ export interface OptionKind<T> {
   /** The inverse of {@link parse}. */
   format(value: T): string;
 }
-/** A parse result. Invalid input yields a `problem`, or `null` if there is no specific explanation. */
+/** The result of parsing. Invalid input yields a `problem` if the error can be explained, and `null` otherwise. */
 export type ParsedValue<T> = { readonly value: T } | { readonly problem: string } | null;
 
 export function textKind(pattern: RegExp, accepts: string): OptionKind<string> {
@@ -60,7 +60,7 @@ export const pathKind: OptionKind<string> = {
   format: (value) => value,
 };
 
-/** The path of a file with JSON, or the JSON itself. */
+/** Accepts a credential either as inline JSON or as the path to a JSON file. */
 export const credentialKind: OptionKind<string> = {
   name: 'path',
   accepts: pathKind.accepts,
@@ -117,7 +117,7 @@ export function decimalKind(min: number, max: number): OptionKind<number> {
   };
 }
 
-/** @param defaultUnit the unit of a bare number, chosen to match the program that the option comes from */
+/** Parses a duration. A number without a suffix is assumed to be in `defaultUnit`. */
 export function durationKind(
   minMs: number,
   maxMs = DURATION_MS_MAX,
@@ -138,13 +138,12 @@ export function durationKind(
 const BARE_UNITS = { ms: 'milliseconds', s: 'seconds', h: 'hours' } as const;
 
 const MASTERS_MAX = 9;
-/** The default port of Mesos masters. */
 const MASTER_PORT = 5050;
 const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
 /**
- * A size, parsed to an integer count of `unit`. Bare numbers are also interpreted in `unit`. As in Mesos, all units are
- * powers of 1024, so `MB` means `MiB`.
+ * Parses a size and returns it as an integer in `unit`. A number without a suffix is assumed to be in `unit`. As in
+ * Mesos, all units are powers of 1024, so `MB` means `MiB`.
  */
 export function sizeKind(unit: 'B' | 'MiB', min: number, max: number): OptionKind<number> {
   const unitBytes = 1024 ** SIZE_UNITS.indexOf(unit);
@@ -200,7 +199,7 @@ export const zooKeeperKind: OptionKind<string> = {
   format: (value) => value,
 };
 
-/** The URLs of the masters, or one ZooKeeper address where they elect their leader. */
+/** Accepts either a list of master URLs or the ZooKeeper address that the masters use for leader election. */
 export const mastersKind: OptionKind<readonly string[]> = {
   name: 'URLs',
   accepts:
@@ -227,7 +226,7 @@ function masterUrls(text: string): readonly string[] | null {
   const url = parseHttpAddress(text, MASTER_PORT);
   if (url === null) return null;
   const base = baseOf(url);
-  // A value with a path but no scheme is probably a file name, or a ZooKeeper address missing its zk://.
+  // Reject a value that has a path but no scheme. It is probably a file name or a ZooKeeper address without zk://.
   if (base !== url.origin && !text.includes('://')) return null;
   if (url.protocol === 'https:' || url.port !== '' || base !== url.origin) return [base];
   // If an http:// URL has no port, try both 80 and the Mesos default, in case the user forgot the port.

@@ -33,8 +33,8 @@ export interface Entry {
   readonly value: unknown;
   readonly weak: boolean;
   /**
-   * A deferred parse error for an environment variable that may belong to another program. The error is reported only
-   * if nothing overrides the variable. `null` if the value is valid.
+   * The parse error, or `null` if the value is valid. The environment variable may be meant for another program, so the
+   * error is reported only if no other setting overrides the variable.
    */
   readonly problem: OptionProblem | null;
 }
@@ -85,7 +85,7 @@ export function parseRawOption(given: Given, findings: Findings): Entry | null {
   return null;
 }
 
-/** Expands port variables such as `$PORT0`, which Marathon leaves unexpanded. Returns `null` if one is unset. */
+/** Expands port variables such as `$PORT0`, because Marathon does not. Returns `null` if a variable is not set. */
 function withPorts(
   { text, where, environment }: Given & { readonly text: string },
   { warnings }: Findings,
@@ -109,7 +109,7 @@ function isUnfitDefault(
 ): boolean {
   if (alias?.unfitDefault === undefined || text.trim() !== alias.unfitDefault) return false;
   warnings.push(
-    `${where} is ${alias.unfitDefault}, the default of an old package, which is too small for a member: ` +
+    `${where} is ${alias.unfitDefault}, an outdated default that is too small for a member; ` +
       'the current default is used instead',
   );
   return true;
@@ -128,7 +128,7 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
     return;
   }
   const near = problems.length < NEAREST_MAX ? nearest(name, namesOf(source)) : null;
-  // Platforms may set their own ETCD_MESOS_* variables, so only likely typos are treated as errors.
+  // A platform may define its own ETCD_MESOS_* variables. An unknown name is an error only if it looks like a typo.
   if (source === 'environment' && near === null) {
     warnings.push(`${where} is not an option and has no effect`);
     return;

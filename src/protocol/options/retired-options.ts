@@ -10,9 +10,9 @@ export interface RetiredName extends Pick<OptionAlias, 'in' | 'name' | 'beside'>
 /** Matches any value except `false`, `no`, `off`, `0` and the empty string. */
 const SWITCHED_ON = /^(?!(false|no|off|0|)$)/i;
 const LOG = 'the log is written to stdout, as one JSON object per line';
-const OWN_TASK = 'it describes the scheduler’s own task, which Marathon runs';
+const OWN_TASK = 'the scheduler’s image and resources are set in its Marathon app definition';
 const NO_JAVA = 'the scheduler uses neither Java nor libmesos';
-const CREDENTIALS = 'the scheduler logs in with DCOS_SERVICE_ACCOUNT_CREDENTIAL itself';
+const CREDENTIALS = 'the scheduler authenticates directly with DCOS_SERVICE_ACCOUNT_CREDENTIAL';
 const AGENT_NETWORK = 'members use the network of their agents';
 const ONE_PER_HOST = '--placement decides whether members may share a host';
 const NO_TLS = 'etcd members use plain HTTP';
@@ -23,13 +23,13 @@ const FLAGS: readonly (readonly [name: string, why: string])[] = [
   ),
   ['executor-bin', 'members use the Mesos default executor'],
   ['driver-port', 'the scheduler uses the Mesos v1 HTTP API, which needs no driver port'],
-  ['artifact-port', 'agents download the tarball from --port'],
+  ['artifact-port', 'the scheduler serves the tarball on its API port (--port)'],
   ['mesos-authentication-provider', 'the scheduler uses HTTP Basic authentication'],
-  ['mesos-offer-refuse-seconds', 'the scheduler keeps or declines offers as it needs them'],
+  ['mesos-offer-refuse-seconds', 'the scheduler decides automatically how long to decline offers'],
   ['single-instance-per-slave', ONE_PER_HOST],
 ];
 
-/** Options file keys from the 2015 package. */
+/** The retired keys in the options file of the 2015 package. */
 const KEYS_OF_2015: readonly (readonly [key: string, why: string])[] = [
   ['etcd.docker-image', OWN_TASK],
   ['etcd.dns-suffix', 'the scheduler does not build DNS names from a suffix'],
@@ -37,7 +37,7 @@ const KEYS_OF_2015: readonly (readonly [key: string, why: string])[] = [
   ['etcd.mem', OWN_TASK],
 ];
 
-/** Options from the 2019 package, each with its file key and environment variable. */
+/** The retired options of the 2019 package. Each has a key in the options file, an environment variable, or both. */
 const OF_2019: readonly {
   readonly key?: string;
   readonly variable?: string;
@@ -75,7 +75,7 @@ const OF_2019: readonly {
     why: NO_TLS,
     rejects: {
       value: SWITCHED_ON,
-      hint: 'Remove this option, and restrict the members’ ports to clients that are allowed to read all data.',
+      hint: 'Remove this option. Restrict access to the members’ ports, because any client can read all data.',
     },
   },
   { key: 'etcd.use_auto_tls', variable: 'USE_AUTO_TLS', why: NO_TLS },

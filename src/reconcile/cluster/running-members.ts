@@ -31,9 +31,9 @@ import { replaceOlderSupervisor } from '../versions/older-supervisors.ts';
 import { isDown, objectionToPausing } from './disruption.ts';
 import { mayDestroyVolume } from './scaling.ts';
 
-/** Ensures that every slot has a seat, a task and a running etcd. Also releases retired seats. */
+/** Ensures that every slot has a seat, a task and a running etcd. Also releases seats that are no longer needed. */
 export function keepMembersRunning(pass: Pass, membership: Membership | null): void {
-  // Request no new seats during adoption, because they could displace existing seats that have not been found yet.
+  // While adopting a cluster, request no new seats. A slot that looks empty may have a seat that is not known yet.
   const isKnown = pass.record.epoch.phase !== 'adopting';
   for (const slot of isKnown ? slotsOf(pass.record.size) : []) requestSeat(pass, slot);
   for (const seat of pass.record.seats) {
@@ -48,7 +48,7 @@ function requestSeat(pass: Pass, slot: string): void {
   const seats = seatsOf(pass, slot);
   if (seats.some((seat) => seat.lost === null)) return;
   if (seats.length === 0 && isPaused(pass.record, 'deploy') && pass.record.epoch.phase === 'formed') {
-    block(pass, 'deploy-paused', slot, 'the member is not added while the deploy plan is paused');
+    block(pass, 'deploy-paused', slot, 'the member will be added when the deploy plan is resumed');
     return;
   }
   const reason = seats[0]?.lost?.message ?? 'the slot has not been assigned to an agent yet';
@@ -70,12 +70,12 @@ function withSubstitute(reason: string, { instead }: Launchable): string {
 }
 
 /**
- * Whether to keep running the member on an abandoned seat. Without a quorum, the cluster may need the member's vote and
- * data. With a quorum, the member is retried until its replacement has a seat, in case it recovers first.
+ * Whether a member should keep running although its seat is abandoned. If the quorum is lost, the cluster may need the
+ * member's vote and data. Otherwise, the member gets a chance to recover until a seat is found for its replacement.
  */
 function isStillNeeded(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const isFormed = pass.record.epoch.phase === 'formed';
-  // A surplus learner is not needed, because it has no vote and may already have been removed.
+  // Do not keep a learner that a scale-down has made unnecessary. It has no vote and may already have been removed.
   if (seat.lost?.cause === 'surplus' && pass.record.intent?.add?.seat === seat.id) return false;
   if (!isFormed || seat.data?.started !== true || consequencesOf(seat)?.mayStartAgain !== true) return false;
   return membership === null || isWithoutSuccessor(pass, membership, seat);
@@ -88,12 +88,12 @@ function isWithoutSuccessor({ record }: Pass, membership: Membership, seat: Draf
   return isAlone && record.intent?.remove?.seat !== seat.id && memberOf(membership, seat) !== undefined;
 }
 
-/** Requests a new task on the same seat, with the same addresses and data (L1). */
+/** Requests a new task on the same seat, so that the member keeps its addresses and data (invariant L1). */
 function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   const end = seat.taskEnd;
   if (end === null) return;
   if (seat.storage === 'sandbox') {
-    // Sandbox data does not survive its task, so wait for the seat to be declared lost and replaced.
+    // The data was lost with the task's sandbox, so do not relaunch. A later pass will replace the member.
     wakeWithin(pass, 1000);
     return;
   }
@@ -123,7 +123,7 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
   if (offered?.complete === true) return;
   wakeWithin(pass, 1000);
   if (offered !== undefined) {
-    const message = `${seat.hostname} offers only part of the reservation, or its address is no longer ${seat.host}`;
+    const message = `${seat.hostname} offers only part of the reservation, or no longer has the address ${seat.host}`;
     block(pass, 'place-incomplete', seat.slot, message);
   } else if (end.reason === 'REASON_AGENT_DRAINING') {
     const message = `${seat.hostname} is being drained and will not offer the volume until the agent is reactivated`;
@@ -134,7 +134,7 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
   }
 }
 
-/** Orders a waiting supervisor to start etcd, provided that the member still belongs to the cluster (S4). */
+/** Orders a waiting supervisor to start etcd if the member still belongs to the cluster (invariant S4). */
 function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   const status = freshStatus(pass, seat);
   const { data } = seat;
@@ -192,7 +192,7 @@ function keepStopped(pass: Pass, membership: Membership | null, seat: DraftSeat)
   order(pass, seat, body, `paused by ${by}`);
 }
 
-/** Starts a founding member once the epoch has reached phase `go`. */
+/** Starts one of a new cluster's initial members, once all of them have prepared their data directories. */
 function startFounder(pass: Pass, seat: DraftSeat): void {
   const { epoch } = pass.record;
   if (epoch.phase === 'preparing' || !epoch.members.some((member) => member.seat === seat.id)) return;
@@ -216,9 +216,9 @@ function startFounder(pass: Pass, seat: DraftSeat): void {
 }
 
 /**
- * Staggers the founding members to speed up bootstrap. On startup, etcd asks its peers in URL order whether the cluster
- * already exists, and waits one second for each peer that is listening but not yet serving. The member with the first
- * URL therefore starts alone. Once that member serves peer traffic, the remaining members start together.
+ * Staggers the start of a new cluster's members to speed up bootstrap. On startup, etcd asks its peers in URL order
+ * whether the cluster already exists. Each peer that is listening but not yet serving causes a one-second delay. To
+ * avoid this delay, the member with the first URL starts alone. The other members start once it serves peer traffic.
  */
 function mayFounderStart(pass: Pass, seat: DraftSeat): boolean {
   const { epoch } = pass.record;
@@ -230,10 +230,10 @@ function mayFounderStart(pass: Pass, seat: DraftSeat): boolean {
   return status.phase === 'running' ? status.etcd?.servesPeers === true : status.phase !== 'prepared';
 }
 
-/** Maximum time to wait for the first founding member before starting the others. */
+/** When bootstrapping, the maximum time to wait for the first member to start before starting the other members. */
 const FIRST_FOUNDER_MS_MAX = 3_000;
 
-/** Kills the tasks of retired seats, and releases their reservations when Mesos offers them. */
+/** Kills the tasks on seats that are queued for release. Releases each seat once Mesos offers its resources. */
 export function releaseLeavingSeats(pass: Pass, membership: Membership | null): void {
   const { agentsGone, offered } = pass.seen.mesos;
   pass.record.leaving = pass.record.leaving.filter(

@@ -6,7 +6,7 @@ import { quorumOf } from '../quorum.ts';
 export interface HashVerdict {
   /** Members whose hash matches the majority. */
   readonly sound: ReadonlySet<string>;
-  /** Members with the same compaction revision as the majority but a different hash. */
+  /** Members whose hash differs from the majority's, even though their compact revision is the same. */
   readonly differing: ReadonlySet<string>;
 }
 
@@ -46,7 +46,7 @@ export function hashesAt(pass: Pass, revision: string): Map<string, KvHashAt> {
   return found;
 }
 
-/** Whether any two voters with the same compaction revision reported different hashes for the latest request. */
+/** Whether the latest hashes of any two voters differ. Only hashes with the same compact revision are compared. */
 export function doVotersDiffer(pass: Pass, voters: ReadonlySet<string>): boolean {
   const request = pass.record.space?.hashes ?? null;
   const hashes =
@@ -56,7 +56,7 @@ export function doVotersDiffer(pass: Pass, voters: ReadonlySet<string>): boolean
   );
 }
 
-/** Compares the most recently requested hashes. Returns `null` if there are none or no majority agrees. */
+/** Compares the hashes from the latest HashKV request. Returns `null` unless a majority of the voters agree. */
 export function verdictOf(pass: Pass, voters: ReadonlySet<string>): HashVerdict | null {
   const request = pass.record.space?.hashes ?? null;
   return request === null ? null : compareHashes(voters, hashesAt(pass, request.revision));

@@ -10,7 +10,7 @@ export function compactExpired(pass: Pass, membership: Membership): void {
   const bounds = [expiredRevision, archive?.archivedRevision ?? expiredRevision].toSorted(compareUint64);
   const target = bounds[0] ?? '0';
   const { revision } = membership.contact.probe;
-  // A target above the current revision is stale because it dates from before a restore.
+  // Skip a target above the current revision. Such a target was computed before the cluster was restored.
   if (target === '0' || compareUint64(target, revision) > 0) return;
   compactTo(pass, membership, target, 'compacting revisions older than --auto-compaction-retention');
 }
@@ -22,7 +22,8 @@ export function compactTo(pass: Pass, membership: Membership, revision: string, 
     ({ status }) => status.space.compacted !== null && compareUint64(status.space.compacted, revision) >= 0,
   );
   if (wasDone) return true;
-  // Avoid the busy leader. Pick the same member each time, because its supervisor remembers the last compaction.
+  // Prefer a follower, because the leader is busier. Choose the same follower each time, because only the supervisor
+  // that ran a compaction reports it as complete.
   const chosen =
     witnesses.find(
       ({ probe }) =>

@@ -7,11 +7,11 @@ import type { Objection } from '../quorum.ts';
 /*
  * A cluster can be downgraded by one minor version without losing writes. From etcd 3.6 on, the downgrade must be
  * enabled first. The members then write data in the older format and can be updated one at a time. etcd completes the
- * downgrade when all members run the older version. If the downgrade is cancelled before then, the downgraded members
- * are upgraded again. From 3.5 to 3.4, the cluster version drops as soon as the first member is downgraded.
+ * downgrade when all members run the older version. Cancelling an unfinished downgrade returns all members to the newer
+ * version. In a downgrade from 3.5 to 3.4, the cluster version drops as soon as one member runs 3.4.
  */
 
-/** The oldest target version (3.5) for which etcd requires the downgrade to be enabled first. */
+/** A downgrade to this minor version (3.5) or later must be enabled in etcd first. */
 const OLDEST_PREPARED = 5;
 
 /**
@@ -32,7 +32,7 @@ export function prepareDowngrade(
   if (witnesses.some(({ probe }) => isAbove(probe.clusterVersion, to) && probe.downgradeTo === null)) {
     return orderDowngrade(pass, contact.seat, nameOf(to)) ?? waits;
   }
-  // Wait while the cluster version is still adjusting after an upgrade or after enabling the downgrade.
+  // etcd updates the cluster version some time after an upgrade or a downgrade request. Wait until it has done so.
   const isRising = witnesses.every(({ probe }) => isAbove(probe.version, to) && probe.downgradeTo === null);
   const isFalling = witnesses.some(
     ({ probe }) => isAbove(probe.clusterVersion, to) || isAbove(probe.storageVersion, to),
@@ -77,7 +77,7 @@ export function reportLeftDowngrade(pass: Pass): void {
 function orderDowngrade(pass: Pass, seat: DraftSeat, to: string | null): Objection {
   const authObjection = authenticationObstacle(pass);
   if (authObjection !== null) return authObjection;
-  // A supervisor that does not report `program` is too old to support the `downgrade` order.
+  // If the status has no `program` field, the supervisor is too old to support the `downgrade` order.
   if ((freshStatus(pass, seat)?.program ?? null) === null) {
     return (
       `the supervisor of ${seat.slot} is too old to support etcd downgrades; ` +

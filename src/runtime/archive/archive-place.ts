@@ -22,7 +22,7 @@ export interface ArchiveLocation {
   /** Defaults to the region that the AWS CLI would use. */
   readonly s3Region?: string;
   readonly s3PathStyle?: true;
-  /** A PEM file. */
+  /** A PEM file with the CA certificates to trust for the S3 endpoint. */
   readonly s3CaFile?: string;
   /** The file that contains the archive's encryption key. */
   readonly keyFile?: string;
@@ -105,8 +105,8 @@ async function certificatesIn(file: string): Promise<string> {
 }
 
 /**
- * Reads the entire archive and, if `restores` is set, tests that it can be restored. Temporary files go into a
- * subdirectory of `within` and are removed afterwards.
+ * Reads the entire archive. If `restores` is set, also runs test restores. Temporary files are created under the
+ * directory `options.within` and are removed afterwards.
  */
 export async function verifyWithin(
   archive: Archive,
@@ -119,7 +119,7 @@ export async function verifyWithin(
   );
 }
 
-/** Creates a full backup from the newest full backup and the log. Temporary files go under `within`. */
+/** Builds a new full backup from the latest one and the log. `options.within` is the directory for temporary files. */
 export async function synthesizeWithin(
   archive: Archive,
   options: Pick<SynthesisOptions, 'epoch' | 'onProgress' | 'signal'> & { readonly within: string | null },

@@ -13,7 +13,7 @@ import type { FileOwner, OutputPlace } from './output-place.ts';
  */
 export async function findOwner(text: string): Promise<FileOwner> {
   const [, user = '', group = ''] = /^([^:\s-][^:\s]*)(?::([^:\s-][^:\s]*)?)?$/.exec(text) ?? [];
-  if (user === '') throw unknownOwner(text, 'the user is missing');
+  if (user === '') throw unknownOwner(text, 'no user is specified');
   const account = await findEntry('passwd', user);
   const uid = account === null ? parseId(user) : Number(account[2]);
   if (uid === null) throw unknownOwner(text, `there is no user ${JSON.stringify(user)}`);
@@ -40,7 +40,7 @@ function unknownOwner(text: string, why: string): RestoreError {
   });
 }
 
-/** Looks up a name or ID with `getent`, which also covers directory services. Falls back to the file in /etc. */
+/** Looks up a user or group with `getent`, which also queries LDAP. Falls back to /etc/passwd or /etc/group. */
 async function findEntry(database: 'passwd' | 'group', key: string): Promise<readonly string[] | null> {
   const text = await promisify(execFile)('getent', [database, key]).then(
     ({ stdout }) => stdout,
@@ -51,9 +51,9 @@ async function findEntry(database: 'passwd' | 'group', key: string): Promise<rea
 }
 
 /**
- * Chooses the owner of the restored files. `--owner` takes precedence, followed by the owner of an existing output
- * path. A new data directory inherits the owner of its parent, since etcd usually runs as that user. Changing ownership
- * requires root and file system support, so it is first tested on a file in `scratch`.
+ * Chooses the owner of the restored files. `--owner` takes precedence. Otherwise, an existing output path keeps its
+ * owner. A new data directory gets the owner of its parent directory, since etcd usually runs as that user. Changing
+ * ownership can fail, so the function first tries it on a file in `scratch`.
  * @returns `owner: null` if the files remain owned by the current user
  */
 export async function chooseOwner(
@@ -77,7 +77,7 @@ export async function chooseOwner(
     throw new RestoreError(
       'bad-output',
       `user ${uid} cannot chown files in ${place.path} to user ${owner.uid}, group ${owner.gid}: ${describeError(cause)}`,
-      { cause, hint: 'Run the restore as root, or as that user without --owner.' },
+      { cause, hint: 'Run the restore as root, or run it as the intended owner and omit --owner.' },
     );
   }
   const isInherited = given === null && place.found === null;
@@ -88,7 +88,7 @@ function otherOwnerNote(place: OutputPlace, owner: FileOwner, uid: number | unde
   const existingPath = place.found === null ? path.dirname(place.path) : place.path;
   return (
     `the restored files belong to user ${uid}, but ${existingPath} belongs to user ${owner.uid}; ` +
-    `if etcd runs as that user, run chown -R ${owner.uid}:${owner.gid} ${place.path}`
+    `if etcd runs as the latter, run chown -R ${owner.uid}:${owner.gid} ${place.path}`
   );
 }
 

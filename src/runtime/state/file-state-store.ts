@@ -29,13 +29,13 @@ import { takeStateLock } from './state-lock.ts';
 export interface FileStateStore extends StateStore {
   /** A warning if the file system may lose the cluster record or ignore the lock, otherwise `null`. */
   readonly warning: string | null;
-  /** Releases the lock. */
+  /** Releases the lock on the state directory. */
   close(): Promise<void>;
 }
 
 /** A log may exceed {@link LOG_ENTRIES_MAX} by this many entries before its oldest entries are removed. */
 const LOG_SLACK_ENTRIES = 50;
-/** Reserve several times the maximum record size, because other processes may take some of the freed space. */
+/** This much space is freed if the disk fills up. It exceeds one record because other processes compete for it. */
 const RESERVE_BYTES = 4 * RECORD_BYTES_MAX;
 
 /**
@@ -80,7 +80,7 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
     read: (kind) => inOrder(async () => (await readLines(directory, kind)).slice(-LOG_ENTRIES_MAX)),
     clear: () =>
       inOrder(async () => {
-        // The record is removed last, so that after a crash the remaining logs can still be identified.
+        // Remove the cluster record last, so that a crash cannot leave logs behind without their record.
         for (const kind of LOG_KINDS) await rm(join(directory, `${kind}.jsonl`), { force: true });
         await rm(recordPath, { force: true });
         await reserve.remove();
@@ -174,7 +174,7 @@ function unusable(directory: string, cause: unknown): StateStoreError {
   return new StateStoreError(
     'unavailable',
     `the state directory ${directory} cannot be used: ${describeError(cause)}`,
-    { cause, hint: 'This user must be able to write to the directory.' },
+    { cause, hint: 'The user that runs the scheduler must be able to write to the directory.' },
   );
 }
 

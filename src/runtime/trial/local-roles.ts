@@ -62,7 +62,7 @@ export async function runLocalMaster(options: LocalMasterOptions): Promise<void>
     logger,
   });
   const signalled = firstSignal('SIGTERM', 'SIGINT').then(() => 0);
-  // Like a real Mesos master, exit with an error after losing leadership, so that a service manager restarts us.
+  // Exit with an error after losing leadership, as real Mesos does. A service manager can then restart the master.
   const exitCode = await Promise.race([signalled, master.ended.then(() => 1)]);
   await master.close();
   process.exit(exitCode);
@@ -92,7 +92,7 @@ export interface LocalAgentOptions {
   readonly port: number;
   readonly size: AgentSize;
   readonly attributes: readonly (readonly [name: string, value: string])[];
-  /** The agent's fault domain zone in the region `local`, or `null` if it has no fault domain. */
+  /** The agent's zone, or `null` if the agent has no fault domain. The region is always `local`. */
   readonly zone: string | null;
   /** Whether the `volume/sandbox_path` isolator is enabled. */
   readonly sandboxPathVolumes: boolean;

@@ -61,7 +61,7 @@ function route(master: Master, request: Request): Reply | Streaming {
   }
 }
 
-/** The authentication realm of each protected endpoint. A standby redirects these endpoints to the leader. */
+/** The authentication realm of each protected endpoint. A standby master redirects these requests to the leader. */
 const REALMS: ReadonlyMap<string, Realm> = new Map([
   ['/api/v1/scheduler', 'scheduler'],
   ['/api/v1', 'readwrite'],
