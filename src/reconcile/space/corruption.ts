@@ -27,7 +27,7 @@ type Space = Draft<SpaceRecord>;
 
 /**
  * Identifies the corrupt member after a CORRUPT alarm, or when etcd's startup check finds a data mismatch. A member
- * whose hash differs from the majority is declared lost (invariant L2). Without a majority, an operator must decide.
+ * whose hash differs from the majority is declared lost and replaced. Without a majority, an operator must decide.
  *
  * etcd's startup check compares a member with its peers, so one corrupt peer can keep an intact member from starting.
  * If the running members disagree, the blocked member is started once without the check. It can then report its hash.
