@@ -5,7 +5,7 @@ export interface CommandModule {
   register(command: Command): void;
 }
 
-/** A top-level command. Its module is loaded lazily so that member tasks start quickly. */
+/** A top-level command. Commands are loaded on demand, so that `run-member` does not wait for unrelated modules. */
 export interface CommandEntry {
   readonly name: string;
   /** One line for `etcd-mesos --help`. */

@@ -9,13 +9,12 @@ import type { KvClient } from '../etcd/port.ts';
 export interface Ledger {
   /** Writes entries sequentially until `signal` aborts. Never rejects. */
   run(signal: AbortSignal): Promise<void>;
-  /** Returns the number of acknowledged writes. */
   acknowledged(): number;
-  /** Returns the monotonic time of the last acknowledgement. The initial value is the ledger's creation time. */
+  /** Returns the monotonic time of the last acknowledged write, or the creation time if there is none yet. */
   lastAckAtMs(): number;
   /**
-   * Returns the longest gap between acknowledgements. Considers the current gap and all gaps that ended after `sinceMs`
-   * (monotonic time).
+   * Returns the longest time without an acknowledged write, including the time since the last one. Ignores pauses that
+   * ended before the monotonic time `sinceMs`.
    */
   longestGapMs(sinceMs: number): number;
   /** Reads back all acknowledged entries from one member, and returns the keys that are missing or altered. */
@@ -27,7 +26,6 @@ export interface LedgerOptions {
   /** Returns the client URLs to write to. Called before every write. */
   readonly endpoints: () => readonly string[];
   readonly open: (url: string) => KvClient;
-  /** The key prefix for the entries. */
   readonly prefix: string;
   /** Milliseconds between two writes. Default 5. */
   readonly intervalMs?: number;
@@ -35,7 +33,7 @@ export interface LedgerOptions {
 
 /** The write timeout. After a timeout the write's outcome is unknown, and the next write uses another member. */
 const WRITE_MS_MAX = 1_000;
-/** The number of recent gaps to keep. Only gaps longer than {@link GAP_RECORDED_MS_MIN} are recorded. */
+/** How many recent pauses between acknowledged writes to keep. Pauses under {@link GAP_RECORDED_MS_MIN} are ignored. */
 const GAPS_MAX = 10_000;
 const GAP_RECORDED_MS_MIN = 20;
 const PAGE_KEYS = 1_000;
@@ -92,7 +90,7 @@ export function createLedger(options: LedgerOptions): Ledger {
       return Math.max(0, clock.monotonicMs() - lastAckAtMs, ...ended);
     },
     missingFrom: async (client, signal) => {
-      // Copy the entries first, because the read may miss writes that are acknowledged while it is in progress.
+      // Check only the writes acknowledged so far, because the read below may not see later writes.
       const entries = [...acknowledged];
       const found = await readAll(client, prefix, signal);
       return entries.filter(([key, value]) => found.get(key) !== value).map(([key]) => key);

@@ -7,7 +7,7 @@ export interface EtcdTuning {
   readonly snapshotCount: number;
 }
 
-/** The settings for starting an etcd process. They must not contain secrets, as command lines are public. */
+/** The settings for starting etcd. Do not add secrets here, because any local user can read a command line. */
 export interface EtcdStart {
   /** The etcd version. The major version is always 3. */
   readonly version: { readonly minor: number; readonly patch: number };
@@ -23,8 +23,8 @@ export interface EtcdStart {
   readonly peerUrl: string;
   readonly clientUrl: string;
   /**
-   * `new` is used only when a member first starts during a bootstrap. All other starts use `existing`, so that a member
-   * that has lost its data cannot form a separate cluster.
+   * The value of `--initial-cluster-state`. It is `new` only for a member's first start in a new cluster. Otherwise it
+   * is `existing`, so that a member that has lost its data cannot form a separate cluster.
    */
   readonly state: 'new' | 'existing';
   readonly token: string;
@@ -34,7 +34,6 @@ export interface EtcdStart {
   readonly unchecked?: boolean;
 }
 
-/** Returns etcd's command-line arguments. The result depends only on the input. */
 export function etcdArguments(start: EtcdStart): readonly string[] {
   const { options } = start;
   return [
@@ -65,9 +64,9 @@ export function etcdArguments(start: EtcdStart): readonly string[] {
 }
 
 /**
- * Returns the addresses to bind, so that peers and clients can connect to `host` and the supervisor to loopback.
- * @param localAddresses the addresses of this machine's interfaces. If `host` is not among them (for example, a DNS
- * name or a NAT address), the wildcard address is returned.
+ * Returns the addresses that etcd binds to. Peers and clients connect to `host`, and the supervisor connects over
+ * loopback. Returns the wildcard address if `host` is not a local address, as with a DNS name or NAT.
+ * @param localAddresses the addresses of this machine's network interfaces
  */
 export function listenHosts(host: string, localAddresses: readonly string[]): readonly string[] {
   if (host === '127.0.0.1' || host === 'localhost') return ['127.0.0.1'];
@@ -75,12 +74,12 @@ export function listenHosts(host: string, localAddresses: readonly string[]): re
   return host.includes(':') ? ['::'] : ['0.0.0.0'];
 }
 
-/** Whether etcd has `--next-cluster-version-compatible`, whose only effect is to let 3.4 run on 3.5 data. */
+/** Whether this version supports `--next-cluster-version-compatible`. The flag lets etcd 3.4 run on 3.5 data. */
 function hasNextVersionFlag({ minor, patch }: EtcdStart['version']): boolean {
   return minor === 4 && patch >= 32;
 }
 
-/** Returns the flag that makes etcd compare its data with its peers before it serves clients. */
+/** Returns the flag that makes a member check its data against the other members before serving clients. */
 function corruptionCheckFlag(minor: number): string {
   return minor <= 5
     ? '--experimental-initial-corrupt-check=true'

@@ -13,8 +13,8 @@ import { EtcdError, type StreamClient, type WatchResponse } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
 /**
- * The HTTP/2 flow-control window, which also limits how much data is buffered for a slow reader. With the default of 64
- * KiB, a snapshot would wait for a network round trip after every second chunk.
+ * The HTTP/2 flow-control window. It also limits how much data is buffered for a slow reader. The default of 64 KiB
+ * holds only two snapshot messages, so a download would keep waiting for network round trips.
  */
 const FLOW_CONTROL_BYTES = 4 * 1024 * 1024;
 
@@ -126,7 +126,7 @@ function decodeWatchAnswer(bytes: Buffer): WatchResponse {
   };
 }
 
-/** Stops after the watch is cancelled, because etcd keeps the stream open for other watches. */
+/** Ends the iteration when etcd cancels the watch. etcd itself leaves the gRPC stream open after a cancellation. */
 async function* untilCancelled(
   responses: AsyncIterable<WatchResponse>,
 ): AsyncGenerator<WatchResponse, void, undefined> {

@@ -4,11 +4,14 @@ import type { CommandAnswer, CommandContext } from '../reconcile/command-answers
 import { applyCommand, type OperatorCommand } from '../reconcile/commands.ts';
 import { SchedulerError } from './scheduler-error.ts';
 
-/** Queues operator commands for the next scheduler pass. A command completes once its result is stored. */
+/** Queues operator commands for the next pass. A command completes once the updated cluster record is stored. */
 export interface CommandQueue {
-  /** Resolves once the result is stored. Otherwise rejects with a {@link SchedulerError} (`command-not-stored`). */
+  /** Resolves once the updated cluster record is stored. Rejects with `command-not-stored` otherwise. */
   submit(command: OperatorCommand): Promise<CommandAnswer>;
-  /** Applies the queued commands to the record. Call `stored()` to complete them, or `lost()` to requeue them. */
+  /**
+   * Applies the queued commands to the cluster record. If the new record is then stored, call `stored()` on the result.
+   * To put the commands back in the queue instead, call `lost()`.
+   */
   take(record: ClusterRecord, context: CommandContext): TakenCommands;
   /** Rejects all queued and future commands. Only the first call has an effect. */
   close(why: string): void;
@@ -18,12 +21,11 @@ export interface TakenCommands {
   readonly commands: readonly OperatorCommand[];
   stored(): void;
   lost(): void;
-  /** Rejects these commands with the given reason. */
   refused(why: string): void;
 }
 
 const QUEUE_LENGTH_MAX = 32;
-/** The command timeout. API clients wait slightly longer, so that they receive the error message. */
+/** The command timeout. It is slightly shorter than the API client's timeout, so that the client sees this error. */
 const TIMEOUT_MS = 6_000;
 
 interface Waiting {

@@ -5,12 +5,11 @@ import type { Work } from './member-decisions.ts';
 import type { MemberVolume } from './volume.ts';
 
 /**
- * etcd must never outlive its supervisor, or it would keep serving after Mesos reports the task as terminated. It is
- * therefore started through util-linux's setpriv, which makes the kernel send SIGKILL when the parent exits.
+ * etcd is started through util-linux's setpriv, so that the kernel kills etcd when the supervisor exits. Otherwise,
+ * etcd could keep serving after Mesos has reported the task as terminated.
  */
 export const SETPRIV = 'setpriv';
 
-/** Returns the arguments that make {@link SETPRIV} execute `program`. */
 export function setprivArguments(program: string, args: readonly string[]): readonly string[] {
   return ['--pdeathsig', 'KILL', '--', program, ...args];
 }
@@ -26,7 +25,10 @@ export interface EtcdCommandOptions {
   readonly environment: Readonly<Record<string, string>>;
 }
 
-/** Builds etcd's command lines. Once etcd has served, restarts use `laterArgs`, which cannot bootstrap a cluster. */
+/**
+ * Builds etcd's command lines for the first start (`args`) and for restarts after etcd has served requests
+ * (`laterArgs`).
+ */
 export function startPlanOf(
   options: EtcdCommandOptions,
   { identity, mode, initialCluster, unchecked }: Work & { readonly kind: 'start' },
@@ -59,17 +61,20 @@ export function startPlanOf(
   };
 }
 
-/** An environment variable that is set on every etcd process we start. Its value identifies the seat. */
+/** The supervisor sets this environment variable on each etcd process to mark which seat the process belongs to. */
 export const MEMBER_VARIABLE = 'MEMBER_OF_ETCD_MESOS';
 
 /**
- * Identifies a member by seat rather than by slot. During a replacement, the old and the new member share a slot, and
- * both can run on the same machine if it hosts several agents.
+ * Returns the value of {@link MEMBER_VARIABLE}, which contains the seat ID. The slot name would be ambiguous, because a
+ * member and its replacement share a slot and may run on the same machine.
  */
 export const memberMark = (launch: { readonly cluster: string; readonly seat: string }): string =>
   `${launch.cluster}/${launch.seat}`;
 
-/** etcd inherits only these variables. Others could override its flags or send peer traffic through a proxy. */
+/**
+ * etcd inherits only these environment variables. Other variables could change etcd's configuration or send peer
+ * traffic through a proxy.
+ */
 const PASSED_ON = ['TZ', 'GOMAXPROCS', 'GOGC', 'GOMEMLIMIT', 'ETCD_UNSUPPORTED_ARCH'];
 
 /** The PATH used to find setpriv and etcd if Mesos does not set a PATH for the task. */

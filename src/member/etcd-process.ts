@@ -24,11 +24,11 @@ export interface EtcdProcessOptions {
   readonly processes: Processes;
   /** Called for every etcd log line. */
   readonly onLine: (line: string) => void;
-  /** `ended` aborts when the process exits. */
+  /** Called when etcd has started. The `ended` signal aborts when the process exits. */
   readonly onStarted: (pid: number, ended: AbortSignal) => void;
   /** Called when etcd exits or fails to start. */
   readonly onEnded: (exit: LastExit, decision: ExitDecision) => Promise<void>;
-  /** Called before every restart. Return `later` to be called again after a delay, or `no` to leave etcd stopped. */
+  /** Decides whether to restart etcd. `later` repeats the check after a delay, and `no` leaves etcd stopped. */
   readonly mayRestart: () => Promise<'yes' | 'later' | 'no'>;
   readonly onChange: () => void;
 }
@@ -39,7 +39,7 @@ type State =
   /** etcd has exited and will be restarted after a delay. */
   | { readonly kind: 'backing-off' };
 
-/** The state shared by one start of etcd and all the automatic restarts that follow. */
+/** The state that lasts from a call to `start` through all the automatic restarts that follow. */
 interface Session {
   readonly plan: StartPlan;
   stopping: boolean;
@@ -60,7 +60,7 @@ interface Run {
 const KILL_MS_MAX = 10_000;
 /** The delay before `mayRestart` is called again after it returned `later`. */
 const RECHECK_MS = 5_000;
-/** If etcd does not log that its peer listener is ready, the listener is assumed to be ready after this time. */
+/** After this long, assume that etcd accepts peer connections even if its log does not say so. */
 const PEERS_MS_MAX = 1_500;
 
 /** Starts etcd, restarts it whenever it exits, and stops it on request. */
@@ -78,7 +78,6 @@ export class EtcdProcess {
   get state(): State['kind'] {
     return this.#state.kind;
   }
-  /** The process ID, or 0 if etcd is not running. */
   get pid(): number {
     return this.#state.kind === 'running' ? this.#state.process.pid : 0;
   }
@@ -96,7 +95,9 @@ export class EtcdProcess {
     return saidServesPeers || this.#options.clock.monotonicMs() - startedAtMs >= PEERS_MS_MAX;
   }
 
-  /** Resolves once etcd is running. If the start fails, rejects with a `ProcessError` but keeps retrying. */
+  /**
+   * Resolves once etcd runs. If the first attempt fails, rejects with a `ProcessError` and retries in the background.
+   */
   async start(plan: StartPlan): Promise<void> {
     assert(this.#session === null, 'etcd has already been started');
     const started = Promise.withResolvers<void>();
@@ -134,7 +135,7 @@ export class EtcdProcess {
     throw new Error(`etcd (pid ${this.pid}) did not exit after SIGKILL`);
   }
 
-  /** Called by the supervisor when etcd responds to a request, which this class cannot detect by itself. */
+  /** Records that etcd has responded to a request. The supervisor calls this because this class sends no requests. */
   noteServing(): void {
     if (this.#session !== null) this.#session.hasServed = true;
     if (this.#state.kind === 'running') {
@@ -189,7 +190,7 @@ export class EtcdProcess {
       const ended = new AbortController();
       this.#options.onStarted(process.pid, ended.signal);
       started.resolve();
-      // If `stop` was called during startup, there was no process to signal yet.
+      // If `stop` was called before the process existed, it could not send SIGTERM, so send the signal now.
       if (session.stopping) process.signal('SIGTERM');
       const { code, signal } = await process.exit;
       ended.abort();

@@ -20,9 +20,9 @@ const ownerSchema = z.strictObject({
   volumeId: z.string(),
   cluster: z.string(),
   slot: slotName,
-  /** The ID of the matching WAL volume. Set only on a data volume. */
+  /** The ID of the member's WAL volume. Set only in the data volume's metadata. */
   walVolumeId: z.string().optional(),
-  /** The ID of the matching data volume. Set only on a WAL volume. */
+  /** The ID of the member's data volume. Set only in the WAL volume's metadata. */
   dataVolumeId: z.string().optional(),
 });
 type StoredOwner = z.infer<typeof ownerSchema>;
@@ -51,7 +51,7 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
   return {
     open: async ({ volumeId, walVolumeId, cluster, slot }) => {
       root = await locateVolume(path, location);
-      // Claim the WAL volume first, because the data volume's metadata will refer to it.
+      // Write the WAL volume's `volume.json` first, because the data volume's metadata refers to the WAL volume.
       if (walPath !== null && walVolumeId !== null) {
         walRoot = await locateVolume(walPath, location);
         await claim(walRoot, { volumeId: walVolumeId, cluster, slot, dataVolumeId: volumeId });
@@ -110,7 +110,7 @@ export interface FileVolumeOptions {
 const logHome = (walRoot: string, epoch: number): string => join(walRoot, `epoch-${epoch}`);
 const logOf = (walRoot: string, epoch: number): string => join(logHome(walRoot, epoch), 'wal');
 
-/** Whether the WAL directory was created for the data with this identity. */
+/** Whether the WAL directory belongs to the data directory that `identity` describes. */
 async function isLogOf(walRoot: string, epoch: number, identity: StoredIdentity | null): Promise<boolean> {
   const mark = await readJson(join(logHome(walRoot, epoch), 'log.json'), logSchema);
   return mark !== null && mark.attempt === identity?.attempt && mark.token === identity.token;
@@ -157,8 +157,8 @@ async function claim(root: string, owner: StoredOwner): Promise<void> {
 }
 
 /**
- * Whether a file is allowed at the root of an unused volume. This includes file system entries such as `lost+found`,
- * and our own temporary file, which a crash during initialization can leave behind.
+ * Whether a volume still counts as empty if it contains this file. Entries that the file system creates, such as
+ * `lost+found`, are allowed. So are temporary files left behind by a supervisor that crashed.
  */
 function isAllowedOnBlank(name: string): boolean {
   return FILE_SYSTEM_NAMES.test(name) || name.endsWith(DRAFT_SUFFIX);
@@ -166,7 +166,7 @@ function isAllowedOnBlank(name: string): boolean {
 const FILE_SYSTEM_NAMES =
   /^(lost\+found|a?quota\.(user|group|project)|\.snapshots?|\.zfs|\.nfs[0-9a-f]+|\.Trash-\d+)$/;
 
-/** Newest first. */
+/** Lists the epochs that have a directory under `root`, newest first. */
 async function epochsIn(root: string): Promise<readonly number[]> {
   const names = await io(root, async () => await readdir(root));
   return names
@@ -196,7 +196,7 @@ async function readJson<T>(file: string, schema: z.ZodType<T>): Promise<T | null
   if (parsed.success) return parsed.data;
   if (parsed.error.issues.every(({ code }) => code === 'unrecognized_keys')) {
     throw new VolumeError('newer', `${file} was written by a later release of etcd-mesos`, {
-      hint: 'Run the member with that release or a later one.',
+      hint: 'Use the etcd-mesos release that wrote the file, or a newer release.',
     });
   }
   throw new VolumeError('corrupt', `${file} is malformed: ${z.prettifyError(parsed.error)}`);
@@ -226,7 +226,7 @@ async function io<T>(path: string, work: () => Promise<T>): Promise<T> {
     if (hasCode(error, 'ENOSPC', 'EDQUOT')) {
       throw new VolumeError('full', `no space left for ${path}`, {
         cause: error,
-        hint: 'Free space on the agent’s disk, or configure a larger disk for members.',
+        hint: 'Free up space on the agent’s disk, or configure a larger disk for members.',
       });
     }
     if (hasCode(error, 'ENOENT'))

@@ -6,13 +6,13 @@ import type { Session } from './session.ts';
 
 /** Timeout for looking up the master addresses. */
 const SOURCE_DEADLINE_MS = 30_000;
-/** Delay before watching the master source again after a change that did not produce a new leader. */
+/** How long to pause if `MasterSource` reports a change but the leading master is still the same. */
 const READ_AGAIN_MS = 200;
 
 /**
- * Yields the masters to try: the last known leader first, then the masters from the source. If the source tracks the
- * leader (it implements {@link MasterSource.changed}), the last known leader is only a fallback.
- * @throws MesosError if the source fails or times out
+ * Yields the masters to try, normally starting with `lastLeader`. If `masters` implements {@link MasterSource.changed},
+ * it knows the current leader, so `lastLeader` is only a fallback.
+ * @throws MesosError if looking up the masters fails or times out
  */
 export async function* candidateMasters(
   clock: Clock,
@@ -63,7 +63,6 @@ async function readSource(
   }
 }
 
-/** Combines the errors from all attempted masters into one error. */
 export function combinedError(failed: readonly MesosError[]): MesosError {
   const [first] = failed;
   if (first === undefined) return new MesosError('no-master', 'no Mesos master is known at the moment');

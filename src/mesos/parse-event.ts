@@ -22,15 +22,15 @@ import {
 } from './wire-shapes.ts';
 
 /**
- * Parses one record of the scheduler stream. Unknown fields are kept. Malformed events and events of an unknown type
- * become `UNKNOWN`. Invalid UTF-8 is replaced with U+FFFD rather than rejected, because agents forward raw task output.
+ * Parses one RecordIO record from the event stream. Unknown fields are kept. Malformed or unrecognized events become
+ * `UNKNOWN`. Events can contain raw task output, so invalid UTF-8 is tolerated and replaced with U+FFFD.
  * @throws MesosError `malformed-record` if the record is not an event, or if SUBSCRIBED lacks the framework ID
  */
 export function parseEvent(bytes: Uint8Array): SchedulerEvent {
   const event = parseJson(bytes);
   if (!isRecord(event))
     throw new MesosError('malformed-record', `a record is not an event: ${excerpt(bytes)}`);
-  // The master omits `type` if its v1 API does not define the event's type.
+  // The master omits `type` for events that are not part of its v1 API.
   const name = typeof event['type'] === 'string' ? event['type'] : '';
   const shape = EVENT_SHAPES.get(name);
   if (shape === undefined) return { type: 'UNKNOWN', name };
@@ -87,7 +87,7 @@ function withReadOffers(event: Record<string, unknown>): OffersEvent {
 
 export type OffersEvent = SchedulerEvent & { readonly type: 'OFFERS' };
 
-/** Returns a copy of the event with its offers replaced by `all`. */
+/** Returns a copy of the event that contains the given offers instead of the original ones. */
 export function withOffers(event: OffersEvent, all: readonly (Offer | UnreadableOffer)[]): OffersEvent {
   const offers = all.filter((offer) => 'agent_id' in offer);
   const unreadable = all.filter((offer): offer is UnreadableOffer => !('agent_id' in offer));
@@ -98,7 +98,7 @@ export function withOffers(event: OffersEvent, all: readonly (Offer | Unreadable
   };
 }
 
-/** Parses a record or a part of one. @throws MesosError `malformed-record` */
+/** Parses JSON from the event stream. @throws MesosError `malformed-record` */
 export function parseJson(bytes: Uint8Array): unknown {
   try {
     return parseMasterJson(new TextDecoder().decode(bytes));
@@ -108,7 +108,6 @@ export function parseJson(bytes: Uint8Array): unknown {
   }
 }
 
-/** How much of a malformed record is quoted in an error message. */
 const SHOWN_BYTES_MAX = 80;
 
 function excerpt(bytes: Uint8Array): string {

@@ -6,9 +6,8 @@ export function isRedirect(status: number): boolean {
 }
 
 /**
- * Returns the base URL of the master that a redirect points to. Standby masters redirect to
- * `//host:port/master/api/v1/scheduler`, or to `//host:port` in older Mesos versions. In both cases the request path
- * can be appended to the result.
+ * Returns the base URL of the master that a redirect points to, without the request path. Standby masters redirect to
+ * `//host:port/master/api/v1/scheduler`, or to `//host:port` in older Mesos versions.
  * @param path the request path relative to `base`, such as `/api/v1/scheduler`
  * @throws MesosError `not-mesos` if the location does not look like a master URL
  */

@@ -4,7 +4,7 @@ import type { Session } from './session.ts';
 
 /** How long to wait for the SUBSCRIBED event after the response headers have arrived. */
 export const FIRST_EVENT_MS = 15_000;
-/** The connection times out after this many heartbeat intervals without data, clamped to the bounds below. */
+/** The idle timeout, in heartbeat intervals. The resulting duration is clamped to the bounds below. */
 const SILENCE_INTERVALS = 2.5;
 const SILENCE_MS_MIN = 2000;
 const SILENCE_MS_MAX = 120_000;
@@ -54,8 +54,8 @@ export class SilenceWatch {
   }
 
   /**
-   * Checks twice before dropping the session. If this process was suspended, its timers fire before it has read the
-   * data that arrived in the meantime.
+   * Checks twice before dropping the session. When a suspended process resumes, timers fire before pending data is
+   * read, so the first check can report a false timeout.
    */
   async #watch(limitMs: number, code: 'timeout' | 'heartbeat-missed', ended: AbortSignal): Promise<void> {
     for (let isSecondCheck = false; ; ) {

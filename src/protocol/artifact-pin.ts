@@ -2,8 +2,8 @@ import * as z from 'zod';
 import { jsonOf } from '../base/body.ts';
 
 /**
- * Identifies the software that a member runs. The cluster record stores it as the string `<id> <JSON>`, where the JSON
- * has the details needed to relaunch the member. Earlier releases stored only `<id>`.
+ * Identifies the software that a member runs. It is stored in the cluster record as `<id> <JSON>`. The JSON part holds
+ * the details needed to relaunch the member, and is missing in records written by earlier releases.
  */
 export interface ArtifactPin {
   /** `sha256:<hex>` of a tarball, or `checkout:<version>-<build>`. */
@@ -31,7 +31,7 @@ export type ArtifactSource = z.infer<typeof sourceSchema>;
 
 const detailsSchema = z.object({ etcd: z.string().min(1).nullable(), source: sourceSchema });
 
-/** Never throws. Returns only the ID if the JSON is unreadable, for example if a later release wrote it. */
+/** Parses `<id> <JSON>` without throwing. The JSON part is ignored if it is invalid or in a newer format. */
 export function readPin(text: string): ArtifactPin {
   const at = text.indexOf(' ');
   if (at < 0) return { id: text, etcd: null, source: null };
@@ -46,12 +46,12 @@ export function writePin({ id, etcd, source }: ArtifactPin): string {
 
 export const tarballId = (sha256: string): string => `sha256:${sha256}`;
 
-/** The SHA-256 of a tarball in lower-case hexadecimal; `null` for a checkout. */
+/** Returns the tarball's SHA-256 in lower-case hex, or `null` if the member does not run from a tarball. */
 export function sha256Of({ id }: ArtifactPin): string | null {
   return /^sha256:([0-9a-f]{64})$/.exec(id)?.[1] ?? null;
 }
 
-/** Whether two pins refer to the same software. Compares tarballs by checksum, and checkouts by all fields. */
+/** Whether two strings identify the same software. Tarballs must match in checksum, and checkouts in every field. */
 export function isSameArtifact(leftText: string, rightText: string): boolean {
   const [left, right] = [readPin(leftText), readPin(rightText)];
   if (left.id !== right.id) return false;

@@ -9,7 +9,6 @@ export interface EtcdVersion {
   readonly text: string;
 }
 
-/** Whether an etcd version can be used. */
 export interface VersionVerdict {
   /** The reason why this version cannot be run at all, or `null` if it is supported. */
   readonly unsupported: string | null;
@@ -66,7 +65,7 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
   };
 }
 
-/** Returns the {@link VersionVerdict.refusal} for a version, or `null` if the version is unknown. */
+/** Returns why this version is rejected for new clusters and updates, or `null` if it is acceptable or unknown. */
 export function refusalOf(version: string | null): string | null {
   const parsed = readEtcdVersion(version);
   return parsed === null ? null : judgeVersion(parsed).refusal;

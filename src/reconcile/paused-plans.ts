@@ -8,9 +8,10 @@ export function isPaused({ plans }: Pick<ClusterRecord, 'plans'>, plan: PlanName
 }
 
 /**
- * Whether replacing this slot's member is blocked because the `recovery` plan is paused. A membership change in
- * progress still finishes, because stopping halfway is riskier. Terminated tasks are still relaunched. Moves during a
- * rollout are not affected because they belong to the `update` plan.
+ * Whether this slot's member must not be replaced because the `recovery` plan is paused. The pause does not stop:
+ * - a membership change in progress, because stopping halfway is riskier than finishing
+ * - the relaunch of a terminated task
+ * - a rollout that moves a member to a new seat, because rollouts belong to the `update` plan
  */
 export function isReplacementPaused(pass: Pass, slot: string): boolean {
   return isPaused(pass.record, 'recovery') && runOfMovedMember(pass, slot) === null;

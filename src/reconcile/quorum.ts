@@ -1,13 +1,13 @@
 /** All quorum arithmetic belongs in this file. */
 
-/** How many of `voters` have to agree: ⌊n/2⌋+1. */
+/** Returns the smallest number of voters that form a majority. */
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
 export interface VoterSet {
   readonly voters: ReadonlySet<string>;
-  /** May include non-voting members, which do not count towards the quorum. */
+  /** The IDs of the healthy members. Learners may be included, but do not count towards the quorum. */
   readonly healthy: ReadonlySet<string>;
 }
 
@@ -22,14 +22,14 @@ export function isEveryVoterHealthy({ voters, healthy }: VoterSet): boolean {
   return [...voters].every((id) => healthy.has(id));
 }
 
-/** Checks that there is a quorum before and after removing a voter (S1). A learner can always be removed. */
+/** Checks for a quorum before and after removing a voter (invariant S1). A learner can always be removed. */
 export function objectionToRemoval(set: VoterSet, memberId: string): Objection {
   if (!set.voters.has(memberId)) return null;
   const voters = new Set([...set.voters].filter((id) => id !== memberId));
   return objectionToChange(set, { voters, healthy: set.healthy });
 }
 
-/** Checks that there is a quorum before and after promoting a learner (S1). The learner is assumed healthy. */
+/** Checks for a quorum before and after promoting a learner (invariant S1). Assumes that the learner is healthy. */
 export function objectionToPromotion(set: VoterSet, memberId: string): Objection {
   return objectionToChange(set, {
     voters: new Set([...set.voters, memberId]),
@@ -37,7 +37,7 @@ export function objectionToPromotion(set: VoterSet, memberId: string): Objection
   });
 }
 
-/** Checks that the cluster keeps its quorum while this voter is temporarily stopped (S9). */
+/** Checks that the cluster keeps its quorum while this voter is temporarily stopped (invariant S9). */
 export function objectionToStoppingVoter(set: VoterSet, memberId: string): Objection {
   const others = { voters: set.voters, healthy: new Set([...set.healthy].filter((id) => id !== memberId)) };
   if (!set.voters.has(memberId) || hasQuorum(others)) return null;

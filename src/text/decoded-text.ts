@@ -36,8 +36,8 @@ function decode(bytes: Uint8Array): Decoded {
 }
 
 /**
- * Detects the encoding from the byte order mark, or from the zero bytes that ASCII characters have in UTF-16. Returns
- * `null` if the data is neither UTF-8 nor UTF-16.
+ * Detects the encoding from the byte order mark. Without a mark, UTF-16 is recognized by the zero byte in each ASCII
+ * character. Returns `null` if the data is neither UTF-8 nor UTF-16.
  */
 function encodingOf([first, second, third, fourth]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' | null {
   const hasLittleEndianBom = first === 0xff && second === 0xfe;
@@ -63,7 +63,7 @@ function firstInvalid(bytes: Uint8Array): string {
   for (const part of lossy.split('\uFFFD')) {
     before += part;
     offset += new TextEncoder().encode(part).length;
-    // The decoder replaces invalid bytes with U+FFFD, but the file may also contain a real U+FFFD. Skip real ones.
+    // The decoder marks invalid bytes with U+FFFD. Keep searching if this U+FFFD was already in the file.
     if (bytes[offset] !== 0xef || bytes[offset + 1] !== 0xbf || bytes[offset + 2] !== 0xbd) break;
     before += '\uFFFD';
     offset += 3;

@@ -3,8 +3,8 @@ import { invisibleIn } from '../base/printable-text.ts';
 const CHARACTERS_MAX = 16 * 1024;
 
 /**
- * Returns `null` if the secret is valid, or else a phrase such as "contains an invisible character". The phrase reveals
- * at most one invalid character of the secret.
+ * Returns `null` if the secret is valid. Otherwise returns a phrase such as "contains an invisible character". The
+ * phrase may quote the offending character, but never the rest of the secret.
  * @param use `header` if the secret is sent in an HTTP header, which allows only Latin-1 characters
  */
 export function secretProblem(text: string, use: 'any' | 'header'): string | null {

@@ -21,7 +21,7 @@ import { createWatches } from './watches.ts';
 
 /** Opens TCP connections. Tests can substitute their own implementation. */
 export interface Sockets {
-  /** Resolves when connected. Rejects when that fails or `signal` aborts. */
+  /** Resolves once connected. Rejects if the connection fails or `signal` aborts. */
   connect(address: ServerAddress, signal: AbortSignal): Promise<Socket>;
 }
 export interface ServerAddress {
@@ -47,19 +47,17 @@ export interface ConnectionOptions {
   readonly credentials: DigestCredentials | null;
 }
 
-/** Bounds for the connection timeout, which includes the handshake and authentication. */
+/** Bounds for the connection timeout. The handshake and authentication count towards that timeout. */
 const ATTEMPT_MS_MIN = 500;
 const ATTEMPT_MS_MAX = 5_000;
 
-/** Maximum number of requests in flight. */
 const PENDING_MAX = 1_000;
-/** Maximum total size of the requests in flight. */
 const PENDING_BYTES_MAX = 16 * 1024 * 1024;
 /** Maximum size of one request. Matches the server's default `jute.maxbuffer`. */
 const REQUEST_BYTES_MAX = 1024 * 1024 - 1;
 /**
- * The session timeout is divided by these values to get the heartbeat interval, the response timeout and the polling
- * interval. The response timeout leaves enough time to resume the session on another server.
+ * The heartbeat interval, response timeout and polling interval are fractions of the session timeout. If a server stops
+ * responding, the client must notice early enough to move to another server before the session expires.
  */
 const HEARTBEAT_DIVISOR = 8;
 const RESPONSE_TIMEOUT_DIVISOR = 4;
@@ -118,7 +116,7 @@ export async function openConnection(
   }
 }
 
-/** Must run before any other request, so that we never create nodes that anyone can modify. */
+/** Must run before any other request. Otherwise, the client could create nodes that anyone can modify. */
 async function authenticate(
   connection: Connection,
   credentials: DigestCredentials,
@@ -178,7 +176,7 @@ export class Connection {
     return !this.#over.signal.aborted;
   }
 
-  /** The monotonic send time of the latest request that is known to have reached the ZooKeeper leader. */
+  /** When the client last sent a request that is known to have reached the ZooKeeper leader (monotonic time). */
   provenMs(): number {
     return this.#provenMs;
   }
@@ -199,7 +197,7 @@ export class Connection {
     this.#lost.resolve(reason);
   }
 
-  /** @param onResponse called with the error (`null` on success) before any later frame is processed */
+  /** @param onResponse called as soon as the response arrives, before the next frame is processed */
   async request<T>(
     request: Request<T>,
     onResponse: (error: ZooKeeperError | null) => void = () => undefined,
@@ -286,7 +284,7 @@ export class Connection {
         this.drop(new ZooKeeperError('connection-lost', message));
       } else if (nowMs - heartbeatMs >= this.timeoutMs / HEARTBEAT_DIVISOR && this.isOpen()) {
         heartbeatMs = nowMs;
-        // The error can be ignored because a lost connection is reported through `lost`.
+        // Ignore the error. If the connection fails, callers are notified through the `lost` promise.
         this.request(syncRequest).catch(() => undefined);
       }
     }

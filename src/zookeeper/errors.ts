@@ -2,7 +2,7 @@ import { CodedError } from '../base/errors.ts';
 
 /** A failed ZooKeeper request or connection attempt. */
 export class ZooKeeperError extends CodedError<
-  /** The request was not sent because no server is connected. */
+  /** The request was not sent because the client is not connected to a server. */
   | 'not-connected'
   /** The response was lost, so the request may or may not have been applied. */
   | 'connection-lost'
@@ -26,7 +26,7 @@ export class ZooKeeperError extends CodedError<
   | 'closed'
 > {}
 
-/** Whether the error is temporary. Re-read the state before retrying, because the request may have been applied. */
+/** Whether the error is temporary. The request may still have been applied, so re-read the node before retrying. */
 export function isTransient(error: unknown): error is ZooKeeperError {
   return (
     error instanceof ZooKeeperError &&

@@ -4,9 +4,9 @@
  */
 export interface ZooKeeper {
   /**
-   * Waits for a connection and returns the current session, or a new session if the previous one has expired. Rejects
-   * with the `ZooKeeperError` `not-connected` after `waitMs` (default {@link SESSION_WAIT_MS}). Other possible codes
-   * are `auth-failed`, `aborted` and `closed`.
+   * Waits for a connection and returns the session. An expired session is replaced with a new one. Rejects with
+   * `not-connected` if `waitMs` passes first (default {@link SESSION_WAIT_MS}). Other possible error codes are
+   * `auth-failed`, `aborted` and `closed`.
    */
   session(options?: SessionOptions): Promise<ZooKeeperSession>;
   /** Closes the session, which deletes its ephemeral nodes immediately. Resolves within one second. */
@@ -20,7 +20,7 @@ export interface SessionOptions {
 export const SESSION_WAIT_MS = 10_000;
 
 /**
- * A ZooKeeper session. Every call resolves, or rejects with a `ZooKeeperError`, within half the session timeout. A read
+ * A ZooKeeper session. Every call settles within half the session timeout, and all errors are `ZooKeeperError`s. A read
  * sees all writes that completed before the read was issued.
  */
 export interface ZooKeeperSession {
@@ -31,8 +31,8 @@ export interface ZooKeeperSession {
   /** Aborts when the session is closed or a server reports it as expired. All later calls reject. */
   readonly ended: AbortSignal;
   /**
-   * Returns the monotonic time until which the session is guaranteed to be valid. The session timeout is counted from
-   * the send time of the latest request that reached the ZooKeeper leader.
+   * Returns the earliest monotonic time at which the session could expire. This is one session timeout after the client
+   * last sent a request that reached the ZooKeeper leader.
    */
   certainUntilMs(): number;
   get(path: string): Promise<NodeContent>;
@@ -57,8 +57,8 @@ export interface ZooKeeperSession {
 }
 
 /**
- * A value with a `changed` promise that tells the caller to re-read it. The promise resolves when the value changes, or
- * when the connection or session is lost.
+ * A value read with a watch. `changed` resolves when the value changes, or when the connection or session is lost. The
+ * caller should then read the value again.
  */
 export type Watched<T> = T & { readonly changed: Promise<void> };
 
@@ -111,7 +111,6 @@ export const OPEN_ACL: readonly Permission[] = [{ perms: ALL_PERMS, scheme: 'wor
 /** Grants full access to the user who creates the node, and no access to anyone else. */
 export const CREATOR_ACL: readonly Permission[] = [{ perms: ALL_PERMS, scheme: 'auth', id: '' }];
 
-/** Credentials for ZooKeeper's digest authentication scheme. */
 export interface DigestCredentials {
   readonly user: string;
   readonly password: string;

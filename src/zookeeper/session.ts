@@ -26,7 +26,6 @@ export interface LiveSession {
   /** Sets the current connection. Pass `null` after a disconnect. */
   attach(connection: Connection | null): void;
   requestClose(): Promise<void>;
-  /** Marks the session as ended and drops its connection. */
   end(): void;
 }
 
@@ -34,7 +33,7 @@ export function createLiveSession(first: Connection): LiveSession {
   const { ticket } = first;
   const ended = new AbortController();
   let connection: Connection | null = first;
-  /** A restarted server may grant a different timeout. */
+  /** The session timeout can change on reconnect, because a restarted server may grant a different value. */
   let timeoutMs = first.timeoutMs;
   let provenMs = Number.NEGATIVE_INFINITY;
   const noteProof = (): void => {
@@ -120,7 +119,7 @@ function createCalls(connection: () => Connection): Calls {
   };
 }
 
-/** Sends a sync before the read, on the same connection, so that the read sees all earlier writes. */
+/** Sends a ZooKeeper `sync` and then the read on the same connection, so that the read sees all earlier writes. */
 async function readOn<T>(
   connection: Connection,
   request: Request<T>,
@@ -135,7 +134,7 @@ async function readOn<T>(
   return second.value;
 }
 
-/** Performs a read that sets a watch, and returns the outcome and the watch. Rejects if no watch was set. */
+/** Reads a node and sets a watch. Returns the result and a promise for the watch. Rejects if no watch was set. */
 async function watchOn<T>(
   connection: Connection,
   request: Request<T>,

@@ -46,8 +46,8 @@ export interface Archiver {
    */
   fullNow(reason: string, options?: { readonly verify?: boolean }): Promise<Full>;
   /**
-   * Resolves once the signal has stopped the archiver, which gets at most a few seconds to flush pending revisions.
-   * Rejects with an `ArchiveError` on a fatal error, typically `fenced`.
+   * Resolves once the archiver has shut down. During shutdown, it has a few seconds to flush pending revisions. Rejects
+   * with an `ArchiveError` on a fatal error, typically `fenced` because another scheduler has taken over.
    */
   readonly ended: Promise<void>;
 }
@@ -58,8 +58,8 @@ export interface ArchiverOptions {
   /** The generation of the active scheduler. */
   readonly generation: number;
   /**
-   * A UUID that identifies this run of the active scheduler. An archiver may resume the log of a previous archiver that
-   * had the same UUID. Defaults to a new UUID.
+   * A UUID that identifies the active scheduler's term. A restarted archiver must pass the same UUID to continue its
+   * predecessor's log. Defaults to a new UUID.
    */
   readonly writer?: string;
   /** Lists the members in order of preference. Followers come first, to keep the read load off the leader. */
@@ -69,11 +69,11 @@ export interface ArchiverOptions {
   readonly ids: Ids;
   readonly logger: Logger;
   /**
-   * Opens the storage for the on-disk spool. If the spool is unavailable, revisions are buffered only in memory. An
-   * {@link ArchiveStoreError} disables the spool and is reported in the status.
+   * Opens the spool, which buffers revisions on the local disk. If this throws an {@link ArchiveStoreError}, the
+   * archiver reports the error in its status and buffers revisions only in memory.
    */
   readonly spool: (() => Promise<SpoolStorage | null>) | null;
-  /** If `null`, full backups are taken only when they are needed or requested. */
+  /** If `null`, full backups are taken only on request or when the archive needs one, for example after a gap. */
   readonly fullSchedule: Schedule | null;
   /** Prunes old backups after each full backup. Errors are reported but not fatal. `null` disables pruning. */
   readonly retain: ((signal: AbortSignal) => Promise<void>) | null;
@@ -95,7 +95,7 @@ export interface ArchiverLimits {
   readonly segmentAgeMsMax: number;
   /** The maximum interval between proofs (recorded HashKV results). */
   readonly proofMs: number;
-  /** The interval between checks for changes to etcd users or roles. */
+  /** How often to check whether etcd's users or roles have changed. */
   readonly authMs: number;
   /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
   readonly logBytesPerFull: number | null;
@@ -120,7 +120,6 @@ export function startArchiver(options: ArchiverOptions, signal: AbortSignal): Ar
   return new RunningArchiver(options, signal);
 }
 
-/** The maximum number of gaps listed in the status. */
 const GAPS_SHOWN_MAX = 20;
 
 class RunningArchiver implements Archiver {

@@ -46,15 +46,15 @@ const RETRY_FIRST_MS = 50;
 const RETRY_MAX_MS = 5_000;
 const REQUEST_TIMEOUT_MS = 5_000;
 
-/** Watches all keys on one member at a time and adds complete revisions to the queue. */
+/** Watches the entire keyspace on a single member, and queues each revision once all its events have arrived. */
 export class RevisionWatcher {
   readonly #options: RevisionWatcherOptions;
   readonly #leases: LeaseGrants;
   /** The next revision to receive. */
   #next: bigint;
   /**
-   * The events of the last received revision. Each new watch replays that revision to check that the member has the
-   * same history. The history can differ if the member was restored from a backup and then accepted new writes.
+   * The events of the last revision received. Each new watch fetches that revision again and compares the events. A
+   * mismatch means that the member has a different history, for example because it was restored from a backup.
    */
   #lastEvents: readonly Uint8Array[] = [];
   #url: string | null = null;
@@ -72,14 +72,14 @@ export class RevisionWatcher {
     return { url: this.#url, seenRevision, problem: this.#problem };
   }
 
-  /** Re-reads all revisions after `to`. Used when buffered revisions were lost before they were archived. */
+  /** Restarts the watch at revision `to + 1`. Used when buffered revisions were lost before they were archived. */
   rewind(to: bigint): void {
     this.#continueAfter(to);
     this.#leases.clear();
     this.#watch.abort();
   }
 
-  /** Runs until `signal` aborts. A rejection indicates a bug. */
+  /** Runs until `signal` aborts. The promise rejects only if there is a bug. */
   async run(signal: AbortSignal): Promise<void> {
     const { members, clock, logger } = this.#options;
     let failures = 1;
@@ -95,7 +95,7 @@ export class RevisionWatcher {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError)) throw error;
         this.#problem = describeError(error);
-        logger.debug('lost the watch on a member', { problem: this.#problem });
+        logger.debug('the watch on a member failed', { problem: this.#problem });
       }
       failures = this.#next > before ? 1 : failures + 1;
       await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
@@ -125,7 +125,7 @@ export class RevisionWatcher {
         }
         [this.#next, this.#lastEvents] = [assembly.next, assembly.lastEvents];
         if (ending?.kind === 'compacted' && start < this.#next && ending.compactRevision <= this.#next) {
-          // No data was lost, because the compacted revision was requested only for the history check.
+          // Only the last revision received was compacted, so nothing is missing. Watch again without re-reading it.
           this.#lastEvents = [];
           return;
         }
@@ -142,7 +142,10 @@ export class RevisionWatcher {
     }
   }
 
-  /** A watch that starts beyond the member's revision would block silently and then deliver a diverged history. */
+  /**
+   * Throws if the member is behind the archive. etcd would accept a watch on a future revision without an error, and
+   * could later send events that belong to a different history.
+   */
   async #assertNotBehind(client: StreamClient, signal: AbortSignal): Promise<void> {
     const status = await this.#request(signal, async (within) => await client.status(within));
     if (status.clusterId !== this.#options.clusterId) throw this.#otherCluster(status.clusterId);
@@ -161,7 +164,7 @@ export class RevisionWatcher {
       case 'other-cluster':
         throw this.#otherCluster(ending.clusterId);
       case 'compacted':
-        // The gap includes the compaction revision, because etcd may have dropped a delete event at that revision.
+        // Count the compaction revision itself as missing, because compaction may have removed its delete events.
         this.#skip({ reason: 'compacted', from: String(this.#next), to: String(ending.compactRevision) });
         return;
       case 'lost':

@@ -7,7 +7,7 @@ const END_MS_MAX = 1_000;
 
 /** Coordinates an archiver's shutdown. Waits a limited time for the archiver to flush its pending revisions. */
 export class Shutdown {
-  /** Aborts when the archiver has to stop. */
+  /** A signal that aborts when shutdown starts. */
   readonly stopping: AbortSignal;
   readonly #stop = new AbortController();
   readonly #close = new AbortController();
@@ -30,12 +30,12 @@ export class Shutdown {
     });
   }
 
-  /** Aborts when writes are no longer allowed. */
+  /** A signal that aborts when the archiver must stop writing to the archive. */
   get closed(): AbortSignal {
     return this.#close.signal;
   }
 
-  /** Aborts when the archiver has terminated. */
+  /** A signal that aborts when the archiver has terminated. */
   get ended(): AbortSignal {
     return this.#end.signal;
   }
@@ -44,7 +44,7 @@ export class Shutdown {
     this.#stop.abort();
   }
 
-  /** Waits for `work`, the archiver's main task. Resolves anyway if `work` exceeds the shutdown timeout. */
+  /** Waits until `work` finishes or the shutdown timeout expires, whichever comes first. */
   async limit(work: Promise<void>): Promise<void> {
     try {
       await Promise.race([work, this.#abandoned]);

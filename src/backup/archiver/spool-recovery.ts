@@ -5,7 +5,6 @@ import { readSegment } from '../format/segment.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { Spool, type SpoolFile, type SpoolOptions } from './spool.ts';
 
-/** The maximum number of file names listed in a message. */
 const NAMES_SHOWN_MAX = 3;
 
 /** The spool files left behind by a previous archiver. */
@@ -18,11 +17,11 @@ interface Remains {
 const NOTHING: Remains = { files: [], lastRevision: null, gaps: [] };
 
 /**
- * Opens the spool. Files from a previous archiver are reused if they continue the archive without a gap. A file that
- * was truncated by a crash is used up to its last complete entry. Unusable spool files are deleted, but unrelated files
- * are left alone.
+ * Opens the spool and recovers the files that a previous archiver left there. The files are used only if no revisions
+ * are missing between the archive and the spool. A truncated file is read up to its last complete entry. Unusable spool
+ * files are deleted. Other files in the directory are left alone.
  * @param archived the last revision in the archive
- * @returns the spool, the gaps that are not yet archived, and a description of any problem with the files
+ * @returns the spool, the gaps that still have to be recorded in the archive, and any problem with the files
  */
 export async function openSpool(
   options: SpoolOptions,
@@ -63,7 +62,7 @@ async function keysIn(store: ArchiveStore, signal: AbortSignal) {
   return { keys, problems };
 }
 
-/** Reads the spool files in order. Stops at the first file that does not continue the archive or the previous file. */
+/** Reads the spool files in order. Stops at the first file that does not start where the preceding data ends. */
 async function readRemains(
   options: SpoolOptions,
   keys: readonly string[],

@@ -2,20 +2,20 @@ import type { WatchResponse } from '../../etcd/port.ts';
 import { type RevisionEvents, readEvent } from '../format/events.ts';
 
 /**
- * Assembles complete revisions from the responses of a watch on all keys, and detects missing revisions. Every revision
- * has at least one event, so the revision numbers must be consecutive.
+ * Groups the events from a watch on all keys by revision. Every revision has at least one event, so a skipped revision
+ * number means that events were lost.
  */
 export interface WatchAssembly {
   /** Processes the next watch response. Must not be called again once a result has `ending` set. */
   take(response: WatchResponse): WatchStep;
-  /** The first incomplete revision. A new watch must resume from this revision. */
+  /** The first revision that has not been fully received. A new watch must resume from this revision. */
   readonly next: bigint;
   /** The events of revision `next - 1`, or an empty array if they are unknown. */
   readonly lastEvents: readonly Uint8Array[];
 }
 
 export interface WatchStep {
-  /** The consecutive revisions that this response completed. */
+  /** The revisions whose last event arrived in this response, in order and without gaps. */
   readonly revisions: readonly RevisionEvents[];
   /** The IDs of all leases used by the events in the response. */
   readonly leases: readonly bigint[];
@@ -24,7 +24,6 @@ export interface WatchStep {
 }
 
 export type WatchEnding =
-  /** The member belongs to another cluster. */
   | { readonly kind: 'other-cluster'; readonly clusterId: string }
   /** The next revision is unavailable because etcd has compacted its history up to `compactRevision`. */
   | { readonly kind: 'compacted'; readonly compactRevision: bigint }
@@ -34,7 +33,7 @@ export type WatchEnding =
 
 /**
  * @param start the first revision to return
- * @param before the events of revision `start - 1`. If the watch replays that revision, the events must match.
+ * @param before the events already received for revision `start - 1`, to compare with if the watch sends it again
  */
 export function createWatchAssembly(
   clusterId: string,
@@ -63,8 +62,9 @@ export function createWatchAssembly(
     for (const event of response.events) {
       const { modRevision, lease } = readEvent(event);
       if (modRevision < next) {
-        // Ignore duplicate events, which old etcd versions can send (etcd issue 20221). However, a new event for the
-        // last completed revision means that the event arrived late or that the member's history has diverged.
+        // Old etcd versions can send an event twice (etcd issue 20221), so duplicates are ignored. A previously unseen
+        // event for the last completed revision is reported as a loss. Either it arrived late, or the member's history
+        // differs.
         if (modRevision === next - 1n && lastEvents.length > 0 && !includesEvent(lastEvents, event)) {
           return endedBy({ kind: 'lost', from: modRevision, to: modRevision });
         }
@@ -85,7 +85,7 @@ export function createWatchAssembly(
     if (cancelled)
       return { kind: 'cancelled', reason: cancelReason === '' ? 'no reason given' : cancelReason };
     const isProgress = !created && events.length === 0 && !response.isFragment;
-    // A progress notification means that the member has already sent all events up to `revision`.
+    // A progress notification means that all events up to `revision` were sent, so any that have not arrived are lost.
     if (isProgress && revision >= next) return { kind: 'lost', from: next, to: revision };
     return null;
   };

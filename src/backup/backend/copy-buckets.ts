@@ -3,7 +3,7 @@ import type { BoltWriter } from '../bolt/writer.ts';
 import { BUCKETS, type EtcdBackend } from './backend.ts';
 import { BackendError } from './backend-error.ts';
 
-/** These buckets are not copied because they describe the old cluster rather than its data. */
+/** These buckets are left empty, because the old cluster's members and alarms do not apply to a restored cluster. */
 const LEFT_EMPTY: readonly Buffer[] = [BUCKETS.members, BUCKETS.membersRemoved, BUCKETS.alarm];
 /** The buckets that hold users, roles and the cluster version. */
 const COPIED: readonly Buffer[] = [BUCKETS.auth, BUCKETS.authUsers, BUCKETS.authRoles, BUCKETS.cluster];

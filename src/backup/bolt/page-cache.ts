@@ -6,7 +6,10 @@ import { corrupt, type Meta, PAGE_FLAG, type PageHeader, readPageHeader } from '
 const BLOCK_BYTES = 64 * 1024;
 /** Limits the cache to 8 MiB. */
 const BLOCKS_MAX = 128;
-/** The maximum page size. A page can hold two large values, each up to etcd's request limit (1.5 MiB by default). */
+/**
+ * The size limit for a page, including overflow. It is generous because a page can hold two values that are each as
+ * large as etcd's request limit (1.5 MiB by default).
+ */
 export const PAGE_BYTES_MAX = 128 * 1024 * 1024;
 
 /** A branch or leaf page, including its overflow pages. */
@@ -32,8 +35,8 @@ export class PageCache {
   }
 
   /**
-   * Returns a branch or leaf page. Cached pages are returned synchronously, because promise overhead would dominate a
-   * scan. Throws or rejects with a {@link BoltError} if the page does not exist.
+   * Returns a branch or leaf page. Cached pages are returned synchronously, because a promise per page would make scans
+   * much slower. Fails with a {@link BoltError} if the page does not exist.
    */
   page(id: number): TreePage | Promise<TreePage> {
     if (!(id >= 2 && id < this.#meta.highWater)) {

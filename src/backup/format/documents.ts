@@ -6,7 +6,7 @@ import { ArchiveError } from '../errors.ts';
 import { keyIdIn } from '../store/sealing.ts';
 import { type ArchiveStore, ArchiveStoreError, readWhole } from '../store/store-port.ts';
 
-/** Every JSON document in an archive declares its format and version. Newer versions are rejected. */
+/** Every JSON document in an archive declares its format version. Documents with a higher version are rejected. */
 const FORMAT_VERSION = 1;
 
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hex');
@@ -18,7 +18,7 @@ const version = z.literal(FORMAT_VERSION);
 export const archiveDocumentSchema = z.strictObject({
   format: z.literal('etcd-mesos archive'),
   version,
-  /** A UUID that is also stored in the cluster record, so that the scheduler detects a swapped archive. */
+  /** The archive's UUID. The cluster record holds a copy, so the scheduler notices if the archive is replaced. */
   archiveId: z.string().min(1).max(100),
   /** The name of the cluster. */
   owner: z.string().min(1).max(300),
@@ -26,26 +26,26 @@ export const archiveDocumentSchema = z.strictObject({
 });
 export type ArchiveDocument = z.infer<typeof archiveDocumentSchema>;
 
-/** A log position consists of a segment number, the hash of its last valid frame, and its last revision. */
+/** A position in the log, given as a segment number and the hash and revision of that segment's last valid frame. */
 const logPositionSchema = z.strictObject({
-  /** 0 means the start of the log, in which case `hash` is the hash of `epoch.json`. */
+  /** The segment number, or 0 for the start of the log. At the start, `hash` is the hash of `epoch.json`. */
   sequence: z.number().int().min(0),
   hash: sha256,
   lastRevision: uint64Text,
 });
 
-/** The epoch that the cluster was restored from, or `null` if the cluster is new or has no archived history. */
+/** The epoch that the cluster was restored from. `null` if the cluster is new or has no archived history. */
 const parentSchema = z
   .strictObject({
     epoch: ordinal,
     /** The last revision that the parent and child epochs share. */
     forkRevision: uint64Text,
-    /** The end of the parent's log at the time of the restore. Entries appended later are ignored. */
+    /** Where the parent epoch's log ended at the time of the restore. Later entries in that log are ignored. */
     logEnd: logPositionSchema.nullable(),
   })
   .nullable();
 
-/** `epoch.json` describes one incarnation of the cluster. The file is written once, before the epoch's data. */
+/** `epoch.json` describes one epoch. The file is written once, before any of the epoch's backups or segments. */
 export const epochDocumentSchema = z.strictObject({
   format: z.literal('etcd-mesos epoch'),
   version,
@@ -58,8 +58,8 @@ export const epochDocumentSchema = z.strictObject({
 export type EpochDocument = z.infer<typeof epochDocumentSchema>;
 
 /**
- * Fields from `archive.json` and `epoch.json` that are duplicated in every full backup and segment. They allow both
- * files to be reconstructed byte for byte.
+ * Every full backup and segment holds a copy of these fields from `archive.json` and `epoch.json`. If either JSON file
+ * is lost, it can be rebuilt byte for byte from the copy.
  */
 const lineageSchema = z.strictObject({
   owner: archiveDocumentSchema.shape.owner,
@@ -70,9 +70,11 @@ const lineageSchema = z.strictObject({
 export type Lineage = z.infer<typeof lineageSchema>;
 
 /**
- * A range of revisions missing from the log. `begin` means that the revisions predate the log and are covered by a full
- * backup. `compacted` means that etcd compacted the revisions before they were read. `lost` means that the watch
- * skipped events, which a hash mismatch can also reveal. `damaged` means that the logged data was corrupted.
+ * A range of revisions that is missing from the log, for one of these reasons:
+ * - `begin`: the revisions were written before archiving started, so only a full backup covers them.
+ * - `compacted`: etcd compacted the revisions before the archiver read them.
+ * - `lost`: the watch skipped events, or a hash mismatch showed that events are missing.
+ * - `damaged`: the revisions were archived, but the stored data is corrupt.
  */
 const gapSchema = z.strictObject({
   reason: z.enum(['begin', 'compacted', 'lost', 'damaged']),
@@ -81,7 +83,6 @@ const gapSchema = z.strictObject({
 });
 export type Gap = z.infer<typeof gapSchema>;
 
-/** The first frame of a segment. */
 export const segmentHeaderSchema = z.strictObject({
   format: z.literal('etcd-mesos segment'),
   version,
@@ -89,13 +90,16 @@ export const segmentHeaderSchema = z.strictObject({
   epoch: ordinal,
   clusterId: etcdId,
   sequence: ordinal,
-  /** The generation of the scheduler that wrote the segment. Generations never decrease along the log. */
+  /** The generation of the scheduler that wrote the segment. It is never lower than in the previous segment. */
   generation: z.number().int().min(0),
-  /** A UUID that identifies the run of the active scheduler. There is only one writer per generation. */
+  /** A UUID that a scheduler generates when it becomes active. Each generation has only one writer. */
   writer: z.string().min(1).max(100),
-  /** The log position that this segment continues from. Later frames in the previous segment are ignored. */
+  /**
+   * The position in the previous segment from which this segment continues. Readers ignore any frames that the previous
+   * segment has after that position.
+   */
   previous: logPositionSchema,
-  /** The revision that follows `previous`, or that follows the gap if `gap` is set. */
+  /** Normally `previous.lastRevision + 1`. If `gap` is set, this is the first revision after the gap. */
   firstRevision: uint64Text,
   gap: gapSchema.nullable(),
   /** The log has no gaps after this revision. A restore needs a full backup at or after this revision. */
@@ -106,7 +110,7 @@ export const segmentHeaderSchema = z.strictObject({
 });
 export type SegmentHeader = z.infer<typeof segmentHeaderSchema>;
 
-/** The last frame of a segment. The frame is absent if the segment is still open or its writer crashed. */
+/** The frame that closes a segment. It is missing if the segment is still being written or the archiver crashed. */
 export const segmentEndSchema = z.strictObject({
   lastRevision: uint64Text,
   revisions: z.number().int().min(0),
@@ -142,17 +146,22 @@ export const fullDocumentSchema = z.strictObject({
   sizeBytes: z.number().int().min(32),
   /** The hash of the entire snapshot. */
   sha256,
-  /** The snapshot's latest revision, or `null` if the backend schema is unknown. */
+  /** The snapshot's latest revision, or `null` if this release cannot read the snapshot's database format. */
   revision: uint64Text.nullable(),
   /** The member's revision just before the backup started. This is a lower bound for the snapshot's revision. */
   revisionAtLeast: uint64Text,
-  /** etcd's counter of user and role changes, which the log does not record. `null` if the schema is unknown. */
+  /**
+   * The counter that etcd increments when users or roles change. Such changes do not appear in the revision log. `null`
+   * if this release cannot read the snapshot's database format.
+   */
   authRevision: uint64Text.nullable().default(null),
   startedAtMs: wallMs,
   finishedAtMs: wallMs,
-  /** A human-readable reason for the backup. */
   reason: z.string().max(300),
-  /** The source backup, if this backup was synthesized. `memberId` and `etcdVersion` then describe the source. */
+  /**
+   * If this backup was built from an older full backup and the log, this field identifies the older backup. In that
+   * case, `memberId` and `etcdVersion` are copied from the older backup.
+   */
   madeFrom: z.string().max(100).nullable().default(null),
   /** `null` in backups written by older releases. */
   lineage: lineageSchema.nullable().default(null),
@@ -196,7 +205,7 @@ export async function readDocument(
   const keyId = keyIdIn(bytes);
   if (keyId === null) return bytes;
   throw new ArchiveError('encrypted', `${key} in ${store.place} is encrypted with key ${keyId}`, {
-    hint: 'Specify the key file with --key-file, or with --archive-key-file for the scheduler.',
+    hint: 'Specify the key file with --key-file. For the scheduler, use --archive-key-file.',
   });
 }
 
@@ -218,7 +227,7 @@ export function decodeDocument<T>(schema: z.ZodType<T>, name: string, bytes: Uin
   return parsed(schema, name, document);
 }
 
-/** Like {@link decodeDocument}, but for {@link encodeRecord} output. The caller must have verified the frame. */
+/** Decodes the output of {@link encodeRecord}. The caller must already have verified the frame's hash. */
 export function decodeRecord<T>(schema: z.ZodType<T>, name: string, bytes: Uint8Array): T {
   return parsed(schema, name, jsonOfKnown(name, bytes));
 }

@@ -79,8 +79,8 @@ export type SegmentItem = (
 };
 
 /**
- * Decodes and verifies a segment. An incomplete final frame is ignored, because the next segment's header determines
- * where this segment must end.
+ * Decodes and verifies a segment. An incomplete final frame is ignored. Missing data can still be detected, because the
+ * next segment's header records where this segment should end.
  * @param name the object name to use in error messages
  * @throws {@link ArchiveError} `corrupt` or `unsupported`
  */

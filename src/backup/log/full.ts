@@ -22,7 +22,7 @@ export function revisionOf({ document }: Full): bigint {
   return BigInt(document.revision ?? document.revisionAtLeast);
 }
 
-/** Orders full backups from the same history by revision and then by start time. */
+/** Sorts full backups by revision, then by start time. The backups must belong to the same revision history. */
 export function byRevision(left: Full, right: Full): number {
   const difference = revisionOf(left) - revisionOf(right);
   if (difference !== 0n) return difference < 0n ? -1 : 1;
@@ -33,17 +33,14 @@ export interface FullOptions {
   readonly archive: Archive;
   readonly epoch: Epoch;
   readonly generation: number;
-  /** The client for the member to back up. */
   readonly client: StreamClient;
   readonly clock: Clock;
-  /** A human-readable reason for the backup. */
   readonly reason: string;
   readonly onProgress?: ((sizeBytes: number) => void) | undefined;
 }
 
-/** The snapshot is read in chunks of this size with one timeout each, because a timer per message is too slow. */
+/** The read timeout is restarted after this many bytes. Restarting it for every gRPC message would be too slow. */
 const CHUNK_BYTES = 1024 * 1024;
-/** The timeout for receiving one chunk. */
 const CHUNK_MS_MAX = 60_000;
 
 /**
@@ -67,9 +64,10 @@ export async function takeFull(options: FullOptions, signal: AbortSignal): Promi
 }
 
 /**
- * Streams a snapshot to the store, verifies etcd's hash, and then writes `full.json`. A failure can leave data without
- * a `full.json`, which readers ignore. Rejects with {@link ArchiveError} (`corrupt`) if the hash is wrong or the
- * snapshot is older than the revision that the member reported.
+ * Streams a snapshot to the store, verifies etcd's hash, and then writes `full.json`. If a step fails, the snapshot may
+ * be left in the store, but it does not count as a backup without `full.json`.
+ *
+ * Rejects with {@link ArchiveError} (`corrupt`) if the hash is wrong or the revision is below `revisionAtLeast`.
  */
 export async function putFull(
   options: Omit<FullOptions, 'client' | 'reason'>,
@@ -132,7 +130,7 @@ export async function dropFull(archive: Archive, full: Full, signal: AbortSignal
   await archive.store.remove(fullDataKey(epoch, full.name), signal);
 }
 
-/** Reads the exact revision from the snapshot, because the revision that the member reported is only a lower bound. */
+/** Reads the exact revision from the snapshot. It can be higher than the revision that the member reported earlier. */
 async function revisionsIn(database: ReadableFile): Promise<Pick<FullDocument, 'revision' | 'authRevision'>> {
   try {
     const { revision, authRevision } = await openBackend(database);
@@ -175,8 +173,8 @@ export async function scanFulls(archive: Archive, epoch: Epoch, signal: AbortSig
 }
 
 /**
- * Lists an epoch's full backups, oldest first. Rejects with an {@link ArchiveError} if any backup is damaged, because
- * retention decisions require the complete list.
+ * Lists an epoch's full backups, oldest first. Rejects with an {@link ArchiveError} if any backup is damaged. Skipping
+ * a damaged backup could make the retention policy delete data that is still needed.
  */
 export async function listFulls(
   archive: Archive,
@@ -256,7 +254,7 @@ function objectFile(store: ArchiveStore, key: string, sizeBytes: number, signal:
   };
 }
 
-/** Streams a member's snapshot. The messages are not copied, because copying would dominate the run time. */
+/** Streams a member's snapshot. The gRPC message buffers are passed on as they are, because copying them is slow. */
 async function* snapshotOf(
   client: StreamClient,
   clock: Clock,
@@ -286,7 +284,7 @@ async function* snapshotOf(
   }
 }
 
-/** Verifies a stream that ends with the SHA-256 of its preceding bytes, such as an etcd snapshot. */
+/** Verifies an etcd snapshot stream, whose last 32 bytes are the SHA-256 of everything before them. */
 interface HashCheck {
   update(part: Uint8Array): void;
   readonly sizeBytes: number;

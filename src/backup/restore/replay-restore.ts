@@ -37,8 +37,8 @@ export interface ReplayOptions extends RestoreOptions {
 
 /**
  * Builds a snapshot by starting etcd from a full backup and replaying each later revision as a transaction. This method
- * is slow but works with any backend schema. The result is checked against the hashes that the members reported. Replay
- * is impossible if authentication is enabled, because etcd rejects the writes.
+ * is slow, but does not depend on etcd's database format. The result is checked against the hashes that the members
+ * reported. Replay fails if the backup has authentication enabled, because etcd then rejects the writes.
  */
 export async function restoreByReplay(options: ReplayOptions): Promise<RestoredSnapshot> {
   const { plan, programs } = options;
@@ -88,7 +88,7 @@ async function replayInto(
 ): Promise<RestoredSnapshot> {
   const { archive, plan, acceptsMismatch, signal } = options;
   const fullRevision = BigInt((await etcd.client.status(signal)).revision);
-  // If the backend schema is unknown, the backup's exact revision is not known until etcd has loaded it.
+  // For an unrecognized database format, the backup's revision is known only now that etcd has loaded the backup.
   if (fullRevision > plan.revision) {
     throw new ArchiveError('missing', `full backup ${full.name} is already at revision ${fullRevision}`);
   }
@@ -140,7 +140,7 @@ async function compareHashes(
       throw error;
     });
     if (own?.compactRevision !== proof.compactRevision) {
-      const why = `the hash has compact revision ${proof.compactRevision}, which does not match the backup`;
+      const why = `the hash’s compact revision (${proof.compactRevision}) differs from the backup’s`;
       notComparable.push({ revision: proof.revision, why });
     } else if (own.hash === proof.hash) {
       agreeing += 1;

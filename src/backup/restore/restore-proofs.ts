@@ -26,13 +26,13 @@ export interface Disagreement {
 }
 
 /**
- * The search for hashes starts this many revisions before the full backup. Without this limit, restoring a cluster that
- * never compacts would read the entire log and scan the backend once per hash. Older hashes are redundant, because each
- * hash covers all earlier revisions and a hash is recorded after every full backup.
+ * Hashes are checked starting this many revisions before the full backup. Older hashes add nothing, because the hash
+ * recorded after each full backup covers all earlier revisions. Without this limit, restoring a cluster that is never
+ * compacted would mean checking every hash in the log.
  */
 export const PROOF_LOOKBACK_REVISIONS = 10_000n;
 
-/** A set of recorded hashes. Duplicates from overlapping log reads are ignored. */
+/** A set of HashKV results from the log. A result that is added twice is stored only once. */
 export interface ProofCollection {
   add(proof: Proof): void;
   /** Returns the hashes for revisions `from` through `to`, oldest first. */
@@ -54,8 +54,8 @@ export function createProofCollection(): ProofCollection {
 }
 
 /**
- * Collects the recorded hashes for revisions `from` through `to`. A hash can appear in the log well after its own
- * revision, so reading continues until a hash beyond `to` is found. Reading stops early if the log is unreadable.
+ * Collects the recorded hashes for revisions `from` through `to`. A hash may be logged long after the revision that it
+ * covers. The log is therefore read until a hash for a revision after `to` appears, or until a read fails.
  */
 export async function collectProofs(
   into: ProofCollection,
@@ -97,7 +97,7 @@ export async function compareProofs(
     .map(({ revision, compactRevision }) => ({
       revision,
       why:
-        `the hash has compact revision ${compactRevision}, ` +
+        `the hash was computed after a compaction at ${compactRevision}, ` +
         `but the backup was compacted at ${backend.compactRevision}`,
     }));
   const chosen = spreadOf(proofs.filter(isComparable), options.countMax ?? proofs.length);
@@ -125,7 +125,6 @@ function spreadOf(proofs: readonly Proof[], countMax: number): readonly Proof[] 
   ).filter((proof) => proof !== undefined);
 }
 
-/** Formats a hash mismatch as a human-readable message. */
 export function disagreementText({ proof, hash, knownDefects }: Disagreement): string {
   const known = knownDefects.length === 0 ? '' : ` (known defects: ${knownDefects.join('; ')})`;
   return (

@@ -33,7 +33,9 @@ export class ContentReader {
     return filled;
   }
 
-  /** Yields the remaining bytes in fixed-size frames, of which the last may be short. Always yields at least once. */
+  /**
+   * Yields the remaining bytes in fixed-size frames. The last may be shorter. An empty stream yields one empty frame.
+   */
   async *frames(frameBytes: number) {
     let bytes = await this.read(frameBytes);
     for (let number = 0; ; number += 1) {

@@ -11,16 +11,20 @@ export interface ArchiveStore {
   /** The directory or URL to show in messages, without credentials. */
   readonly place: string;
   /**
-   * Stores an object atomically and durably. After a rejection, the object may still have been stored (for example, if
-   * the response was lost), but never partially. Errors thrown by `content` are propagated. With `ifAbsent`, the call
-   * rejects with `exists` if the key exists, and only one of several concurrent calls succeeds.
+   * Stores an object atomically and durably. A failed call may still have stored the complete object, for example if
+   * the response was lost. Errors thrown by `content` are propagated.
+   *
+   * If `ifAbsent` is set and the key is already taken, the call rejects with `exists`. If several calls race for the
+   * same key with `ifAbsent`, only one succeeds.
    */
   put(key: string, content: ObjectContent, options: PutOptions): Promise<StoredObject>;
   /** Streams an object or a byte range. The first iteration rejects with `not-found` if the object does not exist. */
   read(key: string, options: ReadOptions): AsyncIterable<Uint8Array>;
   /** `null` if there is no such object. */
   head(key: string, signal: AbortSignal): Promise<StoredObject | null>;
-  /** All objects whose key begins with `prefix` and is greater than `after`, sorted by the bytes of the key. */
+  /**
+   * Lists the objects whose keys start with `prefix`, in bytewise key order. Skips keys up to and including `after`.
+   */
   list(prefix: string, options: ListOptions): AsyncIterable<ListedObject>;
   /** Safe to call more than once. */
   remove(key: string, signal: AbortSignal): Promise<void>;
@@ -49,7 +53,7 @@ export interface StoredObject extends ListedObject {
 }
 
 export interface GrowingObjects {
-  /** Durably creates an object with the initial content `first`. Rejects with `exists` if the key is taken. */
+  /** Durably creates an object whose initial bytes are `first`. Rejects with `exists` if the key is taken. */
   create(key: string, first: Uint8Array, signal: AbortSignal): Promise<GrowingObject>;
 }
 /**
@@ -83,7 +87,6 @@ export class ArchiveStoreError extends CodedError<
   | 'aborted'
 > {}
 
-/** @throws {@link ArchiveStoreError} with code `aborted` if the signal has aborted */
 export function throwIfAborted(signal: AbortSignal): void {
   if (signal.aborted) throw new ArchiveStoreError('aborted', 'the archive request was aborted');
 }
@@ -91,7 +94,7 @@ export function throwIfAborted(signal: AbortSignal): void {
 const KEY_CHARACTERS_MAX = 512;
 const KEY = /^[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*$/;
 
-/** Keys are generated internally, so an invalid key is a bug. The pattern also rules out path traversal. */
+/** Keys are generated internally, so an invalid key is a bug. This check also prevents path traversal. */
 export function assertKey(key: string): void {
   assert(key.length <= KEY_CHARACTERS_MAX && KEY.test(key), `invalid object key: ${JSON.stringify(key)}`);
 }
@@ -102,10 +105,13 @@ export function assertWithin(key: string, range: ReadOptions['range'], sizeBytes
   assert(range.offset >= 0 && range.length >= 0, `invalid range of ${range.length} bytes at ${range.offset}`);
   if (range.offset + range.length <= sizeBytes) return;
   const end = range.offset + range.length;
-  throw new ArchiveStoreError('not-found', `${key} has ${sizeBytes} bytes, but ${end} were requested`);
+  throw new ArchiveStoreError('not-found', `${key} has ${sizeBytes} bytes, but the range ends at ${end}`);
 }
 
-/** Reads a whole object. Rejects with `not-found`, or with `unsuitable` if it has more than `bytesMax` bytes. */
+/**
+ * Reads an entire object. Rejects with `not-found` if the object is missing, and with `unsuitable` if the object is
+ * larger than `bytesMax`.
+ */
 export async function readWhole(
   store: ArchiveStore,
   key: string,

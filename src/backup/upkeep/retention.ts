@@ -26,7 +26,7 @@ import {
 
 /** The objects to delete. The plan is shown to the operator as text or JSON. */
 export interface RemovalPlan {
-  /** Oldest first. */
+  /** The full backups to delete, oldest first. */
   readonly fulls: readonly RemovedFull[];
   /** The ranges of log segments to delete, oldest first. */
   readonly logs: readonly RemovedSegments[];
@@ -37,7 +37,7 @@ export interface RemovalPlan {
   readonly fullsKept: number;
   /** The full backup that is kept only to allow rolling back an etcd upgrade, or `null` if none is needed. */
   readonly wayBack: string | null;
-  /** If set, the reason why only `leftovers` can be deleted. */
+  /** The reason why no backups or segments can be deleted, or `null`. `leftovers` are deleted in either case. */
   readonly held: string | null;
 }
 export interface RemovedFull {
@@ -53,12 +53,12 @@ export interface RemovedSegments {
   readonly last: number;
 }
 
-/** Backup data is considered abandoned if it still has no `full.json` after this long. */
+/** If a snapshot still has no `full.json` after this long, the backup is assumed to have failed. */
 const LEFTOVER_AGE_MS = 24 * 60 * 60 * 1000;
-/** The newest segments are always kept, because the next writer reads them to find the end of the log. */
+/** The newest segments are always kept, because a new archiver reads them to find the end of the log. */
 const NEWEST_SEGMENTS_KEPT = SEGMENTS_LOOKED_BACK + 1;
 
-/** Determines which objects the policy would delete. This function is read-only and does not scan entire logs. */
+/** Determines which objects the retention policy would delete, without deleting them or reading the entire log. */
 export async function planRemovals(
   archive: Archive,
   policy: RetentionPolicy,
@@ -147,9 +147,9 @@ async function segmentsToRemove(
   if (from === undefined) return bounds;
   const holding = await segmentOf(archive, epoch, bounds, from, signal);
   const header = await headerOf(archive, epoch, holding, signal);
-  // Delete nothing if an unreadable header may have made the binary search return the wrong segment.
+  // An unreadable header can mislead the binary search. Delete nothing unless the segment's header confirms the result.
   if (header === null || BigInt(header.firstRevision) > from) return null;
-  // Keep the segments that child epochs reference as their fork points.
+  // If a later epoch was restored from this one, keep the segment that its `parent.logEnd` refers to.
   const forks = epochs.flatMap(({ document: { parent } }) =>
     parent?.epoch === number && parent.logEnd !== null ? [parent.logEnd.sequence] : [],
   );
@@ -158,8 +158,8 @@ async function segmentsToRemove(
 }
 
 /**
- * Yields the keys to delete in an order that keeps the archive consistent after every deletion. `full.json` is deleted
- * before its data, segments are deleted oldest first, and `epoch.json` is deleted last.
+ * Yields the keys to delete, ordered so that an interruption leaves the archive consistent. A backup's `full.json`
+ * comes before its snapshot. Segments are deleted oldest first, and `epoch.json` is deleted last.
  */
 export function* removalsOf(plan: RemovalPlan): Generator<string, void, undefined> {
   for (const { epoch, name } of plan.fulls) {
@@ -189,8 +189,8 @@ export async function removePlanned(
 }
 
 /**
- * Wraps a clock for {@link retain} so that the first reading after a forward jump ignores the jump. The jump may be a
- * mistake, and backups that were deleted too early cannot be recovered.
+ * Returns a clock for {@link retain} that reports a forward jump in time only from the second reading on. This leaves
+ * time to correct a wrong system clock before backups are deleted too early.
  */
 export function cautiousClock(clock: Clock): Clock {
   const read = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
@@ -205,7 +205,6 @@ export function cautiousClock(clock: Clock): Clock {
   };
 }
 
-/** The timeout for a single store request. */
 const REQUEST_MS_MAX = 2 * 60_000;
 
 /**

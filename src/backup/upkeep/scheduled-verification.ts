@@ -9,7 +9,7 @@ import { disagreementText } from '../restore/restore-proofs.ts';
 import type { RestoreReport } from '../restore/restore-report.ts';
 import { isUnusableFull, restoreBySplice } from '../restore/splice-restore.ts';
 
-/** The result of restoring the newest revision and comparing it with the hashes that members reported. */
+/** The result of a test restore, in which the restored data is checked against the hashes that members reported. */
 export interface ArchiveVerification {
   /** The restored revision, as a decimal string. */
   readonly revision: string;
@@ -17,13 +17,12 @@ export interface ArchiveVerification {
   /** Human-readable descriptions of the problems that were found. */
   readonly problems: readonly string[];
   /**
-   * The revision range (in decimal) in which a hash mismatch shows that events were lost, or `null`. The range is
-   * recorded as a gap in the log, so that restoring a later revision requires a newer full backup.
+   * If a hash did not match, the range of revisions that may be missing events, as decimal strings. The range is
+   * recorded as a gap in the log. Later revisions can then be restored only from a full backup taken after the gap.
    */
   readonly lost: { readonly from: string; readonly to: string } | null;
 }
 
-/** A verification result with its completion time. */
 export interface DoneVerification extends ArchiveVerification {
   readonly atMs: number;
 }
@@ -39,7 +38,7 @@ const CHECK_MS_MAX = 60_000;
 /** The delay before retrying a verification that could not be completed. */
 const RETRY_MS = 10 * 60_000;
 
-/** Verifies an archive whenever it is due, until `signal` aborts. */
+/** Verifies the archive on a schedule until `signal` aborts. */
 export async function verifyBySchedule(
   { schedule, run }: VerificationOptions,
   context: {
@@ -51,7 +50,7 @@ export async function verifyBySchedule(
 ): Promise<void> {
   if (schedule === null) return;
   const { clock, logger, onDone } = context;
-  // Cap the base time at the current time, so that setting the clock back does not delay the next verification.
+  // If the clock is set back, `countedFromMs` moves back with it, so that the next verification is not delayed.
   for (let countedFromMs = clock.wallMs(); !signal.aborted; ) {
     countedFromMs = Math.min(countedFromMs, clock.wallMs());
     const leftMs = schedule.nextMs(countedFromMs) - clock.wallMs();
@@ -103,7 +102,7 @@ export async function verifyNewest(
 /** Returns the revisions between the last matching hash and the first mismatching hash. */
 function lostRevisions({ full, proofs }: RestoreReport): ArchiveVerification['lost'] {
   const to = proofs.disagreeing[0]?.proof.revision;
-  // A mismatch at or before the full backup's revision cannot have been caused by the log.
+  // Revisions up to `full.revision` come from the full backup, so a mismatch there does not mean a gap in the log.
   if (to === undefined || BigInt(to) <= BigInt(full.revision)) return null;
   const { newestAgreeing } = proofs;
   const proven = newestAgreeing === null || BigInt(newestAgreeing) > BigInt(to) ? '0' : newestAgreeing;

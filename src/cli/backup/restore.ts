@@ -30,7 +30,7 @@ interface Flags extends ArchiveFlags {
   readonly ignoreFreeSpace?: true;
 }
 
-/** The default limit on hash comparisons. Each comparison takes as long as reading the data once or twice. */
+/** The default number of hashes to check. It is limited because each check scans the database once or twice. */
 const HASHES_MAX = 16;
 
 /** Registers `etcd-mesos restore`, which reads the archive directly and needs neither a scheduler nor Mesos. */
@@ -87,12 +87,12 @@ export function register(command: Command): void {
       'Increase the revision by this amount, so that clients never see it decrease',
       parseRaise,
     )
-    .option('--all-hashes', `Compare all hashes that members reported, not only ${HASHES_MAX}`)
+    .option('--all-hashes', `Check every recorded hash instead of a sample of ${HASHES_MAX}`)
     .option('--accept-mismatch', 'Keep the restored data even if a hash does not match')
     .addHelpText(
       'after',
       `
-If clients may have seen later revisions than the restored one, use
+If clients may have seen revisions after the restore point, use
 --raise-by 1000000000. Otherwise they will treat stale data as current.
 
 Exit code: 0 on success, 1 if the target is not in the archive, 2 for invalid

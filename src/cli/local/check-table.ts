@@ -1,7 +1,6 @@
 import type { LocalCheckReport } from '../../runtime/trial/local-check.ts';
 import { alignColumns } from '../common/output.ts';
 
-/** The maximum number of missing keys to list in the report. */
 const KEYS_SHOWN_MAX = 20;
 
 /** The output of `etcd-mesos local up --check`. */

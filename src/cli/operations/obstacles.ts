@@ -5,7 +5,7 @@ type Obstacle = PublishedView['blocked'][number];
 /** A blocked step is reported only after this delay, because short waits are normal during startup. */
 const AGE_MS_MIN = 3_000;
 
-/** Returns a function that reports each entry in `view.blocked` once, after it has lasted for `AGE_MS_MIN`. */
+/** Returns a function that picks the entries of `view.blocked` that have lasted `AGE_MS_MIN`. None is picked twice. */
 export function createObstacleWatch(): (view: PublishedView) => readonly Obstacle[] {
   let known = new Map<string, { readonly sinceMs: number; isReported: boolean }>();
   return ({ blocked, atMs }) => {
@@ -25,5 +25,5 @@ export function createObstacleWatch(): (view: PublishedView) => readonly Obstacl
   };
 }
 
-/** The key omits the message, because the message can contain changing counts. */
+/** The message is not part of the key, because numbers in the message can change while the cause stays the same. */
 const keyOf = ({ slot, code }: Obstacle): string => `${slot ?? ''} ${code}`;

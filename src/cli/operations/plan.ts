@@ -108,7 +108,7 @@ export async function commandPlan(
   });
 }
 
-/** Stops waiting if the plan has failed or needs confirmation, because it will not continue by itself. */
+/** Returns `null` while the plan is running. A plan that has failed or needs confirmation counts as unsuccessful. */
 function resultIn(name: string, { plans }: PublishedView): Result {
   const plan = plans.find((candidate) => candidate.name === name);
   if (plan === undefined) return { isDone: false, text: `the plan ${name} no longer exists` };
@@ -128,7 +128,7 @@ const PATHS: Readonly<Record<Verb, string>> = {
   'force-complete': 'forceComplete',
 };
 
-/** If there was nothing to do, the API responds with plain text, as in DC/OS. */
+/** Wraps a plain-text response in JSON. As in DC/OS, the API responds with plain text if a command had no effect. */
 function jsonOf(response: string): string {
   return response.startsWith('{') ? response : `${JSON.stringify({ message: response.trim() })}\n`;
 }

@@ -62,7 +62,7 @@ async function askSupervisors(
           ports.members.status(supervisorUrlOf(seat), null, inner),
         );
         if (status.seat !== seat.id || status.task !== seat.task) return;
-        // Keep polling if etcd has only just started, because the supervisor does not know the cluster ID yet.
+        // Keep polling until etcd has responded to its supervisor, because the cluster ID is unknown until then.
         statuses.set(seat.id, status);
         if (status.phase !== 'running' || status.probe !== null || status.needsUser !== null) return;
       } catch {
@@ -76,7 +76,7 @@ async function askSupervisors(
   return statuses;
 }
 
-/** Checks that the supervisors accept our signing key. A supervisor trusts only the key it was launched with. */
+/** Checks that the supervisors accept this scheduler's signing key. Each trusts only the key it was launched with. */
 async function checkOrderKey(
   ports: AdoptionPorts,
   record: ClusterRecord,
@@ -104,8 +104,8 @@ async function checkOrderKey(
     ).catch(() => null);
     if (receipt?.problem === 'bad-signature') {
       throw notFirstStart(
-        `members that were launched with a different order key (${seat.slot} on ${seat.hostname} rejects our key). ` +
-          'Start this scheduler with the key file of those members',
+        `members that were launched with a different order key (${seat.slot} on ${seat.hostname} rejects orders). ` +
+          'Start this scheduler with the key file that was used to launch those members',
       );
     }
   }

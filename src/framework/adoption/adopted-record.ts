@@ -15,14 +15,14 @@ import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { type Findings, type FoundSeat, isVisible, recordedSeat, type SeatOptions } from './found-seats.ts';
 
-/** Pure functions that rebuild a cluster record from the seats found in Mesos and their supervisors' statuses. */
+/** Pure functions that rebuild a lost cluster record from Mesos's state and the supervisors' status reports. */
 
 /** The supervisors' statuses, keyed by seat ID. */
 export type Statuses = ReadonlyMap<string, MemberStatus>;
 
 /**
- * Converts the seats found in Mesos to cluster record entries, without any information about their data. Throws a
- * {@link SchedulerError} if the seats belong to several clusters, or if a seat is missing a port.
+ * Converts the seats found in Mesos to entries for the cluster record. Their `data` fields are filled in later. Throws
+ * a {@link SchedulerError} if the seats belong to several clusters, or if a seat is missing a port.
  */
 export function adoptableSeats(findings: Findings, options: SeatOptions): readonly Seat[] {
   const clusters = [...new Set(findings.seats.map(({ owner }) => owner.cluster))];
@@ -53,7 +53,7 @@ export interface AdoptionInput {
 
 /**
  * Builds the cluster record for an existing cluster. Throws a {@link SchedulerError} if the supervisors contradict each
- * other, or if too little of the cluster is reachable.
+ * other, or if too few members are reachable.
  */
 export function adoptRecord(input: AdoptionInput): ClusterRecord {
   const { config, findings, statuses } = input;
@@ -74,10 +74,7 @@ export function adoptRecord(input: AdoptionInput): ClusterRecord {
 
 const clusterOf = ({ seats }: Findings): string => seats[0]?.owner.cluster ?? '';
 
-/**
- * A seat is hidden if its agent is unreachable, so its supervisor cannot be queried. A cluster with hidden seats can be
- * adopted only if the remaining members have a quorum. Hidden members are then treated as unreachable.
- */
+/** Throws if some seats are on unreachable agents and the remaining members have no quorum. */
 function rejectHiddenSeats(findings: Findings, statuses: Statuses): void {
   const hidden = findings.seats.filter((found) => !isVisible(found));
   const hasQuorum = [...statuses.values()].some((status) => status.probe?.confirmedMembers != null);
@@ -87,8 +84,8 @@ function rejectHiddenSeats(findings: Findings, statuses: Statuses): void {
 }
 
 /**
- * Returns the configured cluster size, or a larger size if more slots were found. An operator may have scaled the
- * cluster up, and members must not be removed without confirmation.
+ * Returns the configured cluster size, increased if necessary to cover all slots found in Mesos. An operator may have
+ * scaled the cluster up, in which case the configured size would cause members to be removed.
  */
 function sizeOf(option: number, seats: readonly Seat[]): Pick<ClusterRecord, 'size' | 'sizeOption'> {
   const slots = Math.max(0, ...seats.map(({ slot }) => slotIndexOf(slot) + 1));
@@ -108,7 +105,7 @@ function partsOf(input: AdoptionInput): RecordParts {
   return { epoch: adoptingEpoch(findings.seats, wallMs), seats: [...seats], leaving: [] };
 }
 
-/** Returns a placeholder epoch, which is used until supervisors have been launched and have read the volumes. */
+/** Returns a placeholder epoch to use until the supervisors have read the real epoch from the volumes. */
 export function adoptingEpoch(found: readonly FoundSeat[], wallMs: number): ClusterRecord['epoch'] {
   const number = Math.max(1, ...found.map(({ owner }) => owner.epoch));
   return {
@@ -118,7 +115,7 @@ export function adoptingEpoch(found: readonly FoundSeat[], wallMs: number): Clus
   };
 }
 
-/** No member was ever started, so a new attempt to bootstrap the cluster can reuse the same seats. */
+/** Handles the case in which no member was ever started. The next bootstrap attempt reuses the same seats. */
 function unstartedParts(
   { findings, seats, wallMs, freshId }: AdoptionInput,
   identities: readonly Identity[],
@@ -169,8 +166,8 @@ function formedParts(
     ...(stored.length > 0 ? stored : probes.map((probe) => probe.clusterId)),
   ]);
   const members = confirmed?.confirmedMembers ?? probes[0]?.localMembers ?? null;
-  // Abandon a seat only if a quorum confirms that its member is not in the member list. The data on an abandoned seat
-  // is kept until the replacement member is a voter (invariant S8).
+  // Mark a seat as lost only if a linearizable read shows that its member has left the cluster. Even then, the data is
+  // kept until the replacement member is a voter (invariant S8).
   const notListed = { cause: 'data', message: PROVEN.notAdopted } as const;
   const withLoss = (seat: Seat): Seat =>
     confirmed === undefined || seat.data?.memberId != null ? seat : { ...seat, lost: notListed };
@@ -222,9 +219,10 @@ function singleValue(what: string, values: readonly string[]): string {
 }
 
 /**
- * Chooses the framework ID to reuse, preferring the framework that owns the running tasks. The second choice is the
- * framework that owns the terminated tasks, because no other framework can acknowledge their status updates. The last
- * resort is the newest registered framework with our name.
+ * Chooses the framework ID to reuse, in this order of preference:
+ * 1. The framework that owns the running tasks.
+ * 2. The framework that owns the terminated tasks. No other framework can acknowledge their status updates.
+ * 3. The newest registered framework with the configured name.
  */
 export function frameworkIdOf({ seats, frameworks }: Findings): string | null {
   const running = [...new Set(seats.flatMap(({ live }) => live?.framework_id.value ?? []))];
@@ -242,11 +240,11 @@ export function frameworkIdOf({ seats, frameworks }: Findings): string | null {
   return id ?? registered.findLast((known) => ended.has(known)) ?? registered.at(-1) ?? null;
 }
 
-/** Creates the error for an existing cluster that cannot be adopted. */
+/** Creates the error that is thrown when a cluster exists in Mesos but its record cannot be rebuilt. */
 export function notFirstStart(found: string): SchedulerError {
   return new SchedulerError('not-a-first-start', `no cluster record is stored, but Mesos has ${found}`, {
     hint:
-      'Start with the state directory of that cluster. If you no longer need it, tear down its framework, or ' +
-      'start with --bootstrap=new, which creates another cluster and does not touch the existing one.',
+      'Start with the state directory of that cluster. If the cluster is obsolete, tear down its framework. ' +
+      'To create a second cluster alongside the existing one, start with --bootstrap=new.',
   });
 }

@@ -56,7 +56,7 @@ function healthOf(view: PublishedView | null): ServiceHealth {
     case 'quorum-lost':
       return { serving: false, value: 500, reasons: [`the quorum is lost: ${count}`, ...reasons] };
     case 'needs-user':
-      // A member that completed a quorum read can still serve authenticated clients.
+      // Authenticated clients are still being served if at least one voter is healthy.
       return {
         serving: healthyVoters > 0,
         value: healthyVoters > 0 ? 203 : 500,
@@ -94,7 +94,7 @@ function membersOf(view: PublishedView | null): readonly unknown[] {
     }));
 }
 
-/** Returns the counters in the format of the 2015 release. Each epoch after the first counts as a reseed. */
+/** Returns the counters in the 2015 release's format. Its reseed counter is the number of epochs minus one. */
 function statsOf(view: PublishedView | null): unknown {
   return {
     running_servers: membersOf(view).length,
@@ -106,7 +106,6 @@ function statsOf(view: PublishedView | null): unknown {
   };
 }
 
-/** Reports whether this process is the active scheduler or a standby. */
 export interface Liveness {
   readonly role: 'standby' | 'leader';
   /** The base URL of the active scheduler's API, or `null` if it is unknown. */
@@ -116,13 +115,13 @@ export interface Liveness {
 }
 
 /**
- * Every scheduler serves this route itself, regardless of the cluster's state. Otherwise a health check could kill a
- * working scheduler just because etcd is unhealthy or the scheduler is a standby.
+ * This route succeeds even on a standby scheduler or while etcd is unhealthy. Otherwise, a failed health check could
+ * get a working scheduler killed.
  */
 export function livenessRoute(liveness: () => Liveness): ApiRoute {
   return status(
     '/v1/liveness',
-    'whether this process is the active scheduler or a standby; for health checks, never forwarded',
+    'a health check for this scheduler process, which also reports whether it is active or on standby',
     (context) => json(context, liveness()),
   );
 }

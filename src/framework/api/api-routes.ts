@@ -2,8 +2,6 @@ import type { Context, Handler } from 'hono';
 import { printableJson } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 
-/** Route types and response helpers shared by all API routes. */
-
 /** Connection details that the server attaches to each request. */
 export interface ApiBindings {
   /** The client's address, or `null` if unknown. A client with an unknown address is treated as remote. */
@@ -22,8 +20,8 @@ export interface ApiRoute {
   readonly access: 'status' | 'data';
   readonly about: string;
   /**
-   * The query parameters that a non-GET request accepts (default: none). Unknown parameters are rejected, because
-   * ignoring a mistyped parameter could make the request change more than intended.
+   * The query parameters that a non-GET route accepts. Defaults to none. Any other parameter is rejected, so that a
+   * typo cannot cause an unintended change.
    */
   readonly query?: readonly string[];
   readonly handler: Handler<ApiEnvironment>;
@@ -44,7 +42,7 @@ export function change(
   return { method: 'post', path, access: 'data', about, query, handler };
 }
 
-/** Passes the current view to the handler, or responds with 503 if no view has been published yet. */
+/** Passes the latest cluster status to the handler. Responds with 503 if the scheduler has not published one yet. */
 export function withView(
   view: () => PublishedView | null,
   handler: (context: ApiContext, view: PublishedView) => Response | Promise<Response>,
@@ -60,7 +58,6 @@ export type ProblemStatus = 400 | 401 | 403 | 404 | 405 | 409 | 413 | 500 | 502 
 /** DC/OS status codes for plans: 202 if the plan is incomplete, 417 if it has errors. */
 export type PlanAnswerStatus = 202 | 417;
 
-/** A hint that lists the valid names. */
 export function validNamesHint(names: readonly string[]): string {
   if (names.length === 0) return 'None exist at the moment.';
   return names.length === 1 ? `There is only ${names[0]}.` : `There are ${names.join(', ')}.`;

@@ -32,7 +32,7 @@ import { createVerifiedFulls } from './verified-fulls.ts';
 export interface Archiving {
   /** Archives until `signal` aborts. Never rejects. */
   run(signal: AbortSignal): Promise<void>;
-  /** Returns the cluster record with any changes that must be stored before archiving can continue. */
+  /** Applies the archiver's pending changes to the cluster record. Archiving waits until the result is stored. */
   claimed(record: ClusterRecord): ClusterRecord;
   /** Called after every pass. */
   passed(pass: ArchivePass): void;
@@ -63,7 +63,7 @@ export interface ArchivingOptions {
   readonly report: (text: string, reason: string) => void;
 }
 
-/** The no-op implementation that is used when no archive is configured. */
+/** Used when no archive is configured. */
 export const NO_ARCHIVING: Archiving = {
   run: () => Promise.resolve(),
   claimed: (record) => record,
@@ -74,7 +74,6 @@ export const NO_ARCHIVING: Archiving = {
   view: () => null,
 };
 
-/** Bounds of the exponential backoff between archiver restarts. */
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 60_000;
 /** The backoff is reset if the archiver ran for at least this long. */
@@ -161,7 +160,7 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     claimed: (record) => claims.claimed(record),
     passed: (pass) => {
       claims.passed(pass);
-      // Ignore the backup request if the pass started before the latest full backup finished.
+      // If a full backup finished during the pass, the pass's request for a backup is out of date, so ignore it.
       const isCurrent = pass.seen.archive?.verifiedFull === fulls.newest;
       const { fullWanted } = pass.decision;
       if (fullWanted !== null && isCurrent) fulls.want(fullWanted);
@@ -187,7 +186,7 @@ function isFormed({ epoch }: ClusterRecord): boolean {
   return epoch.phase === 'formed' && epoch.clusterId !== null;
 }
 
-/** Opens the store, and calls `onSilence` if this takes too long. A mounted file system can hang forever. */
+/** Opens the store. Calls `onSilence` if opening is slow, for example because a network mount is hanging. */
 async function openStore(
   access: ArchiveAccess,
   clock: Clock,
@@ -252,8 +251,8 @@ async function endOf(archiver: Archiver, clock: Clock, signal: AbortSignal): Pro
 }
 
 /**
- * Returns the members that the archiver can read from. Falls back to members that refuse to report their status, so
- * that the archiver can report the error they return.
+ * Returns the voters that the archiver can read from. If there are none, returns the members that require credentials.
+ * The archiver then fails with an authentication error, which shows the operator what is wrong.
  */
 export function sourcesOf({
   record,

@@ -3,8 +3,8 @@ import type { TaskEvidence } from '../../reconcile/observation.ts';
 import { rowOf, SOURCES } from './task-states.ts';
 
 /**
- * Interprets a status update, or returns `null` to ignore it. An unknown source is treated as `SOURCE_MASTER`.
- * @param receivedAtMs the local arrival time. The update's own timestamp comes from another machine's clock.
+ * Interprets a status update. Returns `null` if it should be ignored. An unknown source counts as `SOURCE_MASTER`.
+ * @param receivedAtMs the local arrival time, used because the sender's clock may differ from this machine's
  */
 export function evidenceOf(status: ReceivedTaskStatus, receivedAtMs: number): TaskEvidence | null {
   const source = SOURCES.find((one) => one === status.source) ?? 'SOURCE_MASTER';
@@ -48,8 +48,9 @@ function explainExitCode(message: string): string {
 }
 
 /**
- * Merges a new status update into the known state of a task. A confirmed termination is final. A task that has already
- * run never becomes `never-ran`, because such an update is caused by a duplicate task ID or an inconsistent agent.
+ * Merges a new status update into the known state of a task. Once a task is known to have exited, later updates are
+ * ignored. A duplicate task ID or an inconsistent agent can make Mesos report a rejected launch for a task that has
+ * already run. Such a task is not marked as `never-ran`.
  */
 export function mergeEvidence(before: TaskEvidence | undefined, next: TaskEvidence): TaskEvidence {
   if (before === undefined) return next;

@@ -32,7 +32,7 @@ export interface MatchInput {
   /** `null` if the master has no region. */
   readonly masterRegion: string | null;
   readonly seenValues: SeenValues;
-  /** `null` until the port history has been fetched. No new seats are placed until then. */
+  /** The ports that other services have used, or `null` if not fetched yet. New seats cannot be placed without it. */
   readonly portHistory: PortHistory | null;
   /** A UUID used to build the IDs of new seats, tasks and operations. */
   readonly freshId: string;
@@ -46,7 +46,7 @@ export interface Match {
   readonly unmatched: readonly Want[];
   /** The IDs of the offers that were not used. */
   readonly unused: readonly string[];
-  /** The IDs of suitable offers that cannot be used until the port history has been fetched. */
+  /** The IDs of suitable offers that are on hold until {@link MatchInput.portHistory} has been fetched. */
   readonly awaitHistory: ReadonlySet<string>;
   readonly judged: readonly EvaluatedOffer[];
 }
@@ -87,7 +87,6 @@ export function matchOffers(input: MatchInput): Match {
   };
 }
 
-/** The mutable working state of one {@link matchOffers} call. */
 interface Matching {
   readonly input: MatchInput;
   record: ClusterRecord;
@@ -104,7 +103,7 @@ interface AgentOperations {
   readonly launched: LaunchedTask[];
 }
 
-/** Tries to satisfy `want` from the remaining offers, and returns whether it succeeded. */
+/** Tries to satisfy one resource request from the remaining offers. Returns `true` on success. */
 function tryWant(matching: Matching, want: Want): boolean {
   switch (want.kind) {
     case 'place':
@@ -241,7 +240,7 @@ function launchNameTask(matching: Matching, want: Want & { kind: 'name' }): bool
   const info = nameTaskInfoOf({ framework, owner, seat, task, resources: share.task });
   const agent = operationsOn(matching, share.rest);
   agent.operations.push({ type: 'LAUNCH', launch: { task_infos: [info] } });
-  const text = `publishing its client DNS name, which points to ${seat.hostname}`;
+  const text = `pointing the member’s client DNS name to ${seat.hostname}`;
   agent.launched.push({ task, slot: seat.slot, text, reason: want.reason });
   return true;
 }
@@ -262,7 +261,7 @@ function releaseSeat(matching: Matching, { seat: id }: Want & { kind: 'release' 
   return true;
 }
 
-/** Returns a recorded seat and its agent's offer, or `null` if either is missing. */
+/** Looks up a seat in the cluster record and finds its agent's offer. Returns `null` if either is missing. */
 function seatAndOffer(
   { record, offers }: Matching,
   seatId: string,
@@ -272,7 +271,7 @@ function seatAndOffer(
   return seat === undefined || offer === undefined ? null : { seat, offer };
 }
 
-/** Replaces the agent's offer with the remainder `rest`, and returns the operations collected for that agent. */
+/** Records `rest` as the unused part of an agent's offer. Returns the operations planned so far on that agent. */
 function operationsOn(matching: Matching, rest: AgentOffer): AgentOperations {
   const { agents, offers } = matching;
   const agentId = rest.agent.id;

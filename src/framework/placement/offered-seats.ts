@@ -8,9 +8,9 @@ import type { AgentOffer } from './agent-offers.ts';
 import { allocatePorts, allocateScalar, atLeast, hasPort, type Pool, sumOf, upTo } from './resources.ts';
 import { walVolumeId } from './seat-reservation.ts';
 
-/** Finds our seats in the offers, and the resources that their tasks can use. Pure. */
+/** Pure functions that find this cluster's seats in Mesos offers and select the resources for their tasks. */
 
-/** Returns the recorded seats that appear in the offers, keyed by seat ID. */
+/** Returns the seats from the cluster record that appear in the offers, keyed by seat ID. */
 export function offeredSeats(
   offers: readonly AgentOffer[],
   record: ClusterRecord,
@@ -26,7 +26,7 @@ export function offeredSeats(
   return offered;
 }
 
-/** Finds offered seats that carry our framework name but are missing from the cluster record. */
+/** Finds offered reservations that are labelled with this framework's name but are not in the cluster record. */
 export function straysOf(
   offers: readonly AgentOffer[],
   record: ClusterRecord,
@@ -58,8 +58,8 @@ export function labelledFor(
 }
 
 /**
- * Finds a recorded seat's resources in an offer and checks whether they are enough to launch the member. Resources that
- * were pre-reserved for our role have no label, so they are matched by amount.
+ * Finds a seat's resources in an offer and checks whether they are enough to launch the member. Resources that an
+ * operator reserved for the role in advance have no seat label, so any sufficient amount of them will do.
  */
 export function offeredSeat(
   offer: AgentOffer,
@@ -70,12 +70,12 @@ export function offeredSeat(
   if (labelled.length === 0) return null;
   const volumes = [seat.volumeId, ...(seat.wal === null ? [] : [seat.wal.volumeId])];
   const held = volumes.every((id) => labelled.some((resource) => resource.disk?.persistence?.id === id));
-  // The volume counts as lost only if the reserved disk space is offered with no volume on it.
+  // Treat the volume as lost only if Mesos offers the seat's reserved disk without a persistent volume.
   const bare = labelled.some(({ name, disk }) => name === 'disk' && disk?.persistence === undefined);
   const volume = held || !bare;
   const filled = held ? fillSeat(labelled, seat, offer.pools, role) : null;
   return {
-    // The member cannot be launched at a different address, because its peers would not find it.
+    // The agent's address must be unchanged, because the member's peers know only the original address.
     found: { volume, complete: filled !== null && offer.agent.host === seat.host },
     task: filled?.task ?? labelled,
     rest: { ...offer, pools: filled?.pools ?? offer.pools },
@@ -91,7 +91,7 @@ interface SeatPart {
   readonly ports: readonly number[];
 }
 
-/** Selects the seat's resources for the member task, excluding the name task's share. */
+/** Selects the resources for the member's task. The CPU and memory reserved for the name task are left out. */
 export function fillSeat(
   labelled: readonly Resource[],
   seat: Seat,
@@ -114,7 +114,7 @@ export function offeredNameShare(
   return taken === null ? null : { task: taken.task, rest: { ...offer, pools: taken.pools } };
 }
 
-/** Allocates the name task from free resources. Used if the seat's reservation does not cover the name task. */
+/** Takes the name task's CPU and memory from the offer's free resources. Used if the seat has none reserved for it. */
 function freeNameShare(
   offer: AgentOffer,
   role: string,
@@ -161,7 +161,7 @@ function take(
   return { task, pools: [...left, ...others] };
 }
 
-/** Whether only the name task's resources are offered. The rest of the seat may or may not still exist. */
+/** Whether the offer contains only the name task's part of the seat. If so, the volume's state is unknown. */
 export function isNameShareAlone(offer: AgentOffer, seat: Seat): boolean {
   const { nameShare } = seat;
   if (nameShare === null) return false;

@@ -8,14 +8,14 @@ import { reservedShare, type SeatNeed } from './new-seat.ts';
 import { atLeast, rounded } from './resources.ts';
 
 /**
- * Detects whether a quota prevents a new member from being placed. Mesos does not report that a limit was reached. It
- * just shrinks its offers to the role's remaining quota, or stops sending offers.
+ * Detects whether a quota prevents a new member from being placed. When a role reaches its limit, Mesos reports no
+ * error but sends smaller offers or none at all.
  *
- * Up to Mesos 1.11, only top-level roles can have quotas. A limit restricts only the frameworks in that exact role,
- * although resources used by child roles also count toward the limit.
+ * Up to Mesos 1.11, only top-level roles can have quotas. Resources used by child roles count towards the parent's
+ * limit, but the limit is enforced only for frameworks in the parent role.
  */
 
-/** `hidden` means that the master does not allow us to view quotas. */
+/** `hidden` means that the master denies the scheduler access to quotas. */
 export type QuotaView =
   | { readonly kind: 'unknown' }
   | { readonly kind: 'hidden' }
@@ -29,7 +29,7 @@ interface NewMember {
 const UNITS = { cpus: 'cpus', mem: 'MB of memory', disk: 'MB of disk' } as const;
 const NAMES = ['cpus', 'mem', 'disk'] as const;
 
-/** Adds quota information to the explanation of why a slot has no seat. */
+/** Adds quota information to the message that explains why a new member cannot be placed. */
 export function withQuotas(byOffers: Blocked, quotas: QuotaView, member: NewMember): Blocked {
   const { slot, code, message } = byOffers;
   const reached = describeReachedLimit(quotas, member);
@@ -48,7 +48,7 @@ function describeReachedLimit(view: QuotaView, { role, need }: NewMember): strin
     if (limit === undefined) return [];
     const used = quota?.consumed?.[name] ?? 0;
     if (atLeast(rounded(limit - used), needed[name])) return [];
-    return [`it needs ${needed[name]} ${UNITS[name]}, but ${used} of ${limit} are used`];
+    return [`the member needs ${needed[name]} ${UNITS[name]}, but ${used} of ${limit} are used`];
   });
   if (short.length === 0) return null;
   return (
@@ -57,7 +57,7 @@ function describeReachedLimit(view: QuotaView, { role, need }: NewMember): strin
   );
 }
 
-/** Describes how hidden quotas or other roles' guarantees might block placement. Returns `null` if neither applies. */
+/** Returns a hint if the role's quota cannot be read or other roles have quota guarantees. Otherwise returns `null`. */
 function describePossibleCause(view: QuotaView, { role }: NewMember): string | null {
   if (view.kind === 'unknown') return null;
   const isShown = view.kind === 'shown' && view.roles.some(({ name }) => name === role);
@@ -89,7 +89,7 @@ export interface QuotaWatchOptions {
   readonly onChange: () => void;
 }
 
-/** The delay before the first poll. A suitable offer usually arrives within this time. */
+/** The delay before quotas are first fetched. Usually a suitable offer arrives sooner, so no request is needed. */
 const FIRST_POLL_MS = 5_000;
 const POLL_INTERVAL_MS = 30_000;
 

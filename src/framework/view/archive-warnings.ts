@@ -5,11 +5,11 @@ import type { ViewWarning } from '../../protocol/api/view.ts';
 /** How long a full backup may be overdue before a warning is raised. */
 const LATE_MS = 3_600_000;
 
-/** Warns about archive problems that could cause data loss or prevent a restore. Pure. */
+/** Returns warnings about archive problems that could cause data loss or prevent a restore. */
 export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly ViewWarning[] {
   if (archive === null) {
     const message =
-      'no archive is configured (--archive): you cannot recover from losing all disks, or restore an earlier state';
+      'no archive is configured (--archive): there are no backups to restore if data is lost or deleted';
     return [{ code: 'no-archive', message }];
   }
   return [
@@ -18,7 +18,7 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
       .slice(-1)
       .map(({ reason, from, to }) => ({
         code: 'archive-gap',
-        message: `revisions ${from} to ${to} are missing from the archive's log (${reason}): revisions from the start of this gap until the next full backup cannot be restored`,
+        message: `revisions ${from} to ${to} are missing from the archive's log (${reason}): you cannot restore to any point between the start of this gap and the next full backup`,
       })),
     ...verificationWarnings(archive),
     ...fullWarnings(archive, nowMs),

@@ -6,7 +6,6 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Blocked, Decision } from '../../reconcile/decision.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 
-/** An immutable snapshot of the scheduler's state. */
 export interface SchedulerSnapshot {
   readonly uninstalled: boolean;
   readonly atMs: number;
@@ -18,14 +17,14 @@ export interface SchedulerSnapshot {
   readonly decision: Decision | null;
   /** `null` if no archive is configured. */
   readonly archive: PublishedArchive | null;
-  /** `null` if the members' data has not been compared yet. */
+  /** The result of the last consistency check between members, or `null` if no check has run yet. */
   readonly comparison: ComparedData | null;
   /** The time since etcd's history was last compacted, or 0 if auto-compaction is enabled. */
   readonly uncompactedMs: number;
   /** The reasons why pending work cannot proceed. */
   readonly blocked: readonly Blocked[];
   readonly mesos: MesosState;
-  /** The evaluation results for recent offers. */
+  /** Why recent offers were accepted or declined. */
   readonly offers: OfferReport;
   /** The activity log, oldest entry first. */
   readonly story: readonly ActivityLine[];

@@ -22,7 +22,7 @@ import { phaseOf, planOf, type Step, step } from './plan-parts.ts';
 
 /**
  * Builds the `update` plan, with one step per member. A step is complete when the member runs the target configuration.
- * If the etcd minor version changes, the plan starts with a full backup. Pure.
+ * If the etcd minor version changes, the plan starts with a full backup.
  */
 export function updatePlan(record: ClusterRecord, seen: Observation | null, spec: Spec): PublishedPlan {
   const target = targetOf(spec);
@@ -52,7 +52,7 @@ function waitOf(record: ClusterRecord, spec: Spec, target: Target): string | nul
   const pause = record.plans.paused.find(({ plan }) => plan === 'update');
   if (pause !== undefined) return `paused by ${pause.by} since ${new Date(pause.atMs).toISOString()}`;
   if (rollout?.canary === 'held') return 'to continue, run etcd-mesos plan continue update';
-  // An update that is about to start automatically does not count as waiting.
+  // Do not prompt the operator if the update is about to start automatically.
   const isDone = seatsToUpdate(record, target, rollout?.scope ?? 'options').length === 0;
   const autoStarts = spec.updateStrategy === 'serial' && epoch.source.kind !== 'adopted';
   if (rollout === null ? isDone || !autoStarts : isDone && rollout.scope === 'options') {
@@ -65,7 +65,7 @@ interface PlanContext {
   /** `null` before the first pass. */
   readonly pass: Pass | null;
   readonly target: Target;
-  /** See {@link waitOf}. */
+  /** Why the plan is waiting for an operator, or `null` if it is not. */
   readonly waits: string | null;
 }
 

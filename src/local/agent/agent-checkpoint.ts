@@ -37,7 +37,6 @@ export interface CheckpointedTask {
   readonly containerId: string;
   readonly executorPid: number | null;
   readonly state: TaskStatus['state'];
-  /** Whether the task was killed for failing its health check. */
   readonly killedUnhealthy: boolean;
   /** The unacknowledged status updates, oldest first. Only the oldest update has been sent. */
   readonly pending: readonly TaskStatus[];

@@ -8,7 +8,7 @@ import type { AgentCheckpoint, AgentDrain, CheckpointedExecutor } from './agent-
 import { createUpdateQueue, type UpdateQueue } from './update-queue.ts';
 
 export type AgentOutput =
-  /** The checkpoint must be durable before any later output is executed. */
+  /** Saves the checkpoint. The write must finish before the next `AgentOutput` is processed. */
   | { readonly kind: 'persist'; readonly checkpoint: AgentCheckpoint }
   | { readonly kind: 'send'; readonly message: AgentToMaster }
   | { readonly kind: 'launch'; readonly spec: ContainerSpec }
@@ -43,18 +43,17 @@ export interface Agent {
   readonly operations: Map<string, PendingOperation>;
   /** Whether the agent is connected to a master. */
   isLinked: boolean;
-  /** Whether the master has accepted the agent's registration. */
   isRegistered: boolean;
-  /** The time of the next registration attempt. Each ping from the master postpones this time. */
+  /** When the agent will next try to register. Each ping from the master postpones the attempt. */
   registerDueMs: number;
   pingTimeoutMs: number;
   /** Whether the agent has shut down and ignores all further input. */
   hasEnded: boolean;
-  /** The time at which the current input arrived. */
+  /** The time at which the event being handled arrived. */
   now: Instant;
-  /** The outputs produced by the current input. */
+  /** The actions to perform once the current event has been handled. */
   outputs: AgentOutput[];
-  /** Whether the current input has changed any checkpointed state. */
+  /** Whether the current event has changed any state that belongs in the checkpoint. */
   isChanged: boolean;
 }
 
@@ -68,14 +67,13 @@ export interface Task {
   readonly updates: UpdateQueue;
   executorPid: number | null;
   state: TaskStatus['state'];
-  /** Whether the task was killed for failing its health check. */
   killedUnhealthy: boolean;
   latest: TaskStatus | null;
 }
 
 export interface PendingOperation {
   readonly outcome: AgentOperation;
-  /** The time at which to resend the outcome. */
+  /** When to resend the operation's outcome to the master. */
   dueMs: number;
   timesSent: number;
 }
@@ -85,7 +83,6 @@ export function keyOf(frameworkId: string, id: string): string {
   return `${frameworkId} ${id}`;
 }
 
-/** Drops the message if the agent is not connected. */
 export function sendToMaster(agent: Agent, message: AgentToMaster): void {
   if (agent.isLinked) agent.outputs.push({ kind: 'send', message });
 }

@@ -4,7 +4,7 @@ import type { TaskStatus } from '../../mesos/wire.ts';
 /** The initial delay before an unacknowledged update is resent. The delay doubles with each retry. */
 export const UPDATE_RETRY_FIRST_MS = 10_000;
 export const UPDATE_RETRY_MAX_MS = 600_000;
-/** Once the queue is this long, a new update replaces the last queued update if both have the same state. */
+/** Once the queue reaches this length, a new update overwrites the previous one if their task states are equal. */
 export const UPDATES_MAX = 1000;
 
 /** The status updates of one task. An update is sent only after the previous update has been acknowledged. */
@@ -14,7 +14,7 @@ export interface UpdateQueue {
   add(status: TaskStatus): void;
   /** Returns the oldest update if it is due, and marks that update as sent. */
   takeDue(nowMs: number): TaskStatus | null;
-  /** Returns the time at which the oldest update is due, or `null` if the queue is empty. */
+  /** Returns when the oldest update should next be sent, or `null` if the queue is empty. */
   dueMs(): number | null;
   /** Makes the oldest update due immediately. Call this after a master or scheduler failover. */
   resend(): void;

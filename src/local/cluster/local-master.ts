@@ -12,7 +12,7 @@ const CALL_MS_MAX = 10_000;
 /** How long to wait for a master's port to become free after the master exits. */
 const CLOSING_MS_MAX = 5000;
 const POLL_MS = 50;
-/** The timeout for the leadership check. It is short because a paused master never responds. */
+/** The timeout for asking a master whether it is the leader. Kept short so that a paused master causes little delay. */
 const LEADING_MS_MAX = 1000;
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -22,7 +22,6 @@ export interface LocalMasterOptions {
   readonly command: Command;
   /** Whether to restart the master if it exits on its own. */
   readonly restarts: boolean;
-  /** Extra headers to send with every request. */
   readonly headers: Readonly<Record<string, string>>;
 }
 
@@ -37,7 +36,6 @@ export interface MasterResponse {
   readonly body: string;
 }
 
-/** Controls one master process. */
 export interface LocalMaster {
   readonly url: string;
   /** Resolves once the master responds to requests. Rejects with a {@link LocalMesosError} if startup fails. */

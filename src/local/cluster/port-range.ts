@@ -34,7 +34,7 @@ export async function claimPortRange(count: number, random: Random): Promise<Por
 
 /** Reserves the given port range. Returns `null` if any port in the range is in use or already reserved. */
 export async function claimPorts(begin: number, end: number): Promise<PortRange | null> {
-  // Lock every block of 100 ports that the range touches, so that overlapping ranges always conflict.
+  // There is one lock file per 100 ports. Take all that cover the range, so that overlapping ranges share a lock.
   const lockFiles = range(Math.floor(begin / 100), Math.floor(end / 100)).map(claimFile);
   const claimed: string[] = [];
   const release = () => {
@@ -47,8 +47,8 @@ export async function claimPorts(begin: number, end: number): Promise<PortRange 
 }
 
 /**
- * Finds a free port outside the ephemeral range, so that no outgoing connection can take the port while a process
- * restarts. Rejects with code `no-free-ports` if no port is available.
+ * Finds a free port. Ephemeral ports are avoided because an outgoing connection could take such a port while the server
+ * is restarting. Rejects with code `no-free-ports` if no port is available.
  */
 export async function findFreePort(random: Random): Promise<number> {
   for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
@@ -81,7 +81,6 @@ function claim(path: string): boolean {
       return true;
     } catch (error) {
       if (ownerOf(path) !== null || !tryRemove(path)) return false;
-      // Rethrow unexpected errors, such as a full disk.
       if (!hasCode(error, 'EEXIST')) throw error;
     }
   }

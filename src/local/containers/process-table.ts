@@ -18,7 +18,6 @@ const STOP_ROUNDS_MAX = 10;
 /** The maximum number of kill rounds, in case processes keep respawning. */
 const KILL_ROUNDS_MAX = 50;
 
-/** Returns `null` if the process does not exist. */
 function readProcess(pid: number): ProcessEntry | null {
   let text: string;
   try {
@@ -45,18 +44,17 @@ export function isAlive(identity: ProcessIdentity): boolean {
   return entry !== null && !hasExited(entry) && entry.startTicks === identity.startTicks;
 }
 
-/** Returns `null` if the process does not exist. */
 export function identify(pid: number): ProcessIdentity | null {
   const entry = readProcess(pid);
   return entry === null ? null : { pid, startTicks: entry.startTicks };
 }
 
-/** Records this process as the file's owner (see {@link ownerOf}). With flag `wx`, throws if the file exists. */
+/** Writes this process's PID and start time to `file`. With flag `wx`, throws if the file exists. */
 export function writeOwner(file: string, options: { readonly flag?: 'wx' } = {}): void {
   writeFileSync(file, JSON.stringify(identify(process.pid)), options);
 }
 
-/** Returns the process recorded by {@link writeOwner}, or `null` if the file is missing or the process has exited. */
+/** Reads a PID file written by {@link writeOwner}. Returns `null` if the file is missing or the process has exited. */
 export function ownerOf(file: string): ProcessIdentity | null {
   try {
     const owner = JSON.parse(readFileSync(file, 'utf8')) as ProcessIdentity;
@@ -67,9 +65,8 @@ export function ownerOf(file: string): ProcessIdentity | null {
 }
 
 /**
- * Collects the process trees of `roots` by recursively following children, process groups and sessions. A root's group
- * and session are searched even if the root has exited. The result never includes PID 1 or any process in the caller's
- * session.
+ * Returns the PIDs of `roots` and of all processes related to them as children or through a process group or session.
+ * This works even if a root process has exited. PID 1 and the processes in the caller's own session are excluded.
  */
 export function processTree(table: ProcessTable, roots: Iterable<number>): ReadonlySet<number> {
   const children = groupBy(table, (entry) => entry.parentPid);
@@ -115,7 +112,7 @@ export function signalTree(roots: readonly number[], signal: 'SIGTERM' | 'SIGKIL
 }
 
 /**
- * Kills the processes that `find` returns until none are left.
+ * Repeatedly calls `find` and kills the processes it returns, until it finds no more.
  * @returns the PIDs that survived, for example because they are stuck in the kernel or belong to another user
  */
 export async function killUntilGone(

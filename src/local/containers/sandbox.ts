@@ -18,12 +18,11 @@ export function sandboxOf(
   return join(sandboxes, executorId, parent, 'containers', containerId.slice(parent.length + 1));
 }
 
-/** Creates a symlink in the sandbox for each volume. */
 export function linkVolumes(volumes: ContainerSpec['volumes'], sandbox: string): void {
   for (const { containerPath, hostPath } of volumes) link(hostPath, join(sandbox, containerPath));
 }
 
-/** Links directories from the executor's sandbox into the task's sandbox, creating them if needed as Mesos does. */
+/** Links directories from the executor's sandbox into the task's. As in Mesos, missing directories are created. */
 export function linkParentPaths(
   paths: NonNullable<ContainerSpec['parentPaths']>,
   parentSandbox: string,
@@ -41,7 +40,7 @@ function link(target: string, path: string): void {
   symlinkSync(target, path);
 }
 
-/** @param running containers whose sandboxes are in use */
+/** @param running the containers that are still running. Their sandboxes are kept. */
 export async function removeOldSandboxes(workDirectory: string, running: readonly string[]): Promise<void> {
   const sandboxes = join(workDirectory, 'sandboxes');
   const ended: { path: string; changedMs: number }[] = [];

@@ -1,4 +1,4 @@
-/** A launch message takes a few kilobytes, but a registration from an agent with many tasks can be much larger. */
+/** The limit is generous because an agent's registration message lists all of the agent's tasks. */
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
 
 /**

@@ -10,7 +10,7 @@ const IDENTITY_FILE = 'agent-process.json';
 
 export interface StoredAgent {
   readonly checkpoint: AgentCheckpoint;
-  /** The number of events already applied to the checkpoint, keyed by container ID. */
+  /** For each container ID, the number of that container's events that the checkpoint already reflects. */
   readonly taken: Readonly<Record<string, number>>;
 }
 
@@ -47,7 +47,7 @@ export function storeAgent(workDirectory: string, stored: StoredAgent): void {
   renameSync(`${path}.new`, path);
 }
 
-/** Creates and locks the work directory. Two agents that shared a directory would consume each other's events. */
+/** Creates the work directory and locks it, so that a second agent cannot consume this agent's container events. */
 export function claimDirectory(workDirectory: string): void {
   mkdirSync(workDirectory, { recursive: true });
   const path = join(workDirectory, IDENTITY_FILE);

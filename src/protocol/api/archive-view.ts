@@ -2,9 +2,12 @@ import * as z from 'zod';
 import { wallMs } from '../identifiers.ts';
 
 /**
- * `waiting`: the cluster has not formed yet. `starting`: the archive is being opened. `following`: new revisions are
- * archived. `no-member`: there is no member to read from. `away`: the archive accepts no writes, and new revisions
- * are buffered. `refused`: the archive is damaged or belongs to another cluster, and an operator has to act.
+ * - `waiting`: the cluster has not formed yet.
+ * - `starting`: the archive is being opened.
+ * - `following`: new revisions are being archived.
+ * - `no-member`: there is no member to read from.
+ * - `away`: the storage is unavailable, so new revisions are being buffered.
+ * - `refused`: the archive is damaged or belongs to another cluster. An operator must intervene.
  */
 export const ARCHIVE_STATES = ['waiting', 'starting', 'following', 'no-member', 'away', 'refused'] as const;
 
@@ -32,7 +35,7 @@ export const archiveViewSchema = z.object({
       revision: z.string(),
       startedAtMs: wallMs,
       sizeBytes: z.number().min(0),
-      /** When the backup was last read in full and verified, or `null` if it has never been verified. */
+      /** When the entire backup was last read back and verified, or `null` if it has never been verified. */
       verifiedAtMs: wallMs.nullable(),
     })
     .nullable(),
@@ -40,24 +43,24 @@ export const archiveViewSchema = z.object({
   fullWanted: z.string().nullable(),
   /** `null` if there is no schedule. */
   nextFullAtMs: wallMs.nullable(),
-  /** The newest hash that a member has returned for its data. */
+  /** The revision and time of the latest HashKV result received from a member. */
   lastProof: z.object({ revision: z.string(), atMs: wallMs }).nullable(),
   /** The result of the last test restore, which checks the restored data against the recorded hashes. */
   lastVerification: z
     .object({
       atMs: wallMs,
-      /** The last restored revision. */
+      /** The revision that the test restore reached. */
       revision: z.string(),
       proofsCompared: z.number().int().min(0),
       problems: z.array(z.string()),
     })
     .nullable(),
-  /** The most recent gaps in the revision log that the running archiver has found. */
+  /** The most recent gaps in the revision log. Includes only gaps found since the archiver started. */
   gaps: z.array(z.object({ reason: z.string(), from: z.string(), to: z.string() })),
 });
 export type PublishedArchive = z.infer<typeof archiveViewSchema>;
 
-/** Returns all gaps except the initial one, whose revisions are covered by the first full backup. */
+/** Returns the gaps in the log. Revisions from before archiving started do not count, as a full backup covers them. */
 export function gapsAfterFirstBackup({ gaps }: PublishedArchive): PublishedArchive['gaps'] {
   return gaps.filter(({ reason }) => reason !== 'begin');
 }

@@ -4,8 +4,8 @@ import { SUPERVISOR_PHASES } from '../member-status.ts';
 import { archiveViewSchema } from './archive-view.ts';
 
 /*
- * The published view (`GET /v1/view`) is a JSON document with everything that the HTTP API and the CLI show about a
- * cluster. It contains no secrets. Readers ignore unknown fields.
+ * `GET /v1/view` returns the cluster's complete status as one JSON document, which the HTTP API and the CLI use for
+ * their output. The document contains no secrets. Clients ignore unknown fields.
  */
 
 const port = z.number().int().min(0).max(65535);
@@ -40,7 +40,7 @@ const memberViewSchema = z.object({
   phase: z.enum(SUPERVISOR_PHASES).nullable(),
   /** The task state, such as `TASK_RUNNING`, or `null` until the master has reported the task. */
   mesosState: z.string().nullable(),
-  /** The task that publishes the client port in DNS, or `null` if none exists (e.g. the member is not ready). */
+  /** The task that gives the member its client DNS name, or `null` if there is no such task. */
   nameTask: z.object({ task: z.string(), mesosState: z.string().nullable() }).nullable().default(null),
   /** Who paused the member and when, or `null` if it is not paused. */
   paused: z.object({ by: z.string(), atMs: wallMs }).nullable().default(null),
@@ -59,7 +59,7 @@ const memberViewSchema = z.object({
   quotaBytes: z.number().nullable().default(null),
   /** The cluster's active alarms, as reported by this member. */
   alarms: z.array(z.object({ memberId: z.string(), alarm: z.string() })).default([]),
-  /** The operation, such as defragmentation, that may currently keep a healthy etcd from responding. */
+  /** The operation in progress, such as defragmentation. etcd may not respond until the operation finishes. */
   busy: z.string().nullable().default(null),
   problem: z.string().nullable(),
   /** The number of times the supervisor has restarted etcd in this task. */
@@ -94,9 +94,9 @@ export function isArchiveWarning({ code }: ViewWarning): boolean {
   return code === 'no-archive' || code.startsWith('archive-');
 }
 
-/** An activity log line. The view publishes these lines in its `story` field. */
+/** A line of the activity log. `/v1/view` returns these lines in the `story` field. */
 const activityLineSchema = z.object({
-  /** Increases by one with every line, so that readers know which lines are new. */
+  /** The line number. Clients use it to skip lines that they have already seen. */
   sequence: z.number().int().min(0),
   atMs: wallMs,
   slot: z.string().nullable(),
@@ -106,7 +106,7 @@ const activityLineSchema = z.object({
 export type ActivityLine = z.infer<typeof activityLineSchema>;
 /** An activity log line that has not been assigned a timestamp and sequence number yet. */
 export type Activity = Omit<ActivityLine, 'sequence' | 'atMs'>;
-/** The maximum number of activity log lines in the view. */
+/** The maximum number of activity log lines that `/v1/view` returns. */
 export const ACTIVITY_LINES_MAX = 100;
 
 const count = z.number().int().min(0);
@@ -119,7 +119,7 @@ const schedulerCountersSchema = z.object({
   /** The total duration of all passes, in milliseconds. */
   passMsSum: z.number().min(0),
   recordSaves: count,
-  /** Subscriptions that a master has accepted. */
+  /** The number of times the scheduler has successfully subscribed to a master. */
   subscriptions: count,
   offersReceived: count,
   offersDeclined: count,
@@ -130,7 +130,7 @@ const schedulerCountersSchema = z.object({
   launches: count,
   /** Status updates by task state, such as `TASK_RUNNING`. */
   taskUpdates: z.record(z.string(), count),
-  /** Member tasks that were reported as terminated although the scheduler had not stopped them. */
+  /** The number of member tasks that terminated unexpectedly. */
   tasksFailed: count,
   /** The number of orders sent to supervisors, keyed by outcome: `done`, `refused`, `failed`, `unanswered`. */
   orders: z.record(z.string(), count),
@@ -178,11 +178,11 @@ export const publishedViewSchema = z.object({
   atMs: wallMs,
   /** The version of etcd-mesos. */
   build: z.string(),
-  /** The active scheduler, which created the view. */
+  /** The active scheduler, which generated this document. */
   scheduler: z.object({
     /** The base URL of the scheduler API. */
     url: z.string(),
-    /** Whether the scheduler became active through an election, in which case standbys may exist. */
+    /** Whether scheduler election is enabled, which means that standby schedulers may exist. */
     elected: z.boolean(),
     /** The number of times this process has become the active scheduler. */
     terms: count,
@@ -200,7 +200,7 @@ export const publishedViewSchema = z.object({
   /** The resize in progress, or `null` if there is none. */
   scaling: z
     .object({
-      /** The size before the resize. Slots numbered below this value may still have a member. */
+      /** The number of members before the resize. During a scale-down, the surplus slots may still have members. */
       from: z.number().int().min(1),
       by: z.string(),
       atMs: wallMs,
@@ -228,7 +228,7 @@ export const publishedViewSchema = z.object({
   endpoints: z.object({ client: z.array(z.string()), peer: z.array(z.string()) }),
   /** The membership change in progress. */
   intent: z.object({ slot: z.string(), reason: z.string(), step: z.string() }).nullable(),
-  /** The planned interruption of a healthy member (such as a restart) that is in progress. */
+  /** The planned stop, restart or defragmentation that is in progress. */
   disruption: z
     .object({
       id: z.string(),
@@ -255,7 +255,9 @@ export const publishedViewSchema = z.object({
           slots: z.array(z.string()),
         })
         .nullable(),
-      /** The automatic recovery from a NOSPACE alarm. In stage `fruitless`, an operator must free space. */
+      /**
+       * The progress of automatic recovery from a NOSPACE alarm. `fruitless` means that an operator must free up space.
+       */
       relief: z.object({ sinceMs: wallMs, stage: z.string(), compactTo: z.string().nullable() }).nullable(),
       /** An operator's pending request to disarm an alarm. */
       disarm: z.object({ alarm: z.string(), by: z.string() }).nullable(),
@@ -264,7 +266,7 @@ export const publishedViewSchema = z.object({
     .default(null),
   /** `null` if no archive is configured. */
   archive: archiveViewSchema.nullable().default(null),
-  /** `null` if the members' data has not been compared yet. */
+  /** The result of the last consistency check between members, or `null` if no check has run yet. */
   comparison: comparedDataSchema.nullable().default(null),
   blocked: z.array(blockedViewSchema),
   warnings: z.array(viewWarningSchema),

@@ -51,7 +51,7 @@ export const ETCD_TUNING = {
     initial: 0,
     about:
       'How long old revisions are kept before they are compacted; 0 keeps all. Leave it at 0 for ' +
-      'Kubernetes, which compacts by itself. Otherwise, set it longer than any ' +
+      'Kubernetes, which compacts by itself. Otherwise, it must exceed the longest time that a ' +
       'watching client may be disconnected.',
     changes: 'restart',
     aliases: [],
@@ -60,7 +60,7 @@ export const ETCD_TUNING = {
     name: 'compact-keep',
     kind: integerKind(0, 1_000_000_000),
     initial: 10_000,
-    about: 'Number of recent revisions to keep when a full database (NOSPACE) is compacted.',
+    about: 'Number of recent revisions to keep when compacting after a NOSPACE alarm.',
     changes: 'restart',
     aliases: [],
   }),

@@ -22,12 +22,12 @@ export function findOption(
   return null;
 }
 
-/** Looks up an option from an older package that is no longer supported. */
+/** Looks up an obsolete option that only older etcd-mesos packages supported. */
 export function findRetired(source: Source, name: string): RetiredName | null {
   return RETIRED.find((entry) => entry.in === source && entry.name === name) ?? null;
 }
 
-/** Returns all option names and aliases that are valid in the given source. */
+/** Returns all option names and aliases for one source: flags, environment variables or the options file. */
 export function namesOf(source: Source): readonly string[] {
   return OPTION_KEYS.map(optionSpec).flatMap((spec) => [
     source === 'environment' ? variableOf(spec.name) : spec.name,

@@ -1,13 +1,12 @@
 import type { OptionKind } from './option-kinds.ts';
 
-/** The definition of one scheduler option. */
 export interface OptionSpec<T> {
   /** The flag name without the leading dashes. It is also the key in the options file. */
   readonly name: string;
   readonly kind: OptionKind<T>;
   /** The default value, or `null` if there is no fixed default (see {@link otherwise}). */
   readonly initial: T | null;
-  /** Describes the default for the help text if `initial` is `null`. Absent for required options. */
+  /** If `initial` is null, the help shows this text as the default. Absent for required options. */
   readonly otherwise?: string;
   /** Set if the option may still be `null` after all defaults have been applied. */
   readonly mayBeAbsent?: true;
@@ -18,22 +17,24 @@ export interface OptionSpec<T> {
 }
 
 /**
- * When a changed value takes effect. With `restart`, it applies when the scheduler restarts. With `new members`, it
- * applies only to members placed afterwards. With `update`, it is also rolled out to running members. With `never`, the
- * option cannot change while the cluster has members.
+ * When a changed value takes effect:
+ * - `restart`: when the scheduler restarts.
+ * - `new members`: only for members that are placed after the change.
+ * - `update`: also for running members, through a rollout.
+ * - `never`: the option cannot change while the cluster has members.
  */
 export type Changes = 'restart' | 'new members' | 'update' | 'never';
 
 export interface OptionAlias {
   readonly in: 'flag' | 'environment' | 'file';
   readonly name: string;
-  /** How to translate the alias's value if its format or meaning differs from the current option. */
+  /** How to convert a value given under this alias, for example if the alias uses a different unit. */
   readonly reading?: AliasReading;
-  /** Marks an alias that the platform sets automatically. Any other name for the option silently overrides it. */
+  /** Marks an alias that the platform sets automatically. It is ignored if the option is also set by another name. */
   readonly weak?: boolean;
-  /** The alias applies only if this variable is also set, because other programs may use the same name. */
+  /** A second variable that must be set for the alias to apply. Used for generic names that other programs may set. */
   readonly beside?: string;
-  /** An old package's default that is too small to run a member. The current default is used instead. */
+  /** A default from an older package that is too small to run a member. This value is replaced by today's default. */
   readonly unfitDefault?: string;
 }
 export type AliasReading =
@@ -44,7 +45,7 @@ export type AliasReading =
   | 'log4j'
   | 'update-strategy-2019';
 
-/** This variable identifies the 2019 DC/OS package, whose other variables have generic names. */
+/** This variable is used to detect the 2019 DC/OS package. The package's other variable names are too generic. */
 export const VARIABLE_OF_2019 = 'NODE_COUNT';
 
 export const flag = (name: string, reading?: AliasReading): OptionAlias => alias('flag', name, reading);

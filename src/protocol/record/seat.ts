@@ -2,19 +2,20 @@ import * as z from 'zod';
 import { etcdId, logPosition, operatorName, slotName, wallMs } from '../identifiers.ts';
 import { etcdOptions, storedScheme } from '../launch.ts';
 
-/** Records how a task terminated, and how reliable that report is. */
+/** Records how a task terminated. */
 const taskEndSchema = z.strictObject({
   /**
-   * `ended` means that the executor or agent saw the task exit, so etcd has exited too. `asserted` means that only the
-   * master or an operator declared the task dead, so etcd may still be running. `never-ran` means that the launch was
-   * rejected.
+   * How certain it is that etcd has stopped:
+   * - `ended`: the executor or agent saw the task exit, so etcd has exited too.
+   * - `asserted`: the master or an operator declared the task dead, but etcd may still be running.
+   * - `never-ran`: the launch was rejected.
    */
   standing: z.enum(['ended', 'asserted', 'never-ran']),
   state: z.string(),
   source: z.string(),
   reason: z.string(),
   message: z.string(),
-  /** When the scheduler received the report. */
+  /** When the scheduler learned that the task had terminated. */
   atMs: wallMs,
 });
 export type TaskEnd = z.infer<typeof taskEndSchema>;
@@ -28,12 +29,10 @@ export const seatSchema = z.strictObject({
   id: z.string().min(1),
   slot: slotName,
   agentId: z.string().min(1),
-  /** The agent's `ip:port`. If a different agent ID appears at this address, the volume is considered lost. */
+  /** The agent's `ip:port`. If an agent registers at this address with a new ID, the volume is considered lost. */
   agentAddress: z.string().optional(),
   hostname: z.string().min(1),
-  /** The zone of the agent's fault domain. */
   zone: z.string().nullable(),
-  /** The region of the agent's fault domain. */
   region: z.string().nullable(),
   /** The agent's attributes that are used in placement constraints. */
   attributes: z.record(z.string(), z.string()),
@@ -53,23 +52,26 @@ export const seatSchema = z.strictObject({
   resources: z.strictObject({ cpus: z.number(), memMb: z.number(), diskMb: z.number() }),
   /** The resources reserved for `nameTask`, or `null` if there are none. */
   nameShare: z.strictObject({ cpus: z.number(), memMb: z.number() }).nullable(),
-  /** The task that publishes the client port in DNS, or `null` if no such task is running. */
+  /** The task that gives the member its client DNS name, or `null` if no such task is running. */
   nameTask: z.strictObject({ task: z.string().min(1), launchedAtMs: wallMs }).nullable(),
-  /** The ID of the most recent task. `taskEnd` is persisted before the terminal status update is acknowledged. */
+  /**
+   * The ID of the most recent task. When the task terminates, the scheduler stores `taskEnd` before it acknowledges the
+   * status update.
+   */
   task: z.string().min(1),
   taskEnd: taskEndSchema.nullable(),
   launches: z.number().int().min(1),
   launchedAtMs: wallMs,
   /** The number of consecutive tasks that terminated soon after launch. It determines the relaunch backoff. */
   quickEnds: z.number().int().min(0),
-  /** The software and the etcd options of this seat. Only an update changes them. */
+  /** The tarball and etcd options that this seat's member runs with. They change only during a rollout. */
   pinned: z.strictObject({ artifact: z.string(), etcd: etcdOptions }),
-  /** The data on the volume; `null` until the first `prepare` order. */
+  /** Describes the etcd data on the volume. `null` until the supervisor is first ordered to prepare the volume. */
   data: z
     .strictObject({
       epoch: z.number().int().min(1),
       attempt: z.number().int().min(1),
-      /** Whether a start order was issued. If so, the data directory must exist (invariant S5). */
+      /** Whether the supervisor was ever ordered to start etcd. If so, the data directory must exist (invariant S5). */
       started: z.boolean(),
       memberId: etcdId.nullable(),
       /** The highest raft log position that the member has ever reported (invariant S4). */
@@ -79,8 +81,8 @@ export const seatSchema = z.strictObject({
   /** How long the task has been observed to be unreachable, measured with the monotonic clock. */
   absentMs: z.number().min(0),
   /**
-   * Why the seat is considered lost. The member is replaced on a new seat unless this seat recovers first. See
-   * src/reconcile/losses.ts for details on each cause.
+   * Why the seat is considered lost. Unless the seat recovers in time, a replacement member is started on a new seat.
+   * See src/reconcile/losses.ts for details on each cause.
    */
   lost: z
     .strictObject({
@@ -114,6 +116,9 @@ export const seatSchema = z.strictObject({
 });
 export type Seat = z.infer<typeof seatSchema>;
 
-/** An abandoned seat. Its task is killed, and its volume and reservation are released once Mesos offers them. */
+/**
+ * An abandoned seat. The scheduler kills the seat's task, then waits for an offer that lets it release the volume and
+ * the reservation.
+ */
 export const leavingSchema = z.strictObject({ seat: seatSchema, reason: z.string().min(1), sinceMs: wallMs });
 export type Leaving = z.infer<typeof leavingSchema>;

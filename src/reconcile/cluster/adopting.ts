@@ -15,9 +15,9 @@ import { quorumOf } from '../quorum.ts';
 import { tokenOf } from './formation.ts';
 
 /**
- * Adopts a cluster whose record was lost while no member was running. The seats are identified by their reservation
- * labels, and supervisors are launched to read the volumes. No seat is prepared or added during adoption. etcd is
- * started only on existing data, and only after the scheduler knows which cluster the data belongs to.
+ * Rebuilds a cluster record that was lost while no member was running. The scheduler finds the seats by their
+ * reservation labels and launches supervisors to read the volumes. Meanwhile, it adds no seats and initializes no
+ * volumes. etcd is started on a volume only once the scheduler knows which cluster the data belongs to.
  */
 export function adopt(pass: Pass): void {
   wakeWithin(pass, BUSY_WAKE_MS);
@@ -49,11 +49,10 @@ type Reading =
     }
   /** etcd has never been started on this volume, although a data directory may have been prepared. */
   | { readonly kind: 'blank'; readonly seat: DraftSeat; readonly identity: Identity | null }
-  /** The member was removed from the cluster, so this seat is never started or prepared again (S4). */
+  /** The member was removed from the cluster, so etcd must never run on this seat again (invariant S4). */
   | { readonly kind: 'removed'; readonly seat: DraftSeat; readonly problem: string }
   /** The supervisor reports that the data on the volume is unusable. */
   | { readonly kind: 'broken'; readonly seat: DraftSeat; readonly problem: string }
-  /** The volume has not been read yet. */
   | { readonly kind: 'unread'; readonly seat: DraftSeat; readonly problem: string };
 type Held = Extract<Reading, { kind: 'held' }>;
 type Identity = NonNullable<MemberStatus['identity']>;
@@ -62,14 +61,15 @@ function readSeat(pass: Pass, seat: DraftSeat): Reading {
   const status = seat.taskEnd === null ? freshStatus(pass, seat) : null;
   if (status === null) return { kind: 'unread', seat, problem: 'the supervisor has not responded yet' };
   const { identity, dataProblem, phase, problem } = status;
-  if (phase === 'removed') return { kind: 'removed', seat, problem: 'the cluster removed its member' };
+  if (phase === 'removed')
+    return { kind: 'removed', seat, problem: 'the member was removed from the cluster' };
   if (dataProblem !== null) return { kind: 'broken', seat, problem: problem ?? dataProblem };
   if (phase === 'failed') return { kind: 'unread', seat, problem: problem ?? 'the supervisor has failed' };
   if (identity?.started === true) return { kind: 'held', seat, status, identity };
   return { kind: 'blank', seat, identity };
 }
 
-/** Starts a new bootstrap attempt once all volumes have been read and none of them contains data. */
+/** Starts a new bootstrap attempt if all volumes have been read and found to be empty. */
 function startNewAttempt(pass: Pass, readings: readonly Reading[], unread: readonly Reading[]): void {
   const broken = readings.filter((reading) => reading.kind === 'broken' || reading.kind === 'removed');
   if (unread.length > 0 || (readings.length === 0 && pass.spec.beginsAnew !== true)) {
@@ -109,7 +109,7 @@ interface ClusterOrigin {
   readonly clusterId: string | null;
 }
 
-/** Returns the cluster identity that all started members share, or an error message if they disagree. */
+/** Returns the cluster identity stored on the volumes, or an error message if the volumes disagree. */
 function commonOriginOf(held: readonly Held[]): ClusterOrigin | string {
   const [first] = held;
   const found = (what: string, select: (identity: Identity) => string | null): string | null => {
@@ -132,10 +132,11 @@ function commonOriginOf(held: readonly Held[]): ClusterOrigin | string {
 }
 
 /**
- * Whether enough volumes have been read to adopt the cluster. This normally requires data from a quorum of the slots.
- * Seats that are still unread after a grace period are treated as members that are down. Fewer volumes can be enough if
- * all other slots are empty, for example after a resize. In that case the members are started, and a successful
- * linearizable read proves that they form a quorum.
+ * Whether enough volumes have been read to rebuild the cluster record. Normally, a majority of the slots must have
+ * data. If a volume has not been read after a grace period, its member counts as down.
+ *
+ * A minority can be enough if all other slots are empty, for example after a resize. The members are then started, and
+ * must prove that they form a quorum by completing a linearizable read.
  */
 function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigin): boolean {
   const { epoch, seats, size, sizeOption } = pass.record;
@@ -174,13 +175,13 @@ function reportUnread(pass: Pass, unread: readonly Reading[]): void {
   block(pass, 'adopting', null, `the volumes must be read before the cluster can be adopted; ${message}`);
 }
 
-/** Restarts the members to learn the cluster ID, which is not recorded on any volume. */
+/** Starts the members so that etcd reports its cluster ID. Used when none of the volumes has the ID stored. */
 function learnClusterId(pass: Pass, held: readonly Held[], origin: ClusterOrigin): void {
-  block(pass, 'adopting', null, 'starting the members to learn the etcd cluster ID, which no volume records');
+  block(pass, 'adopting', null, 'no volume stores the etcd cluster ID; starting the members to obtain it');
   startHeld(pass, held, origin);
 }
 
-/** Counts the slots whose seats are all blank or belong to removed members. */
+/** Counts the slots that have no usable data because etcd never ran there or the member was removed. */
 function emptySlots(readings: readonly Reading[]): number {
   const bySlot = Map.groupBy(readings, ({ seat }) => seat.slot);
   const isEmpty = ({ kind }: Reading): boolean => kind === 'removed' || kind === 'blank';
@@ -193,7 +194,7 @@ function areQuorum(pass: Pass, { clusterId }: ClusterOrigin): boolean {
   );
 }
 
-/** Records each seat's existing data, so that `keepMembersRunning` starts etcd there. */
+/** Notes in the cluster record that these seats have data, so that `keepMembersRunning` starts their members. */
 function startHeld(pass: Pass, held: readonly Held[], origin: ClusterOrigin): void {
   if (held.every(({ seat }) => seat.data !== null)) return;
   const { epoch } = pass.record;
@@ -232,7 +233,7 @@ function finishAdoption(
       const isCurrentAttempt = identity !== null && identity.epoch === number && identity.attempt === attempt;
       seat.data = isCurrentAttempt ? { ...dataOf(origin), started: false } : null;
     } else {
-      // A lost or unread seat may contain a member's data, so it must never be prepared again (S5).
+      // The volume may hold a member's data. Mark it as used so that it is never reinitialized (invariant S5).
       seat.data = dataOf(origin);
     }
   }
@@ -242,7 +243,7 @@ function dataOf({ number, attempt }: ClusterOrigin): NonNullable<DraftSeat['data
   return { epoch: number, attempt, started: true, memberId: null, floor: null };
 }
 
-/** Raises the generation above any generation stored on the volumes, so that supervisors accept our orders. */
+/** Raises the scheduler's generation above those stored on the volumes. Otherwise, supervisors would reject orders. */
 function raiseGeneration(pass: Pass): void {
   const { record } = pass;
   const seen = record.seats.map((seat) => freshStatus(pass, seat)?.fence.generation ?? 0);

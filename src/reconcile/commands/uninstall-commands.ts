@@ -16,7 +16,8 @@ export function requestUninstall(
 ): AppliedCommand {
   const before = record.uninstall;
   const confirmed = destroyData || before?.confirmed === true;
-  // Remember that the options request an uninstall, so that a scheduler restart does not undo a later cancellation.
+  // Remember whether the scheduler's options also request the uninstall. If an operator cancels it, those options must
+  // not trigger it again at the next scheduler restart.
   const isByOptions = before?.by === 'environment' || record.cancelledUninstall !== null;
   const next: ClusterRecord = {
     ...record,
@@ -32,8 +33,8 @@ export function requestUninstall(
   const answer = before?.confirmed === confirmed ? already : done;
   if (!confirmed) {
     const message =
-      'the uninstall is waiting for you to confirm that the data may be destroyed. Until then nothing is stopped, ' +
-      'and no command is blocked';
+      'the uninstall is waiting for you to confirm that the data may be destroyed. Until then, members keep running ' +
+      'and all commands still work';
     return { record: next, answer: { ...answer(message), hint: HOW_TO_CONFIRM } };
   }
   const message =
@@ -70,7 +71,8 @@ export function cancelUninstall(record: ClusterRecord, by: string, wallMs: numbe
 }
 
 /**
- * Applies the uninstall options at scheduler startup. Removing the options does not stop a confirmed uninstall.
+ * Starts an uninstall at scheduler startup if the options request one. Once confirmed, an uninstall continues even if
+ * those options are removed.
  * @param request the uninstall requested by the options, or `null` if there is none.
  */
 export function withOptions(

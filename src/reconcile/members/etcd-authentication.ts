@@ -3,9 +3,9 @@ import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 
 /*
- * If an operator enables etcd authentication, etcd rejects the supervisors' requests because they have no credentials.
- * The members still serve authenticated clients. A missing status must then not be treated as a lost quorum or as a
- * reason to restart or replace a member.
+ * Supervisors have no etcd credentials, so they cannot read a member's status once an operator enables authentication.
+ * The members still serve authenticated clients. The scheduler must therefore not assume that quorum is lost, and must
+ * not restart or replace these members.
  */
 
 /** Whether etcd is running but rejects status requests because authentication is enabled. */
@@ -34,13 +34,14 @@ interface SeatStatus {
   readonly status: MemberStatus;
 }
 
-/** Returns the seats whose etcd requires credentials, unless a quorum shows that authentication is disabled. */
+/** Returns the seats whose members require credentials. The list is empty if authentication is known to be off. */
 function seatsNeedingUser(pass: Pass): readonly SeatStatus[] {
   const reporters = pass.record.seats.flatMap((seat): SeatStatus[] => {
     const status = freshStatus(pass, seat);
     return status === null ? [] : [{ seat, status }];
   });
-  // If a quorum has authentication disabled, any member that still requires credentials is partitioned and stale.
+  // If one member can complete a linearizable read without credentials, authentication is off for the cluster. Any
+  // member that still requires credentials has not received that change yet.
   const isOff = reporters.some(
     ({ status: { probe, needsUser } }) =>
       needsUser === null && probe !== null && probe.confirmedMembers !== null,

@@ -10,7 +10,7 @@ import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { seatsHidingStatus } from './etcd-authentication.ts';
 import { type HashVerdict, verdictOf } from './hashes.ts';
 
-/** A seat whose etcd has responded recently, together with its latest status. */
+/** A member that has recently responded to its supervisor, with its seat and latest status. */
 export interface Witness {
   readonly seat: DraftSeat;
   readonly status: MemberStatus;
@@ -21,7 +21,7 @@ export interface Witness {
 /** The member list confirmed by a quorum, together with each member's status. */
 export interface Membership extends MemberList {
   readonly clusterId: string;
-  /** The member that executes membership changes: the leader if available, otherwise the most recently probed. */
+  /** The member to send membership changes to. This is the leader if available, or else the last member to respond. */
   readonly contact: Witness;
   readonly witnesses: readonly Witness[];
 }
@@ -29,7 +29,7 @@ export interface Membership extends MemberList {
 /** Gets the member list from a member that recently completed a linearizable read. Returns `null` if none did. */
 export function readMembership(pass: Pass, clusterId: string): Membership | null {
   const witnesses = witnessesOf(pass).filter((witness) => witness.probe.clusterId === clusterId);
-  // Use the most recent read, because it includes every membership change committed before it.
+  // Use the member list from the latest linearizable read, because older reads may miss a membership change.
   const best = mostRecent(witnesses.filter((witness) => witness.probe.confirmedMembers !== null));
   if (best === null) return null;
   const members = best.probe.confirmedMembers ?? [];
@@ -58,13 +58,13 @@ function healthyAmong(
   return new Set(healthy.map(({ probe }) => probe.memberId));
 }
 
-/** Returns the membership of the recorded cluster, or `null` if the cluster has no quorum or has not formed. */
+/** Returns the cluster's current membership, or `null` if the cluster has no quorum or has not formed. */
 export function membershipOf(pass: Pass): Membership | null {
   const { clusterId } = pass.record.epoch;
   return clusterId === null ? null : readMembership(pass, clusterId);
 }
 
-/** Returns the seats whose etcd has recently responded to its supervisor. */
+/** Returns the members that have recently responded to their supervisors. */
 export function witnessesOf(pass: Pass): Witness[] {
   const found: Witness[] = [];
   for (const seat of pass.record.seats) {
@@ -79,8 +79,8 @@ export function witnessesOf(pass: Pass): Witness[] {
 }
 
 /**
- * Uses only the member's own status and does not require a quorum read. If the leader is corrupt, a CORRUPT alarm can
- * blame the wrong member. The alarm is therefore ignored for members whose hash matches the majority.
+ * A member is healthy if it knows a leader and its data is intact. A leader with corrupt data can raise a CORRUPT alarm
+ * against an intact member. The alarm is therefore ignored if the member's hash matches the majority's.
  */
 function isHealthy({ probe, status }: Witness, verdict: HashVerdict | null): boolean {
   const hasAlarm = probe.alarms.some(
@@ -94,8 +94,8 @@ function isHealthy({ probe, status }: Witness, verdict: HashVerdict | null): boo
 }
 
 /**
- * Returns the data problem that the supervisor reports. `corrupt` is ignored while etcd is running, because supervisors
- * of the previous release wrongly report etcd's own startup files as corruption.
+ * Returns the data problem that the supervisor reports, but ignores `corrupt` while etcd is running. Supervisors from
+ * the previous release mistake the files that etcd creates during startup for corruption.
  */
 export function dataProblemOf({ dataProblem, phase }: MemberStatus): MemberStatus['dataProblem'] {
   return dataProblem === 'corrupt' && phase === 'running' ? null : dataProblem;
@@ -144,7 +144,7 @@ export function mayServeSoon(pass: Pass, membership: Membership, voterId: string
 /** A member that has been unavailable for this long is not expected to recover soon. */
 const BRIEF_OUTAGE_MS = 10_000;
 
-/** Whether the member has caught up with the leader's last reported applied index and revision (S3). */
+/** Whether the member has reached the applied index and revision that the leader last reported (invariant S3). */
 export function hasCaughtUp(membership: Membership, seat: DraftSeat): boolean {
   const learner = membership.witnesses.find((witness) => witness.seat.id === seat.id);
   const leader = membership.witnesses.find((witness) => witness.probe.memberId === membership.leaderId);
@@ -156,12 +156,12 @@ export function hasCaughtUp(membership: Membership, seat: DraftSeat): boolean {
   );
 }
 
-/** Maximum age of the leader's status when checking whether a member has caught up. */
+/** To check whether a member has caught up, the leader's status must be no older than this. */
 const LEADER_AGE_MS_MAX = 2_000;
 
 export function memberStatesOf(pass: Pass, membership: Membership | null): MemberState[] {
   const witnesses = membership?.witnesses ?? witnessesOf(pass);
-  // Without a quorum, fall back to the local member list of the most recently probed member.
+  // Without a quorum, use the possibly stale member list from whichever member responded last.
   const members = membership?.members ?? mostRecent(witnesses)?.probe.localMembers ?? [];
   const healthy = membership?.set.healthy ?? healthyAmong(pass, witnesses, null);
   const hiding = seatsHidingStatus(pass);

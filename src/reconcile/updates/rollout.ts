@@ -45,8 +45,8 @@ import {
  */
 
 /**
- * How long the entire cluster must be healthy before the next member is updated. etcd rejects membership changes for
- * five seconds after a member reconnects.
+ * How long the entire cluster must be healthy before the next member is updated. This must exceed five seconds, because
+ * etcd rejects membership changes for that long after a member reconnects.
  */
 const STEADY_MS = 6_000;
 /** A member's update fails after this many failed launches. */
@@ -89,7 +89,7 @@ export function rollOut(pass: Pass, membership: Membership | null): void {
   if (cancelling === null) closeRollout(pass, rollout);
 }
 
-/** Returns the rollout's target etcd version, or `null` if it is unknown or the tarball is not being updated. */
+/** Returns the etcd version in the new tarball. Returns `null` if the version is unknown or only options change. */
 function etcdIn({ scope, target }: Draft<Rollout>): string | null {
   return scope === 'all' ? readPin(target.artifact).etcd : null;
 }
@@ -102,7 +102,7 @@ function followOptions(pass: Pass): void {
   if (record.rollout !== null && !isSameTarget(record.rollout.target, target))
     replaceRollout(pass, record.rollout);
   if (record.rollout !== null || spec.updateStrategy !== 'serial') return;
-  // Do not update an adopted cluster automatically, because the options that its members run with are unknown.
+  // Do not automatically update a cluster whose record was rebuilt, because its members' options are unknown.
   if (record.epoch.source.kind === 'adopted') return;
   if (seatsToUpdate(record, target, 'options').length === 0) return;
   record.rollout = newRollout(pass, {
@@ -114,8 +114,8 @@ function followOptions(pass: Pass): void {
 }
 
 /**
- * Handles a configuration change during a rollout. A rollback needs no confirmation if a member still runs that
- * version, so that a failed update is easy to undo. Any other new tarball requires a new `update start`.
+ * Handles a configuration change during a rollout. Switching to a different tarball normally requires another `update
+ * start`. Rolling back to a configuration that some member still runs does not, so a failed update is easy to undo.
  */
 function replaceRollout(pass: Pass, before: Draft<Rollout>): void {
   const { record, spec } = pass;
@@ -175,7 +175,7 @@ function isPinnedBehind(seat: Seat, { target, scope }: Draft<Rollout>): boolean 
   return options || (artifact && scope === 'all');
 }
 
-/** Returns the seat's disruption if the rollout started it. */
+/** Returns the current disruption if it is an update of this seat. */
 function ownDisruption(pass: Pass, seatId: string): Pass['record']['disruption'] {
   const { disruption } = pass.record;
   return disruption?.kind === 'update' && disruption.seat === seatId ? disruption : null;
@@ -186,7 +186,7 @@ function awaitMember(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat | unde
   const disruption = step === null ? null : ownDisruption(pass, step.seat);
   if (step === null || disruption === null || !disruption.begun || rollout.failed !== null) return;
   const status = seat === undefined ? null : freshStatus(pass, seat);
-  // Do not time out while authentication prevents checking whether the member has caught up.
+  // With etcd authentication enabled, the member's progress cannot be checked, so the timeout is suspended.
   if (status !== null && hidesStatus(status)) return;
   step.waitedMs += pass.seen.elapsedMs;
   const message = failureOf(pass, step.waitedMs, seat, disruption.task);
@@ -210,10 +210,10 @@ function failureOf(
   return `the member did not become healthy within ${Math.round(waitedMs / 1000)} s: ${detail}`;
 }
 
-/** Updates a member again if the configuration changed while the member was still down from its previous update. */
+/** Applies the latest configuration to a member that has not recovered from its previous update. */
 function retryStep(pass: Pass, rollout: Draft<Rollout>): void {
   const { disruption } = pass.record;
-  // A disruption without a step was inherited from the previous rollout.
+  // If a member is being updated but `rollout.step` is `null`, the previous rollout started that update.
   if (disruption?.kind !== 'update' || !disruption.begun || rollout.step !== null) return;
   const seat = seatById(pass, disruption.seat);
   if (seat === undefined || isPaused(pass.record, 'update')) return;
@@ -280,7 +280,7 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
   } else openUpdate(pass, rollout, seat);
 }
 
-/** Updates a crash-looping member immediately, overriding any other disruption planned for it. */
+/** Updates a crash-looping member immediately. The update replaces any other disruption planned for the member. */
 function updateUnstartable(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   rollout.step = { slot: seat.slot, seat: seat.id, waitedMs: 0 };
   openUpdate(pass, rollout, seat);
@@ -301,8 +301,9 @@ function seatsLeft(pass: Pass, { target, scope }: Draft<Rollout>): DraftSeat[] {
 }
 
 /**
- * Finds a crash-looping member that is due for a new tarball with the same etcd minor version. Such a member is updated
- * first, because the rollout would otherwise wait forever for the cluster to become healthy.
+ * Finds a crash-looping member that still needs the new tarball. Such a member is updated first, because the rollout
+ * would otherwise wait forever for a healthy cluster. A member is skipped if the update would change its etcd minor
+ * version.
  */
 function nextUnstartable(
   pass: Pass,
@@ -311,7 +312,7 @@ function nextUnstartable(
 ): DraftSeat | undefined {
   const { intent, disruption } = pass.record;
   const { scope, target } = rollout;
-  // Wait for a membership change only if there is a quorum, because the change cannot finish without one.
+  // Let a pending membership change finish first. Without a quorum it can never finish, so do not wait in that case.
   if (scope !== 'all' || (membership !== null && intent !== null)) return undefined;
   return seatsLeft(pass, rollout).find(
     (seat) =>
@@ -325,7 +326,7 @@ function nextUnstartable(
   );
 }
 
-/** The leader is last, so that there is only one election. */
+/** Picks the next seat to update. The leader is updated last, so that the rollout causes only one election. */
 function nextSeat(pass: Pass, membership: Membership | null, rollout: Draft<Rollout>): DraftSeat | undefined {
   const leads = (seat: DraftSeat): number =>
     membership !== null && memberOf(membership, seat)?.id === membership.leaderId ? 1 : 0;
@@ -345,7 +346,7 @@ function isClusterHealthy(pass: Pass, membership: Membership | null): boolean {
   );
 }
 
-/** Whether the update requires a new seat. Sandbox storage always does, because a restart destroys its data. */
+/** Whether the update requires a new seat. Always true with sandbox storage, where a restart destroys the data. */
 function needsMove(seat: DraftSeat, rollout: Draft<Rollout>): boolean {
   const { disk } = differenceOf(seat, rollout.target);
   return seat.storage === 'sandbox' || disk || rollout.noRoom.includes(seat.id);

@@ -14,13 +14,12 @@ export function targetOf({ artifact, etcd, resources }: Spec): Target {
   return { artifact, etcd, resources };
 }
 
-/** The ways in which a seat differs from the target configuration. */
 export interface Difference {
   readonly artifact: boolean;
   readonly options: boolean;
-  /** CPU or memory differs. The seat can be resized in place if its agent has capacity. */
+  /** Whether the CPU or memory amount differs. The seat can be resized in place if its agent has capacity. */
   readonly share: boolean;
-  /** The volume must grow, which requires a new seat. A smaller target size is ignored. */
+  /** Whether the volume is too small, so that the member needs a new seat. Volumes are never shrunk. */
   readonly disk: boolean;
 }
 
@@ -71,7 +70,7 @@ export function isSameTarget(one: Target, other: Target): boolean {
   );
 }
 
-/** Describes for operators what the update changes on this seat. */
+/** Returns a human-readable summary of the changes that the update makes to this seat. */
 export function describeUpdate(seat: Seat, { target, scope }: Pick<Rollout, 'target' | 'scope'>): string {
   const { artifact, options, share, disk } = differenceOf(seat, target);
   const parts = [

@@ -15,7 +15,7 @@ export class ArtifactError extends CodedError<
   | 'code-missing'
   /** node, etcd or etcdctl is missing or not executable. */
   | 'program-missing'
-  /** A program does not run, or would not run on an agent. */
+  /** node, etcd or etcdctl fails on this machine or would fail on an agent. */
   | 'program-unsuitable'
   /** A file changed while it was being packed. */
   | 'changed'
@@ -23,7 +23,7 @@ export class ArtifactError extends CodedError<
   | 'pack-failed'
 > {}
 
-/** The programs to pack. Defaults come from this process and PATH. */
+/** The programs to put in the tarball. */
 export interface ArtifactParts {
   /** A statically linked Node.js binary. Defaults to the binary that runs this process. */
   readonly node?: string | undefined;
@@ -31,11 +31,11 @@ export interface ArtifactParts {
   readonly etcd?: string | undefined;
   /** A path, or a name in PATH. Default: `etcdctl`. */
   readonly etcdctl?: string | undefined;
-  /** The output of `npm run build`. Defaults to the running build, or to dist/ when running from source. */
+  /** The directory that `npm run build` creates. Defaults to the dist/ directory of this installation. */
   readonly code?: string | undefined;
 }
 
-/** The files that go into a tarball. Identical contents produce identical tarballs. */
+/** The files that go into a tarball. Packing the same files always produces the same bytes. */
 export interface ArtifactContents {
   readonly manifest: ArtifactManifest;
   /** Maps each path under the tarball's top-level directory to the source file on this machine. */
@@ -64,7 +64,7 @@ export interface ArtifactFile {
 }
 
 const PROGRAM_TIMEOUT_MS = 20_000;
-/** Excludes source maps, which only developers need, and the compile cache, which is machine-specific. */
+/** The build files to pack. Source maps are omitted, and so is the compile cache, which is machine-specific. */
 const CODE_FILES = ['etcd-mesos.js', 'package.json', 'chunks/*.js', '**/*.LEGAL.txt'];
 
 /**
@@ -100,7 +100,6 @@ export async function readContents(parts: ArtifactParts): Promise<ArtifactConten
   };
 }
 
-/** Reads a file once, and returns its size and SHA-256. */
 export async function fingerprint(file: string): Promise<{ sizeBytes: number; sha256: string }> {
   const hash = createHash('sha256');
   let sizeBytes = 0;
@@ -152,7 +151,7 @@ async function checkNode(node: string): Promise<string> {
       : null;
   if (problem === null) return version;
   throw new ArtifactError('program-unsuitable', `node: ${node} ${problem}`, {
-    hint: 'Use the etcd-mesos command that npm installs in PATH. It comes with a Node.js that runs on agents.',
+    hint: 'Use the etcd-mesos command installed by npm. It includes a Node.js binary that works on agents.',
   });
 }
 
@@ -167,13 +166,13 @@ async function checkEtcd(etcd: string): Promise<string> {
 
 async function run(program: string, args: readonly string[]): Promise<string> {
   try {
-    // Use an empty environment, because a task sandbox does not have this process's variables.
+    // Run the program with an empty environment, because it will not have this process's variables on an agent.
     const options = { env: {}, timeout: PROGRAM_TIMEOUT_MS, maxBuffer: 64 * 1024 };
     return (await promisify(execFile)(program, args, options)).stdout;
   } catch (cause) {
     throw new ArtifactError('program-unsuitable', `${program} ${args.join(' ')} failed`, {
       cause,
-      hint: 'The program must run on this machine, which must have the same architecture as the agents.',
+      hint: 'The program must run both here and on the agents, so their CPU architectures must match.',
     });
   }
 }

@@ -14,12 +14,12 @@ import { type CachedTarball, cacheTarball, etcdVersionIn, listTarballs } from '.
 import { fingerprint } from './artifact-contents.ts';
 import { type EtcdProgram, findEtcdProgram } from './etcd-program.ts';
 
-/** The programs that members run, and how their agents get them. */
+/** The software that members run (Node.js, etcd-mesos and etcd), and where agents download it from. */
 export interface MemberArtifact {
   readonly artifact: Artifact;
-  /** A serialized `ArtifactPin`, which identifies these programs in the cluster record. */
+  /** The string that identifies this software in the cluster record (a serialized `ArtifactPin`). */
   readonly name: string;
-  /** The tarballs that the scheduler serves: older tarballs and, unless `--artifact-uri` is set, the current one. */
+  /** The tarballs that the scheduler serves, including older ones. Omits the current one if `--artifact-uri` is set. */
   readonly served: readonly ServedArtifact[];
   /** Maps the SHA-256 of each served tarball to its URI. */
   readonly kept: ReadonlyMap<string, string>;
@@ -33,7 +33,7 @@ export async function findEtcdFor(options: SchedulerOptions): Promise<EtcdProgra
 }
 
 /**
- * Finds or packs the programs for members. Rejects with a {@link StartError} or an `ArtifactError`.
+ * Finds or builds the tarball that members download. Rejects with a {@link StartError} or an `ArtifactError`.
  * @param baseUrl the URL at which agents reach the scheduler's API
  */
 export async function prepareMemberArtifact(
@@ -87,7 +87,7 @@ export async function prepareMemberArtifact(
   return withEarlier(current, [own], warnings);
 }
 
-/** Caches the tarball in case the operator removes the original while members still need it. Returns warnings. */
+/** Copies the tarball to the cache in case the operator deletes the original. Returns a warning if copying fails. */
 async function copyToCache(tarball: CachedTarball, cacheDirectory: string): Promise<readonly string[]> {
   try {
     await cacheTarball(tarball, cacheDirectory);
@@ -115,7 +115,7 @@ function checkoutArtifact(etcd: EtcdProgram | null): Pick<MemberArtifact, 'artif
   return { artifact: { kind: 'checkout', ...programs }, name };
 }
 
-/** The entry file of the running etcd-mesos: a source file or the build. */
+/** Returns the path of the etcd-mesos entry script, whether this process runs from source or from a build. */
 export function programEntry(): string {
   const source = path.join(import.meta.dirname, '../../cli/main.ts');
   if (import.meta.filename.endsWith('.ts') && existsSync(source)) return source;

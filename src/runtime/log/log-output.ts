@@ -3,8 +3,8 @@ import { fstatSync, writeSync } from 'node:fs';
 /** Writes log lines to stdout or stderr. Write failures never crash or block the process. */
 export interface LogOutput {
   /**
-   * Writes a newline-terminated line. It never throws and never waits for a reader. The write is synchronous unless the
-   * output is a full pipe.
+   * Writes a newline-terminated line without throwing. The write is normally synchronous. If the output is a pipe that
+   * is full, the line is buffered so that the caller is not blocked.
    */
   write(line: string): void;
 }
@@ -19,7 +19,7 @@ export interface LostLines {
 /** While a pipe is full, lines are buffered in memory up to this size. Further lines are dropped. */
 const BUFFER_BYTES_MAX = 1024 * 1024;
 
-/** @param noticeOf formats a notice about dropped lines, which is written before the next log line */
+/** @param noticeOf formats the notice that is logged after lines have been dropped */
 export function createLogOutput(fd: 1 | 2, noticeOf: (lost: LostLines) => string): LogOutput {
   const writeText = fstatSync(fd).isFile() ? fileWriter(fd) : streamWriter(fd);
   let lost: LostLines | null = null;

@@ -4,8 +4,9 @@ import { StartError } from '../start-error.ts';
 import { readTextFile } from './text-file.ts';
 
 /**
- * Reads a secret from a file. Rejects with a {@link StartError} (`secret-unreadable`) that never contains the secret.
- * @param use pass `header` if the secret must be valid in an HTTP header
+ * Reads a secret from a file. On failure, rejects with a {@link StartError} (`secret-unreadable`). The error never
+ * contains the secret.
+ * @param use set to `header` if the secret must be valid in an HTTP header
  */
 export async function readSecret(
   option: string,
@@ -27,7 +28,7 @@ export async function readSecretText(option: string, file: string): Promise<stri
   } catch (cause) {
     throw new StartError('secret-unreadable', `${file} (${option}) cannot be read: ${describeError(cause)}`, {
       cause,
-      hint: hintOf(cause, 'This user must be able to read the file.'),
+      hint: hintOf(cause, 'The user that runs etcd-mesos must be able to read the file.'),
     });
   }
 }

@@ -9,7 +9,7 @@ export class TextFileError extends CodedError<'not-a-file' | 'too-large' | 'noth
 
 /** Config files, secrets, keys and certificates are all much smaller than this limit. */
 const FILE_BYTES_MAX = 1024 ** 2;
-/** The timeout for reading a pipe to the end, as with `--config <(jq …)`. */
+/** The read timeout if the path refers to a pipe, as in `--config <(jq …)`. */
 const PIPE_MS_MAX = 30_000;
 /** How long to wait for a writer to open the pipe. */
 const WRITER_MS_MAX = 3_000;
@@ -24,9 +24,9 @@ export async function readTextFile(path: string, signal?: AbortSignal): Promise<
   return decodeText(await readSmallFile(path, signal), path);
 }
 
-/** Reads a file that may be binary. Rejects like {@link readTextFile}, but never with a `TextError`. */
+/** Reads a file as raw bytes. Rejects with a {@link TextFileError} or a system error. */
 export async function readSmallFile(path: string, signal?: AbortSignal): Promise<Uint8Array> {
-  // Without O_NONBLOCK, opening a pipe that has no writer would block forever and even prevent exiting.
+  // Without O_NONBLOCK, `open` would block until a pipe has a writer, and this process could not exit meanwhile.
   const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stat = await handle.stat();
@@ -55,7 +55,7 @@ async function readAll(path: string, read: (buffer: Buffer) => Promise<number>):
   });
 }
 
-/** Polls a pipe for data. A read of 0 bytes means end of file only after a writer has opened the pipe. */
+/** Polls a pipe for data. Until a writer opens the pipe, reads return 0 bytes, which must not be mistaken for EOF. */
 function pipeReader(
   path: string,
   handle: FileHandle,

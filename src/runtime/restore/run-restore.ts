@@ -26,7 +26,7 @@ export interface RestoreRequest
   readonly output: SnapshotOutput | DataDirectoryOutput;
   /** The owner of the restored files, as `USER` or `USER:GROUP`. Defaults to the destination directory's owner. */
   readonly owner?: string | undefined;
-  /** Holds temporary files of about twice the full backup's size. Defaults to the destination directory. */
+  /** The directory for temporary files, which need twice the space of the full backup. Defaults to the destination. */
   readonly workDirectory?: string | undefined;
   /** Whether to check for sufficient free disk space before starting. */
   readonly checksRoom: boolean;
@@ -36,7 +36,6 @@ export interface SnapshotOutput {
   readonly kind: 'snapshot';
   readonly file: string;
 }
-/** A member's data directory. */
 export interface DataDirectoryOutput extends NewDataDirectory {
   readonly kind: 'data-directory';
 }
@@ -45,7 +44,6 @@ export interface RestoreOutcome extends RestoreReport {
   readonly output: string;
   /** The program that created the data directory, or `null` if the output is a snapshot. */
   readonly program: RestoreProgram | null;
-  /** Notes for the user about the result. */
   readonly notes: readonly string[];
 }
 

@@ -25,7 +25,7 @@ export interface Step {
   readonly expect: 'same-task' | 'same-member' | 'new-member';
 }
 
-/** The member that a step targets, as it was before the fault. */
+/** The state of the targeted member before the fault is injected. */
 export interface Target {
   readonly member: PublishedMember;
   /** The index of the member's agent. */
@@ -171,7 +171,7 @@ function sameMember(before: PublishedMember, view: PublishedView): readonly Expe
 
 export function describeChange(before: PublishedMember, after: PublishedMember): string {
   if (after.memberId !== before.memberId) {
-    return `${before.slot}: learner ${after.memberId} replaced ${before.memberId} and now votes on ${after.hostname}`;
+    return `${before.slot}: learner ${after.memberId} replaced ${before.memberId} and is now a voter on ${after.hostname}`;
   }
   if (after.task !== before.task)
     return `${before.slot}: same member ${after.memberId}, new task on ${after.hostname}`;

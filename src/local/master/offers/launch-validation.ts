@@ -7,7 +7,7 @@ import { resourcesProblem } from './resource-problem.ts';
 const ID_CHARACTERS_MAX = 255;
 const PORT_MAX = 65_535;
 
-/** Returns an error message if the task is invalid, otherwise `null`. Uses Mesos's wording if it is known. */
+/** Returns an error message if the task is invalid, otherwise `null`. Messages match Mesos's where possible. */
 export function taskProblem(
   { config }: Master,
   { framework, agent }: { readonly framework: Framework; readonly agent: Agent },

@@ -16,12 +16,11 @@ import { type Allocation, allocate, isRefused, type Recipient, type Supply } fro
 
 /** Mesos's default offer filter duration. */
 const REFUSE_SECONDS_DEFAULT = 5;
-/** Filter durations are capped at one year. */
 const REFUSE_SECONDS_MAX = 366 * 86_400;
 /** The maximum number of filters per framework, agent and role. The oldest filters are dropped first. */
 const FILTERS_MAX = 100;
 
-/** Offers the free resources of the agents in `allocateNow`. Each framework gets all its offers in one event. */
+/** Offers the free resources of the agents in `master.allocateNow`. Sends at most one OFFERS event per framework. */
 export function makeOffers(master: Master): void {
   const supplies = suppliesOf(master);
   if (supplies.length === 0) return;
@@ -42,12 +41,11 @@ export function makeOffers(master: Master): void {
   }
 }
 
-/** Whether the agent is connected and has not been deactivated. */
 export function isActive(master: Master, agent: Agent): boolean {
   return agent.link !== null && !master.deactivated.has(agent.id);
 }
 
-/** Returns the active agents to include in the current allocation. */
+/** Returns the active agents whose resources should be offered in this allocation round. */
 export function agentsToOffer(master: Master): readonly Agent[] {
   const { allocateNow } = master;
   return [...master.agents.values()].filter(

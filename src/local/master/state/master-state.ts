@@ -26,11 +26,11 @@ export interface Master {
   readonly config: MasterConfig;
   leadership: MasterLeadership;
   readonly ids: Ids;
-  /** The time at which the current input arrived. */
+  /** The time at which the event being handled arrived. */
   now: Instant;
-  /** The outputs produced by the current input. */
+  /** The actions to perform once the current event has been handled. */
   outputs: MasterOutput[];
-  /** Agents whose free resources are offered as soon as the input has been handled. */
+  /** The agents whose free resources will be offered as soon as the current event has been handled. */
   allocateNow: 'all' | Set<string>;
   /** Keyed by framework ID. */
   readonly frameworks: Map<string, Framework>;
@@ -41,7 +41,7 @@ export interface Master {
   readonly links: Map<string, string>;
   /** Agents that were recovered from the registry after a failover and have not re-registered yet. */
   readonly recoveredAgents: Map<string, AgentDescription>;
-  /** The deadline for the recovered agents to re-register, or `null` if there are no recovered agents. */
+  /** The deadline for the agents in `recoveredAgents` to re-register, or `null` if there are none. */
   recoveredDueMs: number | null;
   readonly unreachableAgents: Map<string, UnreachableAgent>;
   readonly goneAgents: Set<string>;
@@ -89,14 +89,13 @@ export interface Framework {
   info: FrameworkInfo;
   /** `null` while no scheduler is subscribed. */
   stream: { readonly exchange: string; readonly streamId: string; nextHeartbeatMs: number } | null;
-  /** True if the framework is known only from agent reports, and its scheduler has not subscribed yet. */
+  /** True if the master learned about the framework from its agents, and no scheduler has subscribed yet. */
   recovered: boolean;
   readonly registeredWallMs: number;
   reregisteredWallMs: number;
   unregisteredWallMs: number | null;
   /** The time at which the framework will be removed if no scheduler has subscribed. */
   failoverDueMs: number | null;
-  /** The roles for which offers are suppressed. */
   readonly suppressed: Set<string>;
   /** The framework's offer filters, keyed by {@link filterKey}. */
   readonly filters: Map<string, OfferFilter[]>;

@@ -2,8 +2,8 @@ import type { Offer } from '../../../mesos/wire.ts';
 import type { AgentDescription } from '../../messages/messages.ts';
 
 /**
- * The state that the leading master stores for its successor, as plain JSON. As in Mesos, the registry contains no
- * frameworks or tasks, because schedulers and agents report those when they reconnect.
+ * The state that survives a master failover, stored as plain JSON. As in Mesos, frameworks and tasks are not stored.
+ * The new master learns about them when schedulers and agents reconnect.
  */
 export interface Registry {
   readonly schemaVersion: 1;
@@ -20,7 +20,7 @@ export interface UnreachableAgent {
   readonly sinceWallMs: number;
 }
 
-/** An operator's request to kill all tasks on an agent. The entry is kept until the agent is reactivated or gone. */
+/** An operator's request to kill all tasks on an agent. Kept until the agent is reactivated or marked as gone. */
 export interface Drain {
   readonly state: 'DRAINING' | 'DRAINED';
   /** The maximum kill grace period, or `null` to use each task's own grace period. */
