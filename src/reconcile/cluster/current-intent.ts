@@ -173,14 +173,14 @@ function remove(
     return;
   }
   const contact =
-    membership.contact.probe.memberId === member.id ? otherSpeaker(membership, member) : membership.contact;
+    membership.contact.probe.memberId === member.id ? otherContact(membership, member) : membership.contact;
   if (contact === undefined) return;
   intent.committed = true;
   const args = { memberId: member.id, voters: votersOf(membership) };
   order(pass, contact.seat, { kind: 'member-remove', args }, reason);
 }
 
-function otherSpeaker(membership: Membership, member: EtcdMember): Membership['contact'] | undefined {
+function otherContact(membership: Membership, member: EtcdMember): Membership['contact'] | undefined {
   return membership.witnesses.find(
     ({ probe }) => probe.memberId !== member.id && probe.confirmedMembers !== null,
   );

@@ -13,7 +13,7 @@ import { retireSurplus } from './scaling.ts';
 export function repair(pass: Pass, membership: Membership): void {
   prepareSuccessors(pass, membership);
   resolveDuplicateSeats(pass, membership);
-  giveUpUnlisted(pass, membership);
+  abandonUnlisted(pass, membership);
   countTimeWithoutSeat(pass, membership);
   closeIntent(pass, membership);
   pass.record.intent ??= nextIntent(pass, membership);
@@ -83,7 +83,7 @@ function preferredOf(membership: Membership, one: DraftSeat, other: DraftSeat): 
  * Abandons the seat of any stopped member that is missing from the member list. A removed member must never restart
  * (invariant S4). After adopting a cluster, the scheduler has no other way to know which members were removed.
  */
-function giveUpUnlisted(pass: Pass, membership: Membership): void {
+function abandonUnlisted(pass: Pass, membership: Membership): void {
   if (pass.record.intent !== null) return;
   for (const seat of pass.record.seats) {
     if (seat.lost !== null || seat.data?.started !== true || memberOf(membership, seat) !== undefined)
