@@ -5,7 +5,7 @@ export interface CommandModule {
   register(command: Command): void;
 }
 
-/** A top-level command. Commands are loaded on demand, so that `run-member` does not wait for unrelated modules. */
+/** A top-level command. Each command's code is loaded on demand, so that `run-member` starts quickly. */
 export interface CommandEntry {
   readonly name: string;
   /** One line for `etcd-mesos --help`. */

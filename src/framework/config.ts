@@ -35,8 +35,8 @@ export interface FrameworkConfig {
   readonly user: string;
   readonly role: string;
   /**
-   * A parent or ancestor role of {@link role}. If set, members use only resources that are already reserved for that
-   * role, through Mesos reservation refinement. If `null`, any agent may be used.
+   * An ancestor of {@link role} in the role hierarchy. If set, members use only resources that are already reserved for
+   * the ancestor role (Mesos reservation refinement). If `null`, any agent may be used.
    */
   readonly preReservedRole: string | null;
   readonly principal?: string;
@@ -72,7 +72,7 @@ export interface FixedPorts {
 export type Artifact =
   /** A tarball that contains Node.js, etcd-mesos and etcd. The checksum is verified before unpacking. */
   | { readonly kind: 'uri'; readonly uri: string; readonly sha256: string }
-  /** Absolute paths in a local checkout. Used when the agents run on the same machine as the scheduler. */
+  /** Members run directly from a source checkout on the scheduler's machine. All paths are absolute. */
   | { readonly kind: 'checkout'; readonly node: string; readonly entry: string; readonly etcdBinary: string };
 
 /**

@@ -14,8 +14,8 @@ export class SchedulerError extends CodedError<
   | 'nothing-to-adopt'
   /** Another scheduler with the same framework name is connected. */
   | 'already-running'
-  /** No master has accepted a subscription in time. */
+  /** The scheduler could not reach ZooKeeper or subscribe to a Mesos master within `--master-timeout`. */
   | 'no-master'
-  /** An operator's command could not be stored in time. */
+  /** An operator's command was not saved in the cluster record, for example because the write timed out. */
   | 'command-not-stored'
 > {}

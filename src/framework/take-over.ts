@@ -40,7 +40,7 @@ async function startOf(
   const { config, ports, log } = input;
   const stored = await input.keeper.open();
   if (stored === null) {
-    // A missing record means that the uninstall has finished, so there is no need to register with Mesos.
+    // If an uninstall was requested and the cluster record is gone, the uninstall has already finished.
     if (config.uninstall !== null) return null;
     const first = await firstStart(input, signal);
     if (first.record.epoch.phase === 'preparing') await input.archiving.assertNoArchive(signal);

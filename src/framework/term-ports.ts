@@ -14,8 +14,8 @@ export interface ActingTime {
   /** Whether the term is still valid right now. The {@link over} signal can fire late if the process was suspended. */
   holds(): boolean;
   /**
-   * Whether it is still too early for another scheduler to be active. Unlike `holds`, this stays true during a graceful
-   * shutdown, so that the scheduler can flush buffered data to the archive.
+   * Whether this scheduler is certain that no other scheduler has been elected yet. Unlike `holds`, this stays true
+   * during a graceful shutdown, so that buffered data can still be written to the archive.
    */
   leads(): boolean;
 }
@@ -27,7 +27,7 @@ export interface TermPorts {
 }
 
 /**
- * Wraps the scheduler's I/O so that it stops when the term ends. New operations then fail, and pending ones are
+ * Wraps the scheduler's I/O so that all I/O stops when the term ends. New operations then fail, and pending ones are
  * aborted. A suspended process may still send a late request when it resumes, but the receiver rejects that request.
  * See `docs/contributing/decisions/0005-one-scheduler-acts.md`.
  *
@@ -110,8 +110,8 @@ async function assertStoreAnswers(store: StateStore, signal: AbortSignal): Promi
 type Begin = <T>(error: (message: string) => Error, work: () => Promise<T>) => Promise<T>;
 
 /**
- * Wraps the archive so that it becomes read-only when the term ends. A late write from a paused process is harmless,
- * because only one writer can create a log segment with a given name. See `docs/contributing/archive.md`.
+ * Wraps the archive so that it becomes read-only when the term ends. A suspended process may still write late, but it
+ * cannot overwrite a segment that a newer scheduler has created. See `docs/contributing/archive.md`.
  */
 function archiveWithin(archive: ArchiveAccess, begin: Begin): ArchiveAccess {
   return {

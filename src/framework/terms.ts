@@ -25,7 +25,7 @@ export interface TermsOptions {
   readonly act: (time: ActingTime) => Promise<SchedulerEnd>;
   /** Runs while this process is a standby, until `signal` aborts. Never rejects. */
   readonly standBy: (signal: AbortSignal) => Promise<void>;
-  /** Whether another scheduler has taken over. If so, the cluster record has a newer generation or was deleted. */
+  /** Whether another scheduler has taken over. A newer generation or a deleted cluster record indicates a takeover. */
   readonly isOvertaken: () => Promise<boolean>;
   /** Whether this framework has ever registered with Mesos. If so, failing to reach a master is not fatal. */
   readonly isRegistered: () => boolean;
@@ -36,9 +36,9 @@ export interface TermsOptions {
 /** Bounds of the exponential backoff before rejoining the election after a failure. */
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
-/** The backoff is reset if the scheduler was active for at least this long. */
+/** How long a scheduler must stay active before its backoff for rejoining the election is reset. */
 const STEADY_MS = 60_000;
-/** If the previous scheduler is still connected to Mesos after this long, this scheduler exits with an error. */
+/** How long to wait for the previous scheduler to disconnect from Mesos before exiting with an error. */
 const RIVAL_MS = 60_000;
 const RESIGN_TIMEOUT_MS = 5_000;
 
@@ -70,7 +70,10 @@ export async function actInTerms(options: TermsOptions, signal: AbortSignal): Pr
   return 'stopped';
 }
 
-/** How a term ended. `over` is a normal end. After `failed` or `rival`, the scheduler rejoins the election. */
+/**
+ * How a term ended. `over` means that it ended normally. The scheduler also rejoins the election after a recoverable
+ * error (`failed`) or a conflict with another scheduler (`rival`).
+ */
 type TermEnd =
   | { readonly kind: 'over' | 'failed'; readonly reason: string }
   | { readonly kind: 'rival'; readonly reason: string; readonly error: unknown }
@@ -115,7 +118,7 @@ async function oneTerm(options: TermsOptions, term: LeadershipTerm, signal: Abor
 async function endOf(error: unknown, options: TermsOptions, term: LeadershipTerm): Promise<TermEnd> {
   const reason = describeError(error);
   if (term.over.aborted) return { kind: 'over', reason: 'the term is over' };
-  // A conflict is not fatal, because the record is reloaded when this scheduler is elected again.
+  // A write conflict is not fatal, because the cluster record is reloaded when this scheduler is elected again.
   if (error instanceof SchedulerError && error.code === 'record-conflict') return { kind: 'failed', reason };
   if (error instanceof StateStoreError && error.code === 'unavailable') return { kind: 'failed', reason };
   if (error instanceof SchedulerError && error.code === 'no-master' && options.isRegistered()) {

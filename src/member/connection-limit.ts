@@ -16,7 +16,7 @@ export function limitConnections(server: Server, connectionsMax: number): () => 
     idle.add(socket);
     if (open > connectionsMax) {
       const [longest = socket] = idle;
-      // Remove the socket now rather than on `close`, so that the next connection does not evict it again.
+      // Remove the socket from `idle` before its `close` event, so that the same socket is not evicted twice.
       idle.delete(longest);
       longest.destroy();
     }

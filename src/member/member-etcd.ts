@@ -25,14 +25,14 @@ export interface MemberEtcdOptions extends EtcdCommandOptions {
   readonly etcdVersion: EtcdVersion;
 }
 
-/** The grace period for stopping etcd when its data directory is replaced or the task is killed. */
+/** How long etcd may take to shut down when its data directory is being replaced or the task is being killed. */
 const STOP_GRACE_MS = 8_000;
 /** The delay before retrying an unreadable volume. */
 export const VOLUME_RETRY_MS = 5_000;
 
 const NEVER = new AbortController().signal;
 
-/** Manages this member's etcd process and its ports. Checks that etcd's status matches what the volume records. */
+/** Manages this member's etcd process and its ports. Checks etcd's status against the volume's metadata files. */
 export class MemberEtcd {
   readonly process: EtcdProcess;
   readonly #options: MemberEtcdOptions;
@@ -108,14 +108,14 @@ export class MemberEtcd {
     if (foreign.length > 0) log.error('port taken', { problem: this.#portTrouble() });
   }
 
-  /** Rejects with a `ProcessError` or a `VolumeError`. */
+  /** Starts etcd. On failure, rejects with a `ProcessError` or a `VolumeError`. */
   async start(work: Work & { readonly kind: 'start' }): Promise<void> {
     if (this.#portHolders.length > 0) await this.sweep(NEVER);
     const taken = this.#portTrouble();
     if (taken !== null) throw new ProcessError('start-failed', taken);
     await this.#volume.storeIdentity(work.identity);
     if (this.#isClosing) throw new ProcessError('start-failed', 'the supervisor is shutting down');
-    // Cancel any pending restart, which would use the arguments from an earlier order.
+    // Cancel any pending restart, because it would start etcd with the arguments from an earlier order.
     await this.process.stop(STOP_GRACE_MS);
     await this.process.start(startPlanOf(this.#options, work));
   }
@@ -125,7 +125,7 @@ export class MemberEtcd {
     await this.process.stop(STOP_GRACE_MS);
   }
 
-  /** Stops etcd and creates an empty data directory. Rejects with a `VolumeError`. */
+  /** Stops etcd and creates an empty data directory. On failure, rejects with a `VolumeError`. */
   async replaceData(identity: StoredIdentity): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);
     await this.#volume.createData(identity);
@@ -203,9 +203,9 @@ export class MemberEtcd {
   }
 
   /**
-   * Stops etcd after a status response contained the wrong cluster or member ID. If the port is still in use
-   * afterwards, an unrelated process sent that response. Otherwise, the data on the volume is marked as belonging to
-   * another member.
+   * Handles a status response with the wrong cluster or member ID by stopping etcd. If etcd's port is still in use
+   * afterwards, the response came from an unrelated process. If the port is free, the volume's data is marked as
+   * belonging to another member.
    */
   async #endForeign(message: string): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);

@@ -14,7 +14,7 @@ export type SpaceOrder = OrderBody & {
 const RAFT_MS_MAX = 8_000;
 /** How long to wait for physical compaction. Once committed, a compaction continues even after this timeout. */
 const COMPACT_MS_MAX = 60_000;
-/** Hashing reads the entire database, at about 2 GiB per second. */
+/** The timeout for a HashKV request, which reads the entire database at about 2 GiB per second. */
 const HASH_MS_MAX = 60_000;
 /** The extra time that a `measure-space` order gets after its time limit, to finish reading the last page of keys. */
 const PAGE_MS_MAX = 5_000;
@@ -35,7 +35,7 @@ export function withDone(
   return { ...before, hash };
 }
 
-/** Executes a database order on the local etcd. Rejects with an `EtcdError`. */
+/** Executes a maintenance or inspection order on this member's etcd. On failure, rejects with an `EtcdError`. */
 export async function workOnSpace(
   { clock, client }: { readonly clock: Clock; readonly client: EtcdClient },
   { kind, args }: SpaceOrder,

@@ -57,12 +57,12 @@ async function endsWithTask(real: string, path: string, location: VolumeLocation
   return !mounts.has(real) && !mounts.has(resolve(location.sandbox, path));
 }
 
-/** In a pod, the task's sandbox is nested in the executor's sandbox, and both are deleted together. */
+/** Returns the executor's sandbox. In a Mesos pod, it contains the task's sandbox, and both are deleted together. */
 function executorSandbox(sandbox: string): string {
   return /^.*\/executors\/[^/]+\/runs\/[^/]+(?=\/|$)/.exec(sandbox)?.[0] ?? sandbox;
 }
 
-/** The mount point is the fifth field of each mountinfo line, with whitespace escaped in octal. */
+/** Reads the mount points from the fifth field of each mountinfo line. Whitespace is octal-escaped in that field. */
 async function readMountPoints(): Promise<ReadonlySet<string>> {
   const text = await readFile(join('/proc', 'self', 'mountinfo'), 'utf8');
   return new Set(

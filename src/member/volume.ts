@@ -31,7 +31,7 @@ export interface MemberVolume {
   open(owner: VolumeOwner): Promise<void>;
   readFence(): Promise<Fence | null>;
   writeFence(fence: Fence): Promise<void>;
-  /** Returns the identity of the newest epoch, or `null` if the volume has no identity file. */
+  /** Reads identity.json from the newest epoch's directory. Returns `null` if the volume has no such file. */
   readIdentity(): Promise<StoredIdentity | null>;
   /** Creates an empty data directory, then writes the identity. Deletes any data left by a failed bootstrap attempt. */
   createData(identity: StoredIdentity): Promise<void>;
@@ -40,8 +40,9 @@ export interface MemberVolume {
   readFloor(epoch: number): Promise<LogPosition | null>;
   writeFloor(epoch: number, floor: LogPosition): Promise<void>;
   /**
-   * Returns `present` if a WAL exists. Returns `empty` if the directories exist but contain no WAL, so etcd cannot have
-   * acknowledged any writes. Returns `absent` if the data or WAL directory is missing. Other files are ignored.
+   * Returns `present` if a WAL exists, and `absent` if the data or WAL directory is missing. Returns `empty` if the
+   * directories exist but contain no WAL. In that case, etcd cannot have acknowledged any writes. Files other than the
+   * WAL are ignored.
    */
   dataState(epoch: number): Promise<'absent' | 'empty' | 'present'>;
   /** Returns an absolute path. */

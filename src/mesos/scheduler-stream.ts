@@ -16,7 +16,7 @@ import type { SchedulerEvent } from './wire.ts';
 
 /** The scheduler API path, relative to a master's base URL. */
 export const SCHEDULER_PATH = '/api/v1/scheduler';
-/** Timeout for receiving one complete record, even if bytes keep trickling in. */
+/** The timeout for receiving one complete RecordIO record. It applies even if bytes keep trickling in. */
 export const RECORD_MS_MAX = 300_000;
 
 export interface EventStream {

@@ -28,7 +28,7 @@ const credentialSchema = z.object({
 });
 
 /**
- * Parses the JSON of a secret. Throws a {@link ServiceAccountError}.
+ * Parses a service account secret. Throws a {@link ServiceAccountError} if the secret is invalid.
  * @param file the path to show in error messages, or `null` if the secret did not come from a file
  */
 export function parseServiceAccount(text: string, file: string | null = null): ServiceAccount {

@@ -10,7 +10,7 @@ const SILENCE_MS_MIN = 2000;
 const SILENCE_MS_MAX = 120_000;
 /** Mesos's default heartbeat interval, used if the master does not announce its own. */
 const HEARTBEAT_MS_DEFAULT = 15_000;
-/** Delay before an apparent timeout is confirmed by a second check. */
+/** How long to wait after the idle timeout expires before checking once more for data from the master. */
 const SECOND_CHECK_MS = 250;
 
 /** Returns the idle timeout for a master with this heartbeat interval. */
@@ -19,7 +19,7 @@ export function silenceMsFor(intervalSeconds: number | undefined): number {
   return Math.min(Math.max(intervalMs * SILENCE_INTERVALS, SILENCE_MS_MIN), SILENCE_MS_MAX);
 }
 
-/** Drops a session whose master sends nothing for too long. */
+/** Closes the connection to the Mesos master if no event or heartbeat arrives before a timeout. */
 export class SilenceWatch {
   readonly #master: string;
   readonly #clock: Clock;

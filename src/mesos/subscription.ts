@@ -29,7 +29,7 @@ export class Subscription {
   readonly #session: Session;
   readonly #lifetime: AbortSignal;
 
-  /** Pending calls outlive the session. They are cancelled only when `accepted.lifetime` aborts at shutdown. */
+  /** Calls in flight continue if the event stream closes. They are cancelled at shutdown, by `accepted.lifetime`. */
   constructor(
     link: MasterLink,
     accepted: {

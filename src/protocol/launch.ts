@@ -37,8 +37,8 @@ export const etcdOptions = z.strictObject({
 export type EtcdOptions = z.infer<typeof etcdOptions>;
 
 /**
- * A member's URL scheme, as stored. The field is omitted for `http`, because earlier releases reject unknown fields.
- * Before you store `https`, bump the schema version of the cluster record.
+ * The stored form of a member's URL scheme. The field is omitted for `http`, because earlier releases reject unknown
+ * fields. The first release that stores `https` must bump the schema version of the cluster record.
  */
 export const storedScheme = z.literal('https').optional();
 
@@ -69,7 +69,7 @@ export const launchSchema = z.strictObject({
   /** The schedulers' Ed25519 public key, as base64-encoded SPKI DER. */
   schedulerKey: z.string().min(1),
   volume: z.strictObject({
-    /** Relative to the sandbox, which is the supervisor's working directory. */
+    /** The volume's path, relative to the sandbox. The sandbox is the supervisor's working directory. */
     path: z.string().min(1),
     /** The Mesos persistence ID. The supervisor writes it to a new volume and verifies it on later starts. */
     id: z.string().min(1),

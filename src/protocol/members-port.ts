@@ -25,6 +25,6 @@ export interface Members {
 
 /**
  * A request to a supervisor failed. `unreachable` means that the connection failed or was lost. `malformed` means that
- * the response is not in a known protocol version, or that the supervisor could not parse the request.
+ * the response matches no known protocol version, or that the supervisor could not parse the request.
  */
 export class MembersError extends CodedError<'unreachable' | 'malformed' | 'aborted'> {}

@@ -26,7 +26,7 @@ export type Draft<T> = T extends readonly (infer U)[]
     : T extends object
       ? { -readonly [K in keyof T]: Draft<T[K]> }
       : T;
-/** `lost` is read-only here. To change it, use `abandonSeat` or `reinstateSeat` from losses.ts. */
+/** A mutable seat, except for `lost`. To change `lost`, use `abandonSeat` or `reinstateSeat` from losses.ts. */
 export type DraftSeat = Draft<Omit<Seat, 'lost'>> & { readonly lost: Seat['lost'] };
 
 /** The interval between passes while the scheduler is idle. */
@@ -82,7 +82,7 @@ export function viewOf(pass: Pass, seat: DraftSeat): MemberView | undefined {
 /** Returns the status of the seat's current task, or `null` if the status is missing or stale. */
 export function freshStatus(pass: Pass, seat: DraftSeat): MemberStatus | null {
   const view = viewOf(pass, seat);
-  // Also discard the status if a later request failed, because the process may have just died.
+  // Treat the status as stale if a later request to the supervisor failed, because the supervisor may have died.
   if (view === undefined || view.status === null || view.ageMs > FRESH_MS || view.failingMs > 0) return null;
   if (view.status.task !== seat.task || view.status.cluster !== pass.record.cluster) return null;
   return view.status;
@@ -108,7 +108,7 @@ export function slotIndexOf(slot: string): number {
   return Number(slot.replace(/^etcd-/, ''));
 }
 
-/** Whether the slot is beyond the desired cluster size. */
+/** Whether the slot is not needed at the desired cluster size, such as `etcd-3` in a cluster of three. */
 export function isSurplus({ record }: Pass, slot: string): boolean {
   return slotIndexOf(slot) >= record.size;
 }

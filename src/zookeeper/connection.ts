@@ -29,7 +29,9 @@ export interface ServerAddress {
   readonly port: number;
 }
 export interface Socket {
-  /** Can be iterated only once. Finishes at EOF, and throws if the connection breaks or is closed locally. */
+  /**
+   * The received bytes. Iterate only once. Iteration ends at EOF, and throws if the socket fails or is closed locally.
+   */
   readonly incoming: AsyncIterable<Uint8Array>;
   /** Buffers the bytes without backpressure, so the caller must limit the amount of data in flight. */
   write(bytes: Uint8Array): void;
@@ -176,7 +178,7 @@ export class Connection {
     return !this.#over.signal.aborted;
   }
 
-  /** When the client last sent a request that is known to have reached the ZooKeeper leader (monotonic time). */
+  /** The monotonic send time of the latest request that is known to have reached the ZooKeeper leader. */
   provenMs(): number {
     return this.#provenMs;
   }
@@ -292,7 +294,7 @@ export class Connection {
 }
 
 const AUTHENTICATE_TYPE = authenticateRequest({ user: '', password: '' }).type;
-/** Request IDs must be positive, because other values are reserved by the protocol. */
+/** The highest request ID. IDs must stay positive, because the protocol reserves all other values. */
 const XID_MAX = 2 ** 31 - 1;
 
 function outcomeOf<T>(

@@ -18,7 +18,7 @@ export class KeyPlaces {
     return this.#end(this.#count - 1);
   }
 
-  /** Returns the key's index. A new key is added with {@link NO_PLACE}. Equal keys must have equal hashes. */
+  /** Returns the key's index, adding the key with {@link NO_PLACE} if it is new. Equal keys need the same `hash`. */
   add(key: Buffer, hash: number): number {
     const slot = this.#slotOf(key, hash);
     const known = this.#slots[slot] ?? 0;

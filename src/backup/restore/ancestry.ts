@@ -8,14 +8,14 @@ import type { LogPosition } from '../log/log-segments.ts';
 import { RestoreError } from './restore-error.ts';
 
 /**
- * An epoch and the earlier epochs that it was restored from. Each ancestor is included up to its fork, which is the
- * revision from which the next epoch was restored. Log entries after the fork are ignored.
+ * An epoch and the earlier epochs that it was restored from. An ancestor's log is used only up to the revision from
+ * which the next epoch was restored. That revision is called the fork.
  */
 export interface Ancestry {
   readonly epoch: Epoch;
-  /** The ancestors, oldest first, followed by the epoch itself. */
+  /** The epoch's ancestors, oldest first, followed by the epoch itself. */
   readonly branches: readonly Branch[];
-  /** The contiguous revision ranges in the logs of all these epochs, oldest first. */
+  /** The contiguous revision ranges in the logs of the epoch and its ancestors, oldest first. */
   readonly runs: readonly LogRun[];
   /** The full backups, sorted by revision and then by start time. */
   readonly fulls: readonly Full[];
@@ -106,7 +106,8 @@ export async function revisionAtTime(
   },
 ): Promise<bigint | null> {
   const begin = ancestry.runs[0]?.after ?? 0n;
-  // A full backup from before the log starts matches only its exact time, because later writes were not logged.
+  // If a full backup predates the log, the writes that followed it are unknown. Use such a backup only if it finished
+  // exactly at `atMs`.
   const isKnown = (full: Full): boolean =>
     full.document.finishedAtMs === atMs || (full.document.finishedAtMs < atMs && revisionOf(full) >= begin);
   // Prefer the log's timestamps, because a full backup may have been taken while the clock was wrong.
@@ -141,12 +142,12 @@ export async function timeOfRevision(
   return full?.document.finishedAtMs ?? null;
 }
 
-/** Whether the revision lies within a contiguous range of the log. */
+/** Whether the archive's log contains this revision. */
 export function isLogged({ runs }: Pick<Ancestry, 'runs'>, revision: bigint): boolean {
   return runs.some(({ after, last }) => after < revision && revision <= last);
 }
 
-/** If the newest epoch is damaged, the caller must select an older epoch explicitly. There is no fallback. */
+/** Returns epoch `number`, or the newest epoch for `null`. Never falls back from a damaged epoch to an older one. */
 function chooseEpoch(archive: Archive, { sound, damaged }: Epochs, number: number | null): Epoch {
   const epoch = number === null ? sound.at(-1) : sound.find(({ document }) => document.epoch === number);
   const numbers = sound.map(({ document }) => document.epoch).join(', ');
@@ -174,7 +175,7 @@ function chooseEpoch(archive: Archive, { sound, damaged }: Epochs, number: numbe
   });
 }
 
-/** Returns an epoch and its ancestors, oldest first. @param end the end of `epoch`'s own log */
+/** Returns an epoch and its ancestors, oldest first. `end` is the position at which the log of `epoch` ends. */
 export function branchesOf<E extends Pick<Epoch, 'document'>>(
   epoch: E,
   epochs: readonly E[],

@@ -61,7 +61,7 @@ export async function restoreByReplay(options: ReplayOptions): Promise<RestoredS
   throw noUsableFull(plan, skipped);
 }
 
-/** Creates the snapshot that the temporary etcd starts from, and reads the lease TTLs from the full backup. */
+/** Converts a full backup into the initial snapshot for the temporary etcd. Also returns the backup's lease TTLs. */
 async function makeBase(
   options: RestoreOptions,
   full: Full,
@@ -88,7 +88,7 @@ async function replayInto(
 ): Promise<RestoredSnapshot> {
   const { archive, plan, acceptsMismatch, signal } = options;
   const fullRevision = BigInt((await etcd.client.status(signal)).revision);
-  // For an unrecognized database format, the backup's revision is known only now that etcd has loaded the backup.
+  // If the database format is unrecognized, only etcd can read the backup's revision, so check the revision here.
   if (fullRevision > plan.revision) {
     throw new ArchiveError('missing', `full backup ${full.name} is already at revision ${fullRevision}`);
   }

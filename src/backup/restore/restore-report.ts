@@ -11,7 +11,7 @@ export interface RestoreReport {
   readonly archiveId: string;
   readonly epoch: number;
   readonly clusterId: string;
-  /** The full backup that was used. */
+  /** The full backup that the restore started from. */
   readonly full: { readonly epoch: number; readonly name: string; readonly revision: string };
   readonly segments: number;
   readonly passedOver: readonly SkippedFull[];

@@ -6,7 +6,7 @@ import { branchesOf } from '../restore/ancestry.ts';
 
 /** Regardless of the policy, at least one full backup that can restore the latest revision is always kept. */
 export interface RetentionPolicy {
-  /** The minimum number of recent full backups to keep, at least 1. The log since those backups is also kept. */
+  /** How many recent full backups are always kept (at least 1). All revisions logged after them are also kept. */
   readonly keepFulls: number;
   /** How far back point-in-time restores must remain possible. */
   readonly keepMs: number;
@@ -29,11 +29,11 @@ export interface RetentionDecision {
   readonly fulls: ReadonlySet<Full>;
   /** Maps each epoch to the first log revision to keep (0 keeps the entire log). Unlisted epochs are deleted. */
   readonly logs: ReadonlyMap<number, bigint>;
-  /** An extra full backup that is kept for rolling back an etcd upgrade, or `null`. Its log is not kept. */
+  /** A full backup that is kept only for rolling back an etcd upgrade, or `null`. The log after it is not kept. */
   readonly wayBack: Full | null;
 }
 
-/** A value higher than any revision. Using it as the first revision to keep preserves an epoch but not its log. */
+/** A value higher than any revision. An epoch with this value in `logs` is kept, but its entire log is deleted. */
 const AFTER_ALL = 2n ** 63n - 1n;
 
 /**
@@ -42,9 +42,9 @@ const AFTER_ALL = 2n ** 63n - 1n;
  * - all backups within the retention period, and the last backup before that period
  * The logs that follow these backups are also kept. Other epochs are kept until their retention period expires.
  *
- * Rolling back an upgrade requires a full backup from an older etcd minor version, so the newest one is always kept.
+ * The newest full backup from an older etcd minor version is always kept, so that an upgrade can be rolled back.
  *
- * If no full backup in the latest epoch can restore the latest revision, returns `null` to keep everything.
+ * Returns `null` if no full backup in the latest epoch can restore the latest revision. Nothing is deleted then.
  * @param epochs all epochs, oldest first
  */
 export function whatToKeep(
@@ -77,7 +77,7 @@ export function whatToKeep(
   const logs = logsToKeep(epochs, kept, sinceMs);
   const wayBack = findRollbackBackup(history);
   if (wayBack === null || kept.has(wayBack)) return { fulls: kept, logs, wayBack: null };
-  // Keep every epoch from the rollback backup's epoch onward, so that the chain of parent epochs stays intact.
+  // Keep the epoch that contains `wayBack` and all later epochs, so that the chain of parent epochs stays intact.
   const numbers = branches.map(({ epoch }) => epoch.document.epoch);
   for (const number of numbers.slice(numbers.indexOf(wayBack.document.epoch))) {
     if (!logs.has(number)) logs.set(number, AFTER_ALL);
@@ -97,7 +97,7 @@ function logsToKeep(
   sinceMs: number,
 ): Map<number, bigint> {
   const logs = new Map<number, bigint>();
-  /** Maps each epoch to the revision from which its log is needed. */
+  /** Maps each epoch to the revision from which its log must be kept. */
   const starts = new Map<number, bigint>();
   epochs.forEach(({ document, fulls }, at) => {
     const { epoch, parent } = document;

@@ -3,7 +3,9 @@ import type { Handler, Hono, MiddlewareHandler } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
 
-/** Identifies the scheduler that forwarded a request. Such a request is never forwarded again or treated as local. */
+/**
+ * The header that a scheduler adds to a forwarded request. Such a request is not forwarded again or treated as local.
+ */
 export const FORWARDED_BY = 'x-etcd-mesos-forwarded-by';
 
 export const BODY_BYTES_MAX = 1024 * 1024;
@@ -105,8 +107,8 @@ function withoutToken(ownUrl: string | null): string {
 const digestOf = (token: string): Buffer => createHash('sha256').update(token).digest();
 
 /**
- * Whether the request comes directly from a program on this machine. Proxied requests do not count. Requests that a
- * third-party web page sends through a local browser do not count either, even with DNS rebinding.
+ * Whether the request comes directly from a program on this machine. Returns false for proxied requests. Also returns
+ * false if a third-party web page sent the request through a local browser, even by DNS rebinding.
  */
 function isLocal(context: ApiContext): boolean {
   if (!isLoopback(context.env.remoteAddress)) return false;

@@ -8,9 +8,9 @@ import type { Schedule } from '../../protocol/options/schedule.ts';
 export interface ArchiveAccess {
   /** The archive location for use in messages. It contains no credentials. */
   readonly place: string;
-  /** The ID from `--archive-given-up`, or `null`. This option lets a new archive replace a permanently lost one. */
+  /** The ID of a permanently lost archive that a new archive may replace (`--archive-given-up`), or `null`. */
   readonly givenUp: string | null;
-  /** Opens the store for writing. Rejects with an `ArchiveStoreError`. Safe to call repeatedly. */
+  /** Opens the archive store for writing, or rejects with an `ArchiveStoreError`. Safe to call repeatedly. */
   open(signal: AbortSignal): Promise<ArchiveStore>;
   /** Connects to a member's client port. */
   readonly connect: ArchiverOptions['connect'];
@@ -24,7 +24,7 @@ export interface ArchiveAccess {
   readonly fullSchedule: Schedule | null;
   /** Removes old backups. If `null`, all backups are kept. */
   readonly retain: ((archive: Archive, signal: AbortSignal) => Promise<void>) | null;
-  /** Verifies the archive by restoring it and comparing the recorded hashes. `null` disables verification. */
+  /** Test-restores the archive and checks the data against the recorded hashes. `null` disables verification. */
   readonly verification: {
     /** If `null`, verification runs only on request. */
     readonly schedule: Schedule | null;

@@ -14,13 +14,13 @@ export interface ArchivePass {
 export interface ArchiveClaim {
   readonly archive: ArchiveRecord;
   /**
-   * The generation of the last scheduler that wrote to the archive, or 0. This scheduler raises its own generation
-   * above this value, because a lost or outdated cluster record can leave the generation too low.
+   * The generation of the last scheduler that wrote to the archive, or 0. This scheduler's generation can be lower if
+   * the cluster record was lost or is outdated. Storing the claim raises the generation above this value.
    */
   readonly writtenBy: number;
 }
 
-/** Lets the archiver, which runs concurrently with the scheduler loop, wait for cluster record updates. */
+/** Lets the archiver wait until the scheduler loop has stored an {@link ArchiveClaim} in the cluster record. */
 export class ClaimStore {
   #newest: ArchivePass | null = null;
   #claim: ArchiveClaim | null = null;
@@ -43,7 +43,7 @@ export class ClaimStore {
   }
 
   /**
-   * Calls `select` for each pass, starting with the latest, and resolves with the first non-null result. Rejects if
+   * Calls `select` for the latest pass and for each new pass, and resolves with the first non-null result. Rejects if
    * `signal` aborts.
    */
   async firstPass<T>(select: (pass: ArchivePass) => T | null, signal: AbortSignal): Promise<T> {
@@ -73,7 +73,7 @@ export class ClaimStore {
   }
 }
 
-/** Stores the archive and a sufficiently high generation in the record. Returns `record` itself if unchanged. */
+/** Sets the record's `archive` and raises its generation above `writtenBy`. Returns the same object if unchanged. */
 function withClaim(record: ClusterRecord, { archive, writtenBy }: ArchiveClaim): ClusterRecord {
   const { archive: known } = record;
   const isClaimed =

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/ports.ts';
 export interface FullRequests {
   /** Returns the request ID, or `null` if too many requests are already pending. */
   ask(reason: string): string | null;
-  /** Waits briefly for the outcome. Resolves with `null` if the ID is unknown or has expired. */
+  /** Waits briefly for the requested backup to finish. Resolves with `null` for an unknown or expired request ID. */
   outcome(id: string): Promise<FullOutcome | null>;
 }
 
@@ -15,7 +15,7 @@ export type FullOutcome =
   | { readonly kind: 'taken'; readonly full: Full }
   | { readonly kind: 'failed'; readonly error: unknown };
 
-/** How long a poll waits. It must return before the client, or a standby that forwards the poll, times out. */
+/** How long a poll waits for the backup. Must be below the request timeouts of clients and forwarding standbys. */
 const OUTCOME_WAIT_MS = 6_000;
 const PENDING_REQUESTS_MAX = 4;
 /** The number of recent requests to keep. */

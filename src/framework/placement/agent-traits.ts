@@ -25,7 +25,7 @@ export function fieldValue(traits: AgentTraits, field: string): string | null {
   }
 }
 
-/** Longer attribute values are truncated, because the cluster record stores them with every seat. */
+/** The length at which attribute values are truncated, because the cluster record stores them with every seat. */
 const VALUE_CHARS_MAX = 256;
 
 /** Returns the attributes listed in `names`. As in Marathon, only the first attribute with a given name is used. */

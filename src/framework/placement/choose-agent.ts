@@ -7,7 +7,9 @@ import { type AllocationInput, allocateSeat, type Placement, requirementsOf, roo
 import { isMet, ruleRequirement } from './offer-requirements.ts';
 import { type ConstraintChecks, constraintChecks, isOpenGroup, type SeenValues } from './placement-rules.ts';
 
-/** Chooses the agent for a new member. Prefers hosts and zones with few members, then the most free resources. */
+/**
+ * Chooses the agent for a new member. Prefers hosts and zones with few members, then agents with more free resources.
+ */
 
 export interface PlacementInput extends AllocationInput {
   readonly slot: string;
@@ -67,7 +69,7 @@ function judgeAll(input: PlacementInput, checks: ConstraintChecks): readonly Eva
   });
 }
 
-/** Rejects an agent while it is in backoff. The delay grows with each failed launch on that agent. */
+/** Rejects an agent for a backoff period after a failed launch. The period grows with each failure on that agent. */
 function pauseAfterFailures(
   { agent }: AgentOffer,
   { launchFailures }: PlacementInput,
@@ -118,7 +120,7 @@ function regionAndMaintenanceCheck({
   };
 }
 
-/** Ranks an offer; lower is better. Ties are broken by hostname, because the offers are already sorted that way. */
+/** Ranks an offer. A lower rank is better. Offers with equal ranks stay sorted by hostname. */
 function rankOf(
   { offer, requirements }: EvaluatedOffer,
   input: PlacementInput,

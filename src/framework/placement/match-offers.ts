@@ -32,7 +32,10 @@ export interface MatchInput {
   /** `null` if the master has no region. */
   readonly masterRegion: string | null;
   readonly seenValues: SeenValues;
-  /** The ports that other services have used, or `null` if not fetched yet. New seats cannot be placed without it. */
+  /**
+   * The ports that tasks outside this etcd cluster have recently used. `null` until the task list has been fetched from
+   * the Mesos master. No new seat is placed while this is `null`.
+   */
   readonly portHistory: PortHistory | null;
   /** A UUID used to build the IDs of new seats, tasks and operations. */
   readonly freshId: string;

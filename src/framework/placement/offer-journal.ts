@@ -13,7 +13,7 @@ export interface OfferJournal {
   note(judged: readonly EvaluatedOffer[], atMs: number): void;
   /** The results for the most recent offers, in evaluation order. */
   explanations(nowMs: number): readonly OfferExplanation[];
-  /** Returns a summary for each slot that recently waited for a seat. */
+  /** Summarizes the evaluated offers for each slot that recently needed a new seat. */
   summaries(nowMs: number): readonly OfferSummary[];
   /** The number of offers that have failed each requirement since the scheduler started. */
   rejections(): Readonly<Record<string, number>>;

@@ -7,7 +7,7 @@ import type { ClusterHealth, Decision } from '../../reconcile/decision.ts';
 import type { Observation, TaskEvidence } from '../../reconcile/observation.ts';
 import { concentrationsOf } from './warnings.ts';
 
-/** Turns the changes between two scheduler passes into activity log entries. Pure. */
+/** Pure functions that turn the changes between two scheduler passes into activity log entries. */
 
 interface ChangedPass {
   /** The cluster record at the start of the pass. */

@@ -6,8 +6,8 @@ import { slotIndexOf, slotsOf } from '../../reconcile/pass.ts';
 import { type Phase, phaseOf, type Step, step } from './plan-parts.ts';
 
 /**
- * Builds the DC/OS `decommission` plan, with one phase for each slot that a scale-down removes, highest slot first. The
- * plan is empty once the seats of those slots have been released. Pure.
+ * Builds the DC/OS `decommission` plan. It has one phase for each slot that a scale-down removes, starting with the
+ * highest slot. The plan is empty once the seats of those slots have been released.
  */
 export function decommissionPhases(record: ClusterRecord, seen: Observation | null): Phase[] {
   const { scaling, seats, leaving, size } = record;

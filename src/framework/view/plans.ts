@@ -13,8 +13,8 @@ import { updatePlan, withPauseStatus } from './update-plan.ts';
 
 /**
  * Presents the scheduler's work as DC/OS plans, phases and steps. Plans are derived from the cluster record and the
- * observed state, and are not stored. DC/OS waits for the `deploy` plan to complete before removing a scheduler, so an
- * uninstall is reported as that plan.
+ * observed state, and are not stored. An uninstall is reported as the `deploy` plan, because DC/OS waits for `deploy`
+ * to complete before it removes a scheduler.
  */
 export function plansOf(
   snapshot: Pick<SchedulerSnapshot, 'record' | 'observation' | 'decision' | 'uninstalled'>,

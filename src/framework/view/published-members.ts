@@ -57,7 +57,10 @@ function memberOf(seat: Seat, { observation: seen, decision }: Known): Published
   };
 }
 
-/** Prefers the scheduler's list of known etcd defects, because an older supervisor's list may be incomplete. */
+/**
+ * Returns the warnings for a member's etcd version. The scheduler computes them itself if it knows the version, because
+ * an older supervisor may not know about every etcd defect.
+ */
 function warningsOf(etcdVersion: string | null, status: MemberStatus | null): string[] {
   const version = readEtcdVersion(etcdVersion);
   return version === null ? (status?.warnings ?? []) : [...judgeVersion(version).warnings];

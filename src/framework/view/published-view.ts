@@ -12,7 +12,7 @@ import { membersOf } from './published-members.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { warningsOf } from './warnings.ts';
 
-/** Identifies the scheduler that reports the cluster status, including whether it is active or on standby. */
+/** Describes the scheduler process that reports the cluster status. */
 export interface Publisher {
   readonly build: string;
   readonly scheduler: PublishedView['scheduler'];
@@ -111,7 +111,7 @@ function intentOf(intent: Intent, listed: readonly EtcdMember[] | null): Publish
   return { slot, reason, step: stepOf(remove?.memberId ?? null, add?.peerUrl ?? null, listed) };
 }
 
-/** Describes the current step of a membership change. `listed` is etcd's member list, or `null` without a quorum. */
+/** Describes the current step of a membership change. `listed` is etcd's member list (`null` if quorum is lost). */
 function stepOf(removes: string | null, adds: string | null, listed: readonly EtcdMember[] | null): string {
   if (listed === null) return 'waiting for a quorum';
   const removing = listed.some((member) => member.id === removes);

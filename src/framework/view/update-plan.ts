@@ -62,7 +62,7 @@ function waitOf(record: ClusterRecord, spec: Spec, target: Target): string | nul
 }
 
 interface PlanContext {
-  /** `null` before the first pass. */
+  /** The latest pass of the scheduler loop, or `null` if the loop has not run yet. */
   readonly pass: Pass | null;
   readonly target: Target;
   /** Why the plan is waiting for an operator, or `null` if it is not. */

@@ -40,6 +40,6 @@ export interface CheckpointedTask {
   readonly killedUnhealthy: boolean;
   /** The unacknowledged status updates, oldest first. Only the oldest update has been sent. */
   readonly pending: readonly TaskStatus[];
-  /** The newest update, acknowledged or not. */
+  /** The task's latest status update, whether or not it has been acknowledged. */
   readonly latest: TaskStatus | null;
 }

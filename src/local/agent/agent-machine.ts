@@ -138,8 +138,7 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
       acknowledgeUpdate(agent, message);
       return;
     case 'apply-operation':
-      // The master assumes that operations succeed. After a failure, re-register to report the agent's actual
-      // resources.
+      // If the operation fails, re-register to report the actual resources, because the master assumes success.
       if (!applyOperation(agent, message)) register(agent);
       return;
     case 'acknowledge-operation':
@@ -153,7 +152,7 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
   }
 }
 
-/** Kills all tasks and exits. Reservations and volumes are kept for the next agent that uses this directory. */
+/** Kills all tasks and exits. Reservations and volumes are kept for the next agent with the same work directory. */
 function shutDown(agent: Agent, message: string): void {
   shutDownFrameworks(agent, null);
   agent.isChanged = true;
@@ -167,7 +166,7 @@ function timers({ isRegistered, registerDueMs, tasks, operations }: Agent): read
   return [registerDueMs, ...updates, ...[...operations.values()].map(({ dueMs }) => dueMs)];
 }
 
-/** Sends the updates that are new or were not acknowledged in time. */
+/** Sends new status updates to the master, and resends unacknowledged updates whose retry delay has passed. */
 function sendDue(agent: Agent): void {
   const { monotonicMs: nowMs } = agent.now;
   for (const { updates, frameworkId, state } of agent.tasks.values()) {

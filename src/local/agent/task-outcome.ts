@@ -4,7 +4,7 @@ import { isTerminal } from '../messages/terminal-states.ts';
 import type { AgentDrain } from './agent-checkpoint.ts';
 import type { Task } from './agent-state.ts';
 
-/** The event-specific fields of a status update. */
+/** The fields of a task status update that describe what happened to the task. */
 export type Outcome = Pick<
   TaskStatus,
   'state' | 'source' | 'reason' | 'message' | 'healthy' | 'check_status'

@@ -23,7 +23,7 @@ export interface ExecutorPoolOptions {
   readonly ids: Ids;
 }
 
-/** Keeps one executor ready, because a Node process takes a while to start. */
+/** Starts one executor in advance, so that a task launch does not have to wait for Node.js to start. */
 export interface ExecutorPool {
   take(): Promise<IdleExecutor>;
   /** Starts a spare executor if the pool is empty. */

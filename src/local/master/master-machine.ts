@@ -56,7 +56,7 @@ export interface MasterMachineOptions {
   readonly healthCheckTypes?: readonly HealthCheck['type'][];
   /** By default, authentication is disabled. */
   readonly authentication?: MasterAuthentication;
-  /** By default, all actions are allowed. */
+  /** Decides whether a principal may perform an action. By default, all actions are allowed. */
   readonly authorize?: Authorizer;
 }
 
@@ -92,9 +92,7 @@ export function createMasterMachine(options: MasterMachineOptions): MasterMachin
     },
   };
 
-  /**
-   * If the registry has changed, puts a `store` output first. The change is then saved before any message reports it.
-   */
+  /** Prepends a `store` output if the registry has changed, so that the change is saved before messages are sent. */
   function withStore(): readonly MasterOutput[] {
     const registry = registryOf(master);
     const text = JSON.stringify(registry);

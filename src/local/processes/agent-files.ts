@@ -10,7 +10,7 @@ const IDENTITY_FILE = 'agent-process.json';
 
 export interface StoredAgent {
   readonly checkpoint: AgentCheckpoint;
-  /** For each container ID, the number of that container's events that the checkpoint already reflects. */
+  /** How many events the agent had handled when it saved the checkpoint, keyed by container ID. */
   readonly taken: Readonly<Record<string, number>>;
 }
 

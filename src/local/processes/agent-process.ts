@@ -28,7 +28,7 @@ export interface AgentProcess {
   stop(): Promise<void>;
   /** Unregisters the agent and kills its tasks. {@link ended} resolves afterwards. */
   shutDown(): void;
-  /** Resolves with the reason once the agent has shut itself down. */
+  /** Resolves once the agent has shut itself down. The value is the reason for the shutdown. */
   readonly ended: Promise<string>;
 }
 

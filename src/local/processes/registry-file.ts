@@ -6,7 +6,9 @@ import { LocalMesosError } from './local-error.ts';
 
 /** Stores the registry so that it survives a master failover. */
 export interface RegistryStore {
-  /** Makes this master the only permitted writer. Returns the previous leader's registry, or `null` if none exists. */
+  /**
+   * Gives this master exclusive write access to the registry. Returns the stored registry, or `null` if none exists.
+   */
   takeOver(masterId: string): Registry | null;
   /** Saves the registry synchronously. Throws with code `registry-taken` if another master has taken over. */
   store(masterId: string, registry: Registry): void;

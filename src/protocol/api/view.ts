@@ -48,7 +48,7 @@ const memberViewSchema = z.object({
   leader: z.boolean(),
   /** Whether etcd responded in the last few seconds and indicated that the cluster has a leader. */
   healthy: z.boolean(),
-  /** A decimal string, because JSON numbers cannot hold 64 bits. `null` while etcd is not responding. */
+  /** etcd's revision, or `null` if etcd is not responding. This is a string because JSON numbers lose precision. */
   revision: z.string().nullable(),
   raftTerm: z.string().nullable(),
   raftIndex: z.string().nullable(),
@@ -85,7 +85,7 @@ const comparedDataSchema = z.object({
   atMs: wallMs,
   /** The revision at which the members' hashes were compared. */
   revision: z.string(),
-  /** Slots whose data differs from the majority, or all slots if there is no majority. */
+  /** The slots whose data differs from that of the majority. Lists all slots if no majority has the same data. */
   differing: z.array(z.string()),
 });
 export type ComparedData = z.infer<typeof comparedDataSchema>;
@@ -123,12 +123,12 @@ const schedulerCountersSchema = z.object({
   subscriptions: count,
   offersReceived: count,
   offersDeclined: count,
-  /** The number of rejected offers, keyed by the unmet requirement. */
+  /** The number of rejected offers, keyed by the requirement that they did not meet, such as `cpus`. */
   offersRejected: z.record(z.string(), count),
-  /** Failed offer operations (reserve, create, launch …). */
+  /** The number of failed offer operations, such as RESERVE, CREATE and LAUNCH. */
   operationsFailed: count,
   launches: count,
-  /** Status updates by task state, such as `TASK_RUNNING`. */
+  /** The number of status updates, keyed by task state, such as `TASK_RUNNING`. */
   taskUpdates: z.record(z.string(), count),
   /** The number of member tasks that terminated unexpectedly. */
   tasksFailed: count,
@@ -256,7 +256,8 @@ export const publishedViewSchema = z.object({
         })
         .nullable(),
       /**
-       * The progress of automatic recovery from a NOSPACE alarm. `fruitless` means that an operator must free up space.
+       * The progress of automatic recovery from a NOSPACE alarm. If `stage` is `fruitless`, an operator must free up
+       * space.
        */
       relief: z.object({ sinceMs: wallMs, stage: z.string(), compactTo: z.string().nullable() }).nullable(),
       /** An operator's pending request to disarm an alarm. */

@@ -8,7 +8,7 @@ import type { SchedulerOptions } from './options.ts';
 const LOG_MB = 512;
 /** Disk space for raft snapshots, which are stored next to the database. */
 const RAFT_SNAPSHOTS_MB = 64;
-/** The disk may hold three copies at once: the live database, a snapshot from the leader and a defragmented copy. */
+/** How many database copies must fit on disk: the live one, a snapshot from the leader and a defragmented copy. */
 const DATABASE_COPIES = 3;
 /** Matches etcd's default quota. */
 const QUOTA_BYTES_DEFAULT = 2 * 1024 ** 3;
@@ -17,7 +17,7 @@ const MIB = 1024 ** 2;
 
 /** The baseline memory use of the supervisor and an empty etcd, about 100 MiB each. */
 const PROCESSES_MB = 192;
-/** If the stored values are small, etcd's in-memory key index takes about one eighth of the database size. */
+/** The ratio of the database size to the size of etcd's in-memory key index, assuming small values. */
 const INDEX_FRACTION = 8;
 
 type DiskOptions = Pick<SchedulerOptions, 'diskMb' | 'walDiskMb'>;

@@ -5,7 +5,6 @@ const SECOND_MS = 1000;
 const DAY_MS = 86_400_000;
 const WORD = /^[^\s]{1,200}$/;
 
-/** The options for connecting and authenticating to the Mesos masters. */
 export const MASTER_OPTIONS = {
   masterUrls: option({
     name: 'master',

@@ -1,7 +1,6 @@
 import { excerpt } from '../../base/printable-text.ts';
 import { type Entry, type Findings, type Given, parseRawOption, withoutValue } from './option-reading.ts';
 
-/** A sanity limit on the number of command-line arguments. */
 const ARGUMENTS_MAX = 1000;
 
 /** Parses the command-line options. The `--config` file is read separately. */
@@ -65,7 +64,7 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
       text = next;
       index += 1;
     }
-    // Keep the single dash in the name, because some legacy single-dash flags have different semantics.
+    // Keep a single leading dash, because the legacy `-name` can mean something different from `--name`.
     flags.push({ name: match[1] === '-' ? `-${name}` : name, text, spelled: `${match[1]}${name}` });
   }
   return flags;
@@ -73,6 +72,6 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
 
 export const isConfig = (name: string): boolean => name === 'config' || name === '-config';
 const isFlag = (word: string): boolean => /^--?[A-Za-z]/.test(word);
-/** Whether the flag is a boolean flag from the 2015 release. */
+/** Whether `name` is one of the boolean flags of the original etcd-mesos from 2015. */
 const takesNoValue = (name: string): boolean =>
   ['logtostderr', 'alsologtostderr', 'single-instance-per-slave'].includes(name);

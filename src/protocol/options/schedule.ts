@@ -3,11 +3,10 @@ import { describeError } from '../../base/errors.ts';
 
 /** A cron schedule, evaluated in UTC. */
 export interface Schedule {
-  /** Returns the next scheduled time after `afterMs`. Both are Unix times in milliseconds. */
+  /** Returns the next scheduled time after `afterMs`. The argument and the result are Unix times in milliseconds. */
   nextMs(afterMs: number): number;
 }
 
-/** The option value that disables a schedule. */
 export const NO_SCHEDULE = 'none';
 
 /**

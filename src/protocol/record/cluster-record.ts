@@ -35,7 +35,7 @@ export const PLAN_NAMES = ['deploy', 'recovery', 'update', 'decommission'] as co
 export type PlanName = (typeof PLAN_NAMES)[number];
 
 const plansSchema = z.strictObject({
-  /** A paused plan starts no new steps. A step in progress continues if finishing it is safer than stopping. */
+  /** The paused plans, which start no new steps. A running step still finishes if that is safer than stopping it. */
   paused: z.array(z.strictObject({ plan: z.enum(PLAN_NAMES), by: operatorName, atMs: wallMs })).max(8),
   /** The most recent steps that an operator has force-completed. */
   forced: z
@@ -91,8 +91,8 @@ export const recordSchema = z.strictObject({
   /** The target number of members. */
   size: z.number().int().min(1).max(7),
   /**
-   * The value of `--cluster-size` when an operator scaled the cluster manually. The scheduler ignores the option until
-   * its value changes. `null` if the option has not been overridden.
+   * The value that `--cluster-size` had when an operator last scaled the cluster manually. The scheduler ignores the
+   * option as long as it still has this value. `null` if the option has not been overridden.
    */
   sizeOption: z.number().int().min(1).max(7).nullable(),
   /** The resize in progress, or `null` if there is none. */
@@ -102,14 +102,19 @@ export const recordSchema = z.strictObject({
       from: z.number().int().min(1).max(7),
       by: operatorName,
       atMs: wallMs,
-      /** How long the scheduler has waited for a membership order to take effect, if resending the order is unsafe. */
+      /**
+       * The time spent waiting for a membership order to take effect. Used only for orders that are unsafe to resend.
+       */
       waitedMs: z.number().min(0),
-      /** How long a scale-down has been waiting for an agent on which to replace a lost member. */
+      /** How long a scale-down has been blocked because no agent is available for a lost member's replacement. */
       standInMs: z.number().min(0),
     })
     .nullable(),
   epoch: epochSchema,
-  /** Each slot has at most one active seat. An abandoned seat stays here while its data or member may be needed. */
+  /**
+   * The seats of all slots. A slot has at most one seat that is not abandoned. An abandoned seat stays in this list
+   * while its data or its member may still be needed.
+   */
   seats: z.array(seatSchema).max(32),
   leaving: z.array(leavingSchema).max(256),
   intent: intentSchema.nullable(),
@@ -133,8 +138,8 @@ export const recordSchema = z.strictObject({
     })
     .nullable(),
   /**
-   * Set if the scheduler's options requested an uninstall and an operator cancelled it. While this field is set, a
-   * restarted scheduler ignores that request. The field is cleared when the scheduler starts without those options.
+   * Set when an operator cancels an uninstall that `--uninstall` requested. While this field is set, the scheduler
+   * ignores that option, even after a restart. The field is cleared when the scheduler starts without the option.
    */
   cancelledUninstall: z.strictObject({ by: operatorName, atMs: wallMs }).nullable(),
 });

@@ -20,7 +20,7 @@ import { deadVoters } from './next-intent.ts';
 import { mayStillBeAdded, waitsForName } from './scaling.ts';
 
 /*
- * Executes the membership change in progress. The intent stores the goal, and etcd's member list shows the progress.
+ * Executes the current membership change. The intent stores the goal. The next step follows from etcd's member list.
  */
 
 /** The members to remove and to add. A field is `undefined` if that member is not in etcd's member list. */
@@ -33,7 +33,7 @@ interface Parties {
 function partiesOf(pass: Pass, { members }: Membership, { remove, add }: Draft<Intent>): Parties {
   return {
     removing: members.find(({ id }) => id === remove?.memberId),
-    // Also match by peer URL, in case the member was added but its ID has not been recorded yet (S2).
+    // Also match by peer URL, in case the member was added but its ID has not been recorded yet (invariant S2).
     adding:
       add === null
         ? undefined
@@ -78,7 +78,7 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
     // Keep a healthy voter until its replacement is ready, regardless of why its seat was abandoned.
     const isServing = membership.set.healthy.has(intent.remove?.memberId ?? '');
     if (removing !== undefined && (intent.add === null || !isServing)) {
-      // The replacement may have failed since the intent was created, so check it again (S1).
+      // Check the replacement again, because it may have failed since the intent was created (invariant S1).
       if (addSeat !== undefined && !isPrepared(pass, addSeat)) waitForSuccessor(pass, intent);
       else remove(pass, membership, intent, removing, intent.reason);
     } else if (addSeat !== undefined) add(pass, membership, intent, addSeat);
@@ -105,7 +105,7 @@ function bringUpLearner(
     startLearner(pass, membership, addSeat, adding);
     return;
   }
-  // The learner is not responding and may be dead. Keep the old voter in case it recovers (invariant S1).
+  // The learner is not responding and may be dead. Keep the old voter, which may still recover (invariant S1).
   if (status === null) return;
   const isDead = removing !== undefined && !membership.set.healthy.has(removing.id);
   const isCaughtUp = hasCaughtUp(membership, addSeat);
@@ -141,7 +141,8 @@ function startLearner(pass: Pass, membership: Membership, seat: DraftSeat, learn
   const { token, clusterId } = pass.record.epoch;
   if (seat.data === null) return;
   seat.data.started = true;
-  // Give the peers placeholder names, as the old member may share the learner's name. etcd compares only URLs.
+  // Use placeholder names for the other members, because the member being replaced may have the learner's name. This is
+  // safe because etcd matches members by peer URL.
   const others = membership.members
     .filter(({ id }) => id !== learner.id)
     .flatMap(({ id, peerUrls }) => peerUrls.map((peerUrl) => ({ name: `member-${id}`, peerUrl })));
@@ -150,7 +151,7 @@ function startLearner(pass: Pass, membership: Membership, seat: DraftSeat, learn
   order(pass, seat, { kind: 'start', args }, `${seat.slot} joins as a learner`);
 }
 
-/** If leadership cannot be transferred within this time, the leader is removed anyway. */
+/** How long to try transferring leadership before removing a member that is still the leader. */
 const LEADER_REMOVAL_WAIT_MS = 600_000;
 
 function remove(

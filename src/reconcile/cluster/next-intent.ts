@@ -29,9 +29,9 @@ export function nextIntent(pass: Pass, membership: Membership): Draft<Intent> | 
 }
 
 /**
- * Resumes promoting a learner that has a usable seat but no intent. A delayed request may have added the learner. It is
- * also possible that the member list is stale and the learner is already a voter. Promoting the member is safe in both
- * cases, but removing it is not.
+ * Plans the promotion of a learner that has a usable seat but is not part of a membership change. Either a delayed
+ * request added the learner, or the member list is stale and the learner is already a voter. Promotion is safe in both
+ * cases, whereas removal could take away a voter.
  */
 function promotionOfLearner(pass: Pass, membership: Membership): Change | undefined {
   const seat = pass.record.seats.find(
@@ -55,7 +55,7 @@ function removalOfUnknownMember(pass: Pass, membership: Membership): Change | un
   if (unknown === undefined) return undefined;
   const slots = slotsOf(pass.record.size);
   const matchingSeat = pass.record.seats.find((seat) => unknown.peerUrls.includes(peerUrlOf(seat)));
-  // etcd lists an unstarted member without a name, so the name may not identify a slot.
+  // Find the slot by peer URL first, because a member has no name in etcd's member list until it has started.
   const slot = matchingSeat?.slot ?? slots.find((name) => name === unknown.name) ?? slots[0] ?? 'etcd-0';
   return {
     slot,
@@ -65,7 +65,10 @@ function removalOfUnknownMember(pass: Pass, membership: Membership): Change | un
   };
 }
 
-/** Whether the member is unexpected: either a learner with no intent, or an unstarted voter with no seat. */
+/**
+ * Whether the member is unexpected. This applies to a learner that the scheduler is not currently adding, and to a
+ * voter that has never started and has no seat.
+ */
 function isUnexplained(pass: Pass, membership: Membership, member: EtcdMember): boolean {
   const { id, name } = member;
   if (member.isLearner) return true;

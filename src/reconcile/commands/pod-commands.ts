@@ -32,7 +32,10 @@ export interface PodCommand {
   readonly verb: PodVerb;
   readonly slot: string;
   readonly by: string;
-  /** Restart or pause the member even if the cluster would lose quorum (invariant S9). Other checks still apply. */
+  /**
+   * Whether to restart or pause the member even if the cluster would lose quorum. This skips only the quorum check
+   * (invariant S9).
+   */
   readonly force: boolean;
 }
 

@@ -8,7 +8,10 @@ import { findLoss } from './find-loss.ts';
 import { dataProblemOf, type Membership, memberOf, membershipOf } from './membership.ts';
 import { hasTimedOut, relaunchWaitMs } from './timeouts.ts';
 
-/** To reduce writes, a member's stored log position may lag behind the actual position by this many entries. */
+/**
+ * How many entries a member's raft log may advance before its position is saved again in the cluster record. This
+ * tolerance reduces the number of writes.
+ */
 const FLOOR_LAG_ENTRIES = 5_000n;
 
 /** Updates the cluster record with the latest state of tasks, agents and volumes. */
@@ -20,7 +23,7 @@ export function recordEvidence(pass: Pass): void {
     recordStatus(pass, seat);
     reinstateIfIntact(pass, membership, seat);
     const mayAbandon = mayBeAbandoned(pass, membership, seat);
-    // If the seat's absence timer expired while there was no quorum, reset the timer. Otherwise, the last member to
+    // Reset `absentMs` if the seat timed out while the cluster had no quorum. Without this reset, the last member to
     // return from an outage would be replaced as soon as quorum is restored.
     const isSpared = mayAbandon && hadTimedOut && evidenceOf(pass, seat.task)?.kind !== 'alive';
     if (isSpared) seat.absentMs = 0;
@@ -36,8 +39,8 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
   if (!mesos.subscribed || evidence === undefined || mesos.unanswered.has(seat.task)) return;
   switch (evidence.kind) {
     case 'alive':
-      // The task is alive, so forget any termination that its executor or agent did not confirm. For example, the
-      // master may have received the launch twice and rejected only the duplicate.
+      // The task is alive, so discard an earlier terminal status unless the executor or agent confirmed it. The master
+      // can report such a status if it receives a launch twice and rejects the duplicate.
       if (seat.taskEnd?.standing !== 'ended') seat.taskEnd = null;
       if (seat.taskEnd === null) {
         recordPresence(pass, seat);
@@ -53,8 +56,8 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
         seat.taskEnd = evidence.end;
         raiseFloor(pass, seat, 0n);
       }
-      // The seat is not absent if Mesos offers its entire reservation. The absence timer pauses during the relaunch
-      // backoff, because the scheduler requests no offers then.
+      // Reset `absentMs` if Mesos offers all of the seat's reserved resources. Time spent in the relaunch backoff is
+      // not added to `absentMs`, because the scheduler requests no offers during the backoff.
       if (mesos.offered.get(seat.id)?.complete === true) seat.absentMs = 0;
       else if (relaunchWaitMs(pass, seat, membership !== null) === 0) seat.absentMs += elapsedMs;
       if (mesos.offered.get(seat.id)?.volume === true) reinstateIfReturned(pass, seat);
@@ -75,10 +78,10 @@ function recordPresence(pass: Pass, seat: DraftSeat): void {
   const status = viewOf(pass, seat)?.status ?? null;
   if (status?.task !== seat.task || seat.data?.started !== true) seat.absentMs = 0;
   else if (isDisabled(status)) {
-    // If the status is stale, pause the timer instead of resetting it.
+    // If the supervisor's status is stale, leave `absentMs` unchanged.
     if (freshStatus(pass, seat) !== null) seat.absentMs += pass.seen.elapsedMs;
   }
-  // A crash-looping etcd is briefly `running` after each start, so wait for a response before resetting the timer.
+  // Reset `absentMs` only after etcd responds, because a crash-looping etcd is briefly `running` after each start.
   else if (status.phase !== 'running' || hasAnswered(status)) seat.absentMs = 0;
 }
 
@@ -107,7 +110,7 @@ function reinstateIfIntact(pass: Pass, membership: Membership | null, seat: Draf
   if (!hasOther) reinstateSeat(seat);
 }
 
-/** Whether the volume holds this member's data, including every log entry reported so far (invariant S4). */
+/** Whether the volume holds this member's data, up to the highest raft log position it has reported (invariant S4). */
 function hasIntactData(pass: Pass, seat: DraftSeat): boolean {
   const { data } = seat;
   const status = freshStatus(pass, seat);
@@ -160,8 +163,9 @@ function isAhead(next: LogPosition, previous: LogPosition, lag: bigint): boolean
 }
 
 /**
- * Whether a seat may be abandoned even though its disk still exists. Without a quorum, members cannot be replaced and
- * their data may be needed. While an existing cluster is being adopted, the contents of its volumes are unknown.
+ * Whether a seat may be abandoned even though its disk still exists. While the cluster has no quorum, seats with data
+ * are kept, because recovery may need that data. While a cluster is being adopted, all seats are kept, because the
+ * contents of their volumes are still unknown.
  */
 function mayBeAbandoned(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { phase } = pass.record.epoch;

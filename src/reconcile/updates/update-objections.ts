@@ -24,13 +24,13 @@ export function objectionToTarget(pass: Pass, target: Target): string | null {
   return objectionToMixing(pass, etcd);
 }
 
-/** From etcd 3.5 on, passwords are replicated as hashes. */
+/** The first etcd minor version (3.5) that replicates passwords as hashes. */
 const FIRST_WITH_HASHES = 5;
 
 /**
- * If a password is changed through an etcd 3.5 member, 3.4 members store an empty password. An update between these
- * versions must therefore not start while authentication is enabled. If the cluster already runs both versions, the
- * update continues, because finishing it removes the risk.
+ * Blocks an update between etcd 3.4 and 3.5 while authentication is enabled. If a password is changed through a 3.5
+ * member, the 3.4 members store an empty password. If the cluster already runs both versions, the update continues,
+ * because finishing it removes the risk.
  */
 function objectionToMixing(pass: Pass, etcd: string | null): Objection {
   const hashes = (version: string | null): boolean | null => {

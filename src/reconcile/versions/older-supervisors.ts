@@ -5,13 +5,13 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import { etcdVersionOf } from '../members/membership.ts';
 import { type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
 
-/** If the old supervisor is still running this long after launch, its task is killed again. */
+/** The minimum task age at which the scheduler retries killing a task that still runs an old supervisor. */
 const RETRY_MS = 600_000;
 
 /**
- * Supervisors of the previous release report any unknown file in etcd's data directory as corruption, including files
- * that etcd leaves behind after a power failure. The member then stays down although its data may be intact. This
- * function restarts the task with the current release, provided that the etcd minor version is the same.
+ * Works around a bug in the previous release, whose supervisors report any unknown file in etcd's data directory as
+ * corruption. etcd can leave such files after a power failure, so a member with intact data may stay down. This
+ * function restarts the task with the current release, unless that would change the etcd minor version.
  * @returns a message for operators, or `null` if the supervisor is not affected.
  */
 export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: MemberStatus): string | null {

@@ -33,7 +33,7 @@ export async function writeNewFile(
   return sizeBytes;
 }
 
-/** Writes a file in the background while more data arrives. A write error is thrown by a later method call. */
+/** Writes a file in the background while more data arrives. If a write fails, a later method call throws the error. */
 class NewFile {
   readonly #file: FileHandle;
   #parts: Uint8Array[] = [];

@@ -62,7 +62,7 @@ export class S3Uploads {
       });
     } catch (error) {
       const exists = error instanceof ArchiveStoreError && error.code === 'exists';
-      // The object may exist because an earlier attempt succeeded without returning a response.
+      // An earlier attempt may have stored the object even though its response was lost, so compare the content.
       if (!exists || tries === 1 || !(await this.#holds(key, bytes, signal))) throw error;
     }
     return bytes.byteLength;
@@ -138,8 +138,8 @@ export class S3Uploads {
   }
 
   /**
-   * Aborts full backup uploads that a crash left unfinished, because the uploaded parts incur storage costs. Only the
-   * first page of the listing is processed. Does nothing if uploads cannot be listed.
+   * Aborts full backup uploads that a crash left unfinished, because the uploaded parts incur storage costs. Checks
+   * only the first page of ListMultipartUploads results, and does nothing if that request fails.
    */
   async abortOld(signal: AbortSignal): Promise<void> {
     const { client, bucket: Bucket, prefix } = this.#bucket;
@@ -148,7 +148,7 @@ export class S3Uploads {
       const command = new ListMultipartUploadsCommand({ Bucket, Prefix: prefix + EPOCHS_PREFIX });
       const { Uploads = [] } = await client.send(command, { abortSignal: signal });
       for (const { Key = '', UploadId, Initiated } of Uploads) {
-        // Other programs may upload to the same bucket.
+        // Abort only uploads of full backups, because other programs may use the same bucket.
         const isOurs = fullDataOf(Key) !== null;
         if (!isOurs || Initiated === undefined || Initiated.getTime() > sinceMs) continue;
         const abort = new AbortMultipartUploadCommand({ Bucket, Key, UploadId });
@@ -160,7 +160,7 @@ export class S3Uploads {
   }
 }
 
-/** Buckets with Object Lock require a checksum for every object and part. All servers support Content-MD5. */
+/** Adds the checksum that buckets with Object Lock require. Uses Content-MD5, which all S3 servers support. */
 function withChecksum(Body: Uint8Array) {
   const ContentMD5 = createHash('md5').update(Body).digest('base64');
   return { Body, ContentLength: Body.byteLength, ContentMD5 };

@@ -20,7 +20,7 @@ export interface CachedTarball {
 
 /** The maximum number of cached tarballs to serve. The newest tarballs take priority. */
 const SERVED_MAX = 64;
-/** Reading the manifest is fast because it is the first file in the tarball. */
+/** The timeout for extracting the manifest. Extraction is fast because the manifest is the tarball's first file. */
 const MANIFEST_TIMEOUT_MS = 20_000;
 
 /** Lists the cached tarballs, newest first. Skips any tarball whose size does not match its index file. */

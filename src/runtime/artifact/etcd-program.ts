@@ -8,7 +8,7 @@ export interface EtcdProgram {
   /** An absolute path with symlinks resolved. */
   readonly path: string;
   readonly version: string;
-  /** See `VersionVerdict`. */
+  /** Why new clusters and updates may not use this etcd version, or `null` if they may. */
   readonly refusal: string | null;
   readonly warnings: readonly string[];
 }
@@ -16,8 +16,8 @@ export interface EtcdProgram {
 const VERSION_TIMEOUT_MS = 20_000;
 
 /**
- * Finds etcd and checks its version. Rejects with an `EtcdBinaryError`.
- * @param given a path, or a name in PATH
+ * Finds etcd and checks its version. On failure, rejects with an `EtcdBinaryError`.
+ * @param given the path of the etcd binary, or a command name to look up in PATH
  * @param option the command-line option to mention in error hints
  */
 export async function findEtcdProgram(given: string, option = '--etcd-binary'): Promise<EtcdProgram> {

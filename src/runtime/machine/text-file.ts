@@ -7,7 +7,7 @@ import { decodeText } from '../../text/decoded-text.ts';
 /** A user-supplied file cannot be read. Reading can also fail with a system error or a `TextError`. */
 export class TextFileError extends CodedError<'not-a-file' | 'too-large' | 'nothing-comes'> {}
 
-/** Config files, secrets, keys and certificates are all much smaller than this limit. */
+/** The maximum file size. Config files, secrets, keys and certificates are all much smaller. */
 const FILE_BYTES_MAX = 1024 ** 2;
 /** The read timeout if the path refers to a pipe, as in `--config <(jq …)`. */
 const PIPE_MS_MAX = 30_000;
@@ -78,7 +78,7 @@ function pipeReader(
   };
 }
 
-/** Returns `null` if there is a writer, but no data yet. */
+/** Returns the number of bytes read from the pipe, or `null` if the pipe has a writer but no data yet. */
 async function readAvailable(handle: FileHandle, buffer: Buffer): Promise<number | null> {
   try {
     return (await handle.read(buffer, 0, buffer.length, null)).bytesRead;

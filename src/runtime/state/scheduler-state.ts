@@ -44,13 +44,13 @@ export interface SchedulerState {
   connected(signal: AbortSignal): Promise<void>;
   readonly masters: MasterSource;
   /**
-   * Returns the key that signs orders, and may create the key if no cluster record exists. For that reason, only the
-   * active scheduler may call this method. Rejects with a `StartError` or an `OrderKeyError`.
+   * Returns the key that signs orders. Only the active scheduler may call this method, because the call can create the
+   * key if no cluster record exists. On failure, rejects with a `StartError` or an `OrderKeyError`.
    */
   orderKey(): Promise<OrderKey>;
-  /** Saves a local copy of the key on a standby, in case ZooKeeper loses its data. See {@link orderKey} for errors. */
+  /** Saves a standby's own copy of the signing key, in case ZooKeeper loses it. Can fail like {@link orderKey}. */
   rememberOrderKey(): Promise<void>;
-  /** Removes the ZooKeeper nodes left after `store.clear()` (order key, election, base node). This is idempotent. */
+  /** Removes the remaining ZooKeeper nodes after `store.clear()`: the key, election and base nodes. Idempotent. */
   removeRest(): Promise<void>;
   close(): Promise<void>;
 }
@@ -127,7 +127,7 @@ async function openStateInZooKeeper(
     store: {
       ...store,
       save: async (bytes, expectedVersion) => {
-        // Store the key before the first cluster record, because the members cannot be managed without the key.
+        // Store the key that signs orders before the first cluster record. Members cannot be managed without this key.
         if (expectedVersion === null && !fromFile) await keyNode.store();
         return await store.save(bytes, expectedVersion);
       },

@@ -10,13 +10,13 @@ import { openTrialDirectory, type TrialDirectory } from './trial-directory.ts';
 import { startTrialScheduler, type TrialScheduler } from './trial-scheduler.ts';
 
 export interface LocalUpOptions {
-  /** If `null`, a temporary directory is created. */
+  /** The local cluster's work directory. If `null`, a temporary directory is created. */
   readonly directory: string | null;
   /** Whether to keep the temporary directory on exit. */
   readonly keep: boolean;
   readonly size: number;
   readonly agents: number;
-  /** The scheduler's API port. 0 picks any free port. `null` uses the default port if it is free. */
+  /** The scheduler's API port, or 0 for any free port. If `null`, the default port is tried first. */
   readonly port: number | null;
   /** Extra scheduler options, which override the trial cluster's defaults. */
   readonly schedulerArgs: readonly string[];
@@ -41,7 +41,7 @@ export interface LocalTrial {
 /** The port that CLI commands try first when they look for a scheduler. */
 const DEFAULT_PORT = 23_400;
 const POLL_MS = 250;
-/** Each agent is large enough for two members, so that it can also host a replacement. */
+/** The resources of one member. An agent has room for two members, so it can also host a replacement member. */
 const MEMBER = { cpus: 0.1, mem: 256, disk: 1024 } as const;
 const AGENT = { cpus: 1, memMb: 1024, diskMb: 4096 } as const;
 

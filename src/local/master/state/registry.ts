@@ -20,7 +20,7 @@ export interface UnreachableAgent {
   readonly sinceWallMs: number;
 }
 
-/** An operator's request to kill all tasks on an agent. Kept until the agent is reactivated or marked as gone. */
+/** An operator's request to kill all tasks on an agent. It is kept until the agent is reactivated or marked gone. */
 export interface Drain {
   readonly state: 'DRAINING' | 'DRAINED';
   /** The maximum kill grace period, or `null` to use each task's own grace period. */
@@ -37,7 +37,7 @@ export interface MaintenanceWindow {
 }
 export type Unavailability = NonNullable<Offer['unavailability']>;
 
-/** An agent belongs to a machine if both the host name and the IP address match. */
+/** Identifies a machine. An agent belongs to the machine if both its host name and its IP address match. */
 export interface MachineId {
   readonly hostname?: string;
   readonly ip?: string;
