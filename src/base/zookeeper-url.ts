@@ -10,7 +10,7 @@ export interface ZooKeeperUrl {
 const PORT_DEFAULT = 2181;
 const SERVERS_MAX = 15;
 const PATH_LENGTH_MAX = 512;
-/** Allows only printable ASCII in a path component, which is stricter than ZooKeeper itself. */
+/** Matches one path component. Only printable ASCII is allowed, although ZooKeeper accepts more characters. */
 const PATH_PART = /^(?!\.\.?$)[\x21-\x7e]+$/;
 const HOST = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]{1,253})$/;
 

@@ -22,7 +22,7 @@ export interface EtcdAlarm {
   readonly alarm: string;
 }
 
-/** The index is the value of etcd's `AlarmType` enum. */
+/** The alarm names, indexed by their value in etcd's `AlarmType` enum. */
 const ALARMS: readonly string[] = ['NONE', 'NOSPACE', 'CORRUPT'];
 
 export const statusMethod: UnaryMethod<null, EtcdStatus> = {
@@ -30,7 +30,7 @@ export const statusMethod: UnaryMethod<null, EtcdStatus> = {
   encode: () => encodeFields([]),
   decode: decodeStatus,
 };
-/** Confirms the quorum by counting an unused key. This is the cheapest read that involves the leader. */
+/** Confirms the quorum with a count-only read of an unused key, which is the cheapest linearizable read. */
 export const confirmMethod: UnaryMethod<null, 'answered'> = {
   path: '/etcdserverpb.KV/Range',
   encode: () =>
@@ -42,7 +42,7 @@ export const confirmMethod: UnaryMethod<null, 'answered'> = {
   // The result must not be null, because grpc-js treats null as a missing response.
   decode: () => 'answered',
 };
-/** Leaves `linearizable` unset, so that the member responds from its local state. etcd 3.4 always does so. */
+/** Lists the members from etcd's local state. The request omits the `linearizable` flag, which etcd 3.4 lacks. */
 export const memberListMethod: UnaryMethod<null, readonly EtcdMember[]> = {
   path: '/etcdserverpb.Cluster/MemberList',
   encode: () => encodeFields([]),
@@ -60,7 +60,7 @@ export const memberAddMethod: UnaryMethod<{ peerUrl: string; isLearner: boolean 
 export const memberRemoveMethod = idMethod('/etcdserverpb.Cluster/MemberRemove');
 export const memberPromoteMethod = idMethod('/etcdserverpb.Cluster/MemberPromote');
 export const moveLeaderMethod = idMethod('/etcdserverpb.Maintenance/MoveLeader');
-/** Sends the action ENABLE (1), or CANCEL (2) if `to` is `null`. */
+/** Enables a downgrade to version `to` (action 1), or cancels the downgrade (action 2) if `to` is `null`. */
 export const downgradeMethod: UnaryMethod<{ to: string | null }, 'answered'> = {
   path: '/etcdserverpb.Maintenance/Downgrade',
   encode: ({ to }) =>
@@ -84,7 +84,7 @@ export const alarmMethod: UnaryMethod<null, readonly EtcdAlarm[]> = {
       .map((alarm) => ({ memberId: hexOf(uint64Of(alarm, 1)), alarm: alarmName(uint64Of(alarm, 2)) })),
 };
 
-/** Sends the action DEACTIVATE (2). */
+/** Disarms an alarm by sending an Alarm request with the action DEACTIVATE (2). */
 export const disarmMethod: UnaryMethod<{ memberId: string; alarm: AlarmName }, 'answered'> = {
   path: '/etcdserverpb.Maintenance/Alarm',
   encode: ({ memberId, alarm }) =>
@@ -109,7 +109,7 @@ export const compactMethod: UnaryMethod<{ revision: string; physical: boolean },
     ]),
   decode: () => 'answered',
 };
-/** A request for revision 0 hashes the current revision. The response header shows which revision that was. */
+/** Hashes the store at a revision. Revision 0 selects the current revision, returned as `presentRevision`. */
 export const hashKvMethod: UnaryMethod<string, KvHash & { readonly presentRevision: string }> = {
   path: '/etcdserverpb.Maintenance/HashKV',
   encode: (revision) => encodeFields([[1, BigInt(revision)]]),
@@ -122,7 +122,7 @@ export const hashKvMethod: UnaryMethod<string, KvHash & { readonly presentRevisi
     };
   },
 };
-/** A serializable read of the range that starts at `from` and has no upper bound. */
+/** Lists keys and their sizes, starting at `from`. The read is serializable, so it needs no quorum. */
 export const keySizesMethod: UnaryMethod<{ from: Uint8Array; countMax: number }, KeySizes> = {
   path: '/etcdserverpb.KV/Range',
   encode: ({ from, countMax }) =>
@@ -255,7 +255,7 @@ function alarmName(alarm: bigint): string {
   return ALARMS[Number(alarm)] ?? `ALARM_${alarm}`;
 }
 
-/** etcd reports -1 if the store was never compacted. */
+/** Formats a compact revision. etcd's -1, which means "never compacted", becomes 0. */
 function compactRevisionOf(value: bigint): string {
   const signed = BigInt.asIntN(64, value);
   return (signed < 0n ? 0n : signed).toString();

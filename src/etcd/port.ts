@@ -1,8 +1,8 @@
 import { CodedError } from '../base/errors.ts';
 
 /**
- * A client for a single etcd member. It uses one channel, sets a deadline on every call and never retries. Fields are
- * defined in etcd's `rpc.proto` (Maintenance, Cluster, KV). IDs are hex strings, and other 64-bit integers are decimal.
+ * A client for a single etcd member. It uses one gRPC channel, sets a deadline on every call and never retries.
+ * Responses follow etcd's `rpc.proto`. IDs are returned as hex strings, and other 64-bit integers as decimal strings.
  */
 export interface EtcdClient {
   /** Maintenance.Status. The member responds from local state, even without a leader. */
@@ -51,8 +51,8 @@ export interface EtcdClient {
 
 export interface QuorumResult {
   /**
-   * True if the cluster has a quorum but etcd rejected the read because it requires authentication. Depending on its
-   * version, etcd will reject some other calls for the same reason.
+   * Whether etcd confirmed the quorum but then rejected the anonymous read because authentication is enabled. Some etcd
+   * versions then reject other anonymous calls as well.
    */
   readonly needsUser: boolean;
 }
@@ -60,7 +60,7 @@ export interface QuorumResult {
 export type AlarmName = 'NOSPACE' | 'CORRUPT';
 
 export interface KvHash {
-  /** CRC-32C. */
+  /** The CRC-32C checksum of the key-value store. */
   readonly hash: number;
   /** The revision up to which the store was compacted, or `0` if it was never compacted. */
   readonly compactRevision: string;
@@ -120,7 +120,7 @@ export interface StreamClient {
 export interface WatchResponse {
   readonly clusterId: string;
   readonly memberId: string;
-  /** The member's current revision. The watch may lag behind this revision, except in a progress notification. */
+  /** The member's current revision. Only a progress notification guarantees that the watch has caught up with it. */
   readonly revision: bigint;
   readonly created: boolean;
   readonly cancelled: boolean;
@@ -157,7 +157,7 @@ export interface EtcdStatus {
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
   readonly errors: readonly string[];
-  /** The oldest etcd version that can read the member's files, or `null` if not reported (as before etcd 3.6). */
+  /** The oldest etcd version that can read the member's files, or `null` if unknown. Reported since etcd 3.6. */
   readonly storageVersion: string | null;
   /** The target version of the downgrade in progress, e.g. `3.5.0`, or `null`. Always `null` before etcd 3.6. */
   readonly downgradeTo: string | null;
@@ -183,13 +183,13 @@ export class EtcdError extends CodedError<
   | 'too-many-learners'
   /** The learner is too far behind to be promoted. */
   | 'learner-not-ready'
-  /** Only a learner can be promoted. */
+  /** The member cannot be promoted because it is not a learner. */
   | 'not-a-learner'
   /** A downgrade is already enabled. */
   | 'downgrade-enabled'
   /** There is no downgrade to cancel. */
   | 'no-downgrade'
-  /** Only the leader can transfer leadership. */
+  /** A leadership transfer was requested from a member that is not the leader. */
   | 'not-leader'
   /** Learners do not support this request. */
   | 'refused-on-learner'

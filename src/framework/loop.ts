@@ -15,7 +15,7 @@ const STORE_RETRY_MS = 1_000;
 
 /**
  * Runs passes in a loop until `signal` aborts or Mesos permanently removes the framework. Rejects with a
- * {@link SchedulerError} (`no-master`) if no master accepts the framework in time.
+ * {@link SchedulerError} (`no-master`) if no master accepts the framework within `config.masterTimeoutMs`.
  */
 export async function runPasses(parts: LoopParts, signal: AbortSignal): Promise<void> {
   const { clock, log, wake, mesos, monitor } = parts;

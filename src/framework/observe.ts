@@ -36,7 +36,7 @@ export interface Observed {
   readonly foreign: readonly Ownership[];
   readonly seen: Observation;
   readonly releases: ReleaseState;
-  /** Monotonic time. */
+  /** The monotonic time of this observation. */
   readonly atMs: number;
 }
 
@@ -60,7 +60,7 @@ export interface ObserverParts {
 export function createObserver(parts: ObserverParts): Observer {
   const { config, clock, ids, keeper, mesos, watch, archiving, firstStartCheck } = parts;
   const history = createRevisionHistory(clock, config.spec.autoCompactionRetentionMs);
-  /** Monotonic time. */
+  /** The monotonic time of the previous observation. */
   let lastMs: number | null = null;
   let clockOffsetMs = clock.wallMs() - clock.monotonicMs();
   let releases = NOTHING_MISSING;
@@ -126,8 +126,8 @@ export interface CorrectionInput {
 }
 
 /**
- * Returns the cluster record updated with the current state in Mesos. This covers the framework ID, changed agent IDs,
- * agent attributes, newly discovered seats and released seats. Pure.
+ * Returns a copy of the cluster record that reflects the current state in Mesos. Updates the framework ID, agent IDs
+ * and agent attributes. Also accounts for newly discovered seats and released seats.
  */
 export function recordAsSeen(
   stored: ClusterRecord,
@@ -147,7 +147,7 @@ function withFrameworkId(record: ClusterRecord, view: MesosView): ClusterRecord 
   return id === stored ? record : { ...record, framework: { ...record.framework, id } };
 }
 
-/** Combines all inputs into the single observation that the decision logic uses. Pure. */
+/** Combines all inputs into the observation on which a pass bases its decision. Has no side effects. */
 export function observe(input: {
   readonly record: ClusterRecord;
   readonly view: MesosView;
@@ -184,7 +184,7 @@ export function observe(input: {
   };
 }
 
-/** Smaller jumps are treated as normal clock adjustments. */
+/** The smallest wall-clock change that counts as a jump rather than a normal adjustment. */
 const JUMP_MS_MIN = 1_000;
 
 function isClockJump(byMs: number): boolean {

@@ -31,7 +31,7 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly audit: (entry: object) => Promise<void>;
 }
 
-/** How long to allow for the first offers to arrive after subscribing. */
+/** The minimum time between subscribing and tearing down the framework, so that the first offers can arrive. */
 const FIRST_OFFERS_MS = 3_000;
 
 /**
@@ -135,7 +135,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
   archiving.passed({ record, seen, decision });
 }
 
-/** A supervisor is polled for as long as its task might be running. */
+/** Returns the supervisors to poll. A supervisor is polled for as long as its task might be running. */
 function watchTargetsOf({ seats }: ClusterRecord): readonly WatchTarget[] {
   return seats
     .filter(({ taskEnd }) => taskEnd === null || taskEnd.standing === 'asserted')

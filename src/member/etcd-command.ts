@@ -25,10 +25,7 @@ export interface EtcdCommandOptions {
   readonly environment: Readonly<Record<string, string>>;
 }
 
-/**
- * Builds etcd's command lines for the first start (`args`) and for restarts after etcd has served requests
- * (`laterArgs`).
- */
+/** Builds etcd's command line. `args` is used until etcd has served requests. Later restarts use `laterArgs`. */
 export function startPlanOf(
   options: EtcdCommandOptions,
   { identity, mode, initialCluster, unchecked }: Work & { readonly kind: 'start' },
@@ -65,8 +62,8 @@ export function startPlanOf(
 export const MEMBER_VARIABLE = 'MEMBER_OF_ETCD_MESOS';
 
 /**
- * Returns the value of {@link MEMBER_VARIABLE}, which contains the seat ID. The slot name would be ambiguous, because a
- * member and its replacement share a slot and may run on the same machine.
+ * Returns the value for {@link MEMBER_VARIABLE}. The value uses the seat ID rather than the slot name, because a member
+ * and its replacement share a slot and may run on the same machine.
  */
 export const memberMark = (launch: { readonly cluster: string; readonly seat: string }): string =>
   `${launch.cluster}/${launch.seat}`;
@@ -77,7 +74,7 @@ export const memberMark = (launch: { readonly cluster: string; readonly seat: st
  */
 const PASSED_ON = ['TZ', 'GOMAXPROCS', 'GOGC', 'GOMEMLIMIT', 'ETCD_UNSUPPORTED_ARCH'];
 
-/** The PATH used to find setpriv and etcd if Mesos does not set a PATH for the task. */
+/** The fallback PATH for finding setpriv and etcd, used if Mesos sets no PATH for the task. */
 const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 export function etcdEnvironment(

@@ -22,12 +22,12 @@ export interface EtcdMonitorOptions {
   readonly onChange: () => void;
 }
 
-/** etcd is polled frequently while its state is changing, and less often once it is stable. */
+/** The short poll interval, used while etcd's state is changing. */
 export const UNSETTLED_MS = 100;
 const SETTLED_MS = 500;
-/** How long the short poll interval is used after a change. */
+/** How long the short poll interval stays in effect after etcd's state has changed. */
 const UNSETTLED_FOR_MS = 5_000;
-/** The timeout for local requests. They do not depend on other members, so a healthy etcd responds quickly. */
+/** The timeout for requests that etcd serves without contacting other members. Such requests should be fast. */
 const LOCAL_MS_MAX = 2_000;
 /** The timeout for the linearizable read, which hangs if there is no quorum. */
 const CONFIRM_MS_MAX = 1_000;
@@ -46,7 +46,7 @@ type PollState =
   | { readonly kind: 'refused'; readonly failures: number }
   | {
       readonly kind: 'answered';
-      /** The number of failed polls since this response. */
+      /** The number of failed polls since the last successful poll. */
       readonly failures: number;
       /** The monotonic time at which the status request was sent. */
       readonly atMs: number;
@@ -64,7 +64,7 @@ interface Confirmed {
   readonly members: readonly EtcdMember[] | null;
 }
 
-/** The cached alarm list, together with the `errors` that etcd's status reported when the list was fetched. */
+/** The cached alarm list. `errors` is a copy of that field of etcd's status from when the list was fetched. */
 interface KnownAlarms {
   readonly errors: string;
   readonly alarms: Probe['alarms'];
@@ -213,8 +213,9 @@ export class EtcdMonitor {
   }
 
   /**
-   * Fetches the alarms only when the `errors` field of etcd's status changes, because each alarm request adds a raft
-   * log entry. Parsing the alarms from `errors` would be unreliable, because the text differs between etcd versions.
+   * Fetches the alarm list. Each fetch adds a Raft log entry, so it happens only when the `errors` field of etcd's
+   * status changes. That field also mentions the alarms, but its text varies too much between etcd versions to be
+   * parsed.
    */
   async #readAlarms(signal: AbortSignal): Promise<void> {
     const errors = this.#seen.kind === 'answered' ? this.#seen.status.errors.join('\n') : '';

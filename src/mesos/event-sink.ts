@@ -16,14 +16,14 @@ export function createEventSink(lengthBytes: number): RecordSink<SchedulerEvent>
     : createPiecemealSink(lengthBytes);
 }
 
-/** Records below this size are buffered and parsed in one go. */
+/** RecordIO records smaller than this are buffered and parsed whole instead of incrementally. */
 export const PIECEMEAL_BYTES_MIN = 256 * 1024;
 /** The first bytes of an OFFERS event, without white space. */
 const HEAD = '{"type":"OFFERS","offers":{"offers":[';
-/** The maximum number of bytes to read when looking for {@link HEAD}, which may arrive with extra white space. */
+/** How many bytes of an event are searched for {@link HEAD}. The limit leaves room for extra white space. */
 const HEAD_BYTES_MAX = 256;
 const OFFER_BYTES_MAX = 8 * 1024 * 1024;
-/** An event is emitted when this many bytes of offers have arrived. */
+/** How many bytes of offers are collected before they are emitted as one OFFERS event. */
 const BATCH_BYTES = 1024 * 1024;
 
 const EMPTY = new Uint8Array(0);
@@ -70,8 +70,8 @@ function isHead(bytes: Uint8Array): boolean {
 }
 
 /**
- * Parses the offers one by one. At the end, the rest of the record is parsed as an event with an empty offer list.
- * @param shell the start of the record, up to the opening bracket of the offer list
+ * Parses the offers of an OFFERS event one at a time. The event's other fields are parsed once all bytes have arrived.
+ * @param shell the start of the event's JSON, up to the opening bracket of the offer list
  */
 function createOffersSink(lengthBytes: number, shell: Uint8Array): RecordSink<SchedulerEvent> {
   let offers: (Offer | UnreadableOffer)[] = [];
@@ -106,7 +106,7 @@ function createOffersSink(lengthBytes: number, shell: Uint8Array): RecordSink<Sc
     }
   };
 
-  /** Emits the buffered offers. Only the last batch includes the record's other fields. */
+  /** Emits the buffered offers as one batch. Fields other than the offers are included only in the last batch. */
   const emitBatch = (emit: (event: SchedulerEvent) => void, event: OffersEvent): void => {
     emit(withOffers(event, offers));
     offers = [];
@@ -134,7 +134,7 @@ function createOffersSink(lengthBytes: number, shell: Uint8Array): RecordSink<Sc
 interface Found {
   /** Called with the offsets of each complete offer. `from` is negative if the offer started in an earlier chunk. */
   offer(from: number, to: number): void;
-  /** Called for the bracket that closes the list. */
+  /** Called with the position of the bracket that closes the offer list. */
   end(at: number): void;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Validates JSON from masters as leniently as protobuf does. Only essential fields are required. Unknown fields and
- * values are kept. Speed matters because a single event can contain 10,000 offers. Validating in place proved four
- * times faster than using zod.
+ * Validates JSON from Mesos masters as leniently as protobuf does. Only essential fields are required. Unknown fields
+ * and values are kept. The validators are handwritten because zod is four times slower, and a single event can contain
+ * 10,000 offers.
  */
 
 /** A validator. Returns the validated value (usually the input itself), or a {@link ShapeMismatch} if it is invalid. */
@@ -21,7 +21,7 @@ export class ShapeMismatch {
 }
 
 export const text: Shape = (value) => (typeof value === 'string' ? value : mismatch('a string', value));
-/** Also accepts numeric strings, because protobuf encodes 64-bit integers as strings in JSON. */
+/** Accepts a number or a numeric string, because protobuf encodes 64-bit integers as strings in JSON. */
 export const number: Shape = (value) => {
   const read = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
   return typeof read === 'number' && Number.isFinite(read) ? read : mismatch('a number', value);
@@ -59,7 +59,7 @@ export function anyOf(item: Shape): Shape {
 export interface Fields {
   /** Fields that must be present and valid. */
   readonly required?: Readonly<Record<string, Shape>>;
-  /** Optional fields that are too important to drop. An invalid value makes the entire object invalid. */
+  /** Fields that may be missing. If such a field is present but invalid, the entire object is rejected. */
   readonly decisive?: Readonly<Record<string, Shape>>;
   /** Fields that may be missing, and are dropped if invalid. */
   readonly optional?: Readonly<Record<string, Shape>>;
@@ -126,8 +126,8 @@ function mismatch(expected: string, value: unknown): ShapeMismatch {
 const STRING_OR_NON_FINITE = /"[^"\\]*(?:\\.[^"\\]*)*"|NaN|-?Infinity/g;
 
 /**
- * Parses JSON from a master. Mesos 1.10 and later write `NaN` and `Infinity`, which are not valid JSON and are
- * converted to `null`. @throws SyntaxError
+ * Parses JSON from a Mesos master. Converts `NaN` and `Infinity` to `null`, because Mesos 1.10 and later write these
+ * invalid JSON values. Throws a `SyntaxError` for any other invalid JSON.
  */
 export function parseMasterJson(json: string): unknown {
   try {

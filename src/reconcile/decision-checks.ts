@@ -100,7 +100,7 @@ function isExplained(body: OrderBody, { intent, disruption }: ClusterRecord): bo
     case 'member-remove': {
       if (intent === null || !intent.committed) return false;
       const { memberId } = body.args;
-      // If the intent has not recorded its new learner's ID yet, accept any ID so that the learner can be removed.
+      // An intent that adds a learner may also remove it. Until the learner's ID is recorded, any ID is accepted.
       return (
         intent.remove?.memberId === memberId ||
         (intent.add !== null && (intent.add.memberId ?? memberId) === memberId)

@@ -56,26 +56,26 @@ export interface Blocked {
 }
 
 export interface Decision {
-  /** Must be stored before any of the `wants` or `actions` are executed. */
+  /** The new cluster record. It must be stored before `wants` or `actions` are carried out. */
   readonly record: ClusterRecord;
   readonly wants: readonly Want[];
-  /** The actions to run. At most one changes the cluster, although several members may be killed or started. */
+  /** The actions to run. They may start or kill several members, but make at most one other change to the cluster. */
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   readonly health: ClusterHealth;
-  /** The members of all seats in {@link record}. */
+  /** One member state for each seat in {@link record}. */
   readonly members: readonly MemberState[];
   /** The member list that the decision is based on, or `null` if no quorum has confirmed one. */
   readonly listed: MemberList | null;
-  /** The reason why a verified full backup is needed before continuing, or `null` if none is needed. */
+  /** Why the scheduler needs a verified full backup before it can continue, or `null` if it needs no backup. */
   readonly fullWanted: string | null;
-  /** Whether the framework can be torn down because the uninstall has released all resources on reachable agents. */
+  /** Whether the uninstall has released all resources on reachable agents. If so, the framework can be torn down. */
   readonly givenUp: boolean;
   /** Maximum delay until the next pass. */
   readonly wakeMs: number;
 }
 
-/** The state of a seat's member. This is the single source of truth for displaying and selecting members. */
+/** The state of the member on a seat. All code that displays or selects members uses this state. */
 export interface MemberState {
   /** The seat's ID. */
   readonly seat: string;

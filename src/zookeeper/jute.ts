@@ -88,10 +88,10 @@ export function createJuteReader(frame: Uint8Array): JuteReader {
   return reader;
 }
 
-/** Maximum response size. Servers limit node data to 1 MiB by default, but child lists can be larger. */
+/** The maximum response size. It exceeds ZooKeeper's 1 MiB limit on node data because child lists can be larger. */
 export const FRAME_BYTES_MAX = 8 * 1024 * 1024;
 
-/** Splits a byte stream into frames. @throws ZooKeeperError `malformed` */
+/** Splits a byte stream into frames. Throws a `ZooKeeperError` (`malformed`) if a frame's length is invalid. */
 export async function* readFrames(incoming: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let chunks: Uint8Array[] = [];
   let held = 0;

@@ -3,15 +3,15 @@ import { CREATOR_ACL, OPEN_ACL, type Permission } from './port.ts';
 /** The paths of one framework's nodes, all under {@link base}. */
 export interface FrameworkNodes {
   readonly base: string;
-  /** The cluster record. */
+  /** The path of the node that stores the cluster record. */
   readonly record: string;
-  /** The parent node of the logs, with one child per kind of log. */
+  /** The parent node of the scheduler's `recoveries`, `plans` and `audit` logs. */
   readonly logs: string;
-  /** The key that signs orders. */
+  /** The path of the node that stores the key for signing orders. */
   readonly orderKey: string;
   /** The parent node for the scheduler election. */
   readonly election: string;
-  /** Publishes the cluster's client and peer URLs for discovery through ZooKeeper. */
+  /** The node in which the cluster's client and peer URLs are published for service discovery. */
   readonly endpoints: string;
   /** Whether the scheduler has ZooKeeper credentials. If so, other users cannot access these nodes. */
   readonly isProtected: boolean;

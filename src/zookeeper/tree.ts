@@ -31,15 +31,15 @@ export async function removeTree(session: ZooKeeperSession, path: string): Promi
     try {
       await session.remove(node, null);
     } catch (error) {
-      // `not-empty` means that another client has added a child in the meantime.
+      // Skip a node that is already gone, or to which another client has just added a child.
       if (!isCode(error, 'no-node', 'not-empty')) throw error;
     }
   }
 }
 
 /**
- * Removes a framework's nodes, except for the cluster record and the logs. The base node is removed only if it is
- * empty, because a standby scheduler may already have rejoined the election. Idempotent.
+ * Removes a framework's nodes, except for the cluster record and the logs. The framework's base node is kept if it
+ * still has children, such as a standby scheduler's new election node. Safe to call repeatedly.
  */
 export async function forgetFramework(session: ZooKeeperSession, nodes: FrameworkNodes): Promise<void> {
   for (const path of [nodes.endpoints, nodes.orderKey, nodes.election]) await removeTree(session, path);
@@ -51,16 +51,16 @@ export async function forgetFramework(session: ZooKeeperSession, nodes: Framewor
 }
 
 /**
- * Restricts `path` and its descendants to this session's credentials. Returns the nodes that other clients could access
- * before. Rejects with a `ZooKeeperError` (`no-auth`) if the session is not allowed to change an ACL.
+ * Restricts `path` and its descendants to this session's credentials. Returns the paths of the nodes whose ACL had to
+ * be changed. Rejects with a `ZooKeeperError` (`no-auth`) if the session is not allowed to change an ACL.
  */
 export async function restrictTree(session: ZooKeeperSession, path: string): Promise<readonly string[]> {
   const open: string[] = [];
   // Restrict each node before listing its children, so that other clients cannot add a child after the listing.
   await nodesBelow(session, path, async (node) => {
     const acl = await session.acl(node);
-    // Skip nodes that are already restricted. Such a node has a single digest entry. This session could read the ACL,
-    // so the entry must match the session's credentials.
+    // Skip a node whose only ACL entry is a digest entry. The node must already be restricted to this session's
+    // credentials, because otherwise the session could not have read the ACL.
     if (acl.length === 1 && acl[0]?.scheme === 'digest' && acl[0].perms === ALL_PERMS) return;
     await session.setAcl(node, CREATOR_ACL);
     open.push(node);

@@ -20,7 +20,7 @@ const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
  * Polls for changes to users and roles until `signal` aborts. Polling is needed because watches do not report these
- * changes. etcd 3.4 does not support this query, so on that version the changes wait for the next full backup.
+ * changes. etcd 3.4 cannot be polled for them, so on 3.4 they are archived only with the next full backup.
  */
 export async function watchAuth(options: AuthWatchOptions, signal: AbortSignal): Promise<void> {
   const { clock } = options;

@@ -33,7 +33,7 @@ export interface SpoolFile {
 
 /** The size at which a spool file is rotated. Each file is deleted as soon as it has been read. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
-/** Bytes added to an entry's size to allow for file overhead when checking the spool's size limit. */
+/** An allowance for file overhead. It is added to an entry's size when checking whether the entry fits. */
 const FILE_ROOM_BYTES = 4096;
 
 interface OpenFile {
@@ -58,7 +58,7 @@ export class Spool {
   #readBytes = 0;
   #head: LogEntry | null = null;
 
-  /** @param files the spool files left by a previous archiver. `lastRevision` is the newest revision in them. */
+  /** Resumes from the `files` left by a previous archiver. `lastRevision` is the newest revision in those files. */
   constructor(options: SpoolOptions, files: readonly SpoolFile[], lastRevision: bigint | null) {
     this.#options = options;
     this.#files = [...files];
@@ -76,7 +76,7 @@ export class Spool {
     return this.#files.find(({ atMs }) => atMs !== null)?.atMs ?? null;
   }
 
-  /** `null` if the spool is empty. */
+  /** The newest revision in the spool, or `null` if the spool is empty. */
   get lastRevision(): bigint | null {
     return this.#lastRevision;
   }
@@ -111,7 +111,7 @@ export class Spool {
     return this.#head;
   }
 
-  /** Removes the entry that was peeked. */
+  /** Removes the entry that {@link peek} last returned. */
   drop(): void {
     this.#head = null;
   }
@@ -163,7 +163,8 @@ export class Spool {
     try {
       await open.object.append(bytes);
     } catch (error) {
-      // The file may now end with a partial entry. Readers stop at `sizeBytes`, and the next entry goes to a new file.
+      // The failed write may have left a partial entry. Close the file, so that the next entry goes to a new file.
+      // Readers never see the partial entry, because they stop at `sizeBytes`.
       await this.#closeFile();
       throw error;
     }
@@ -207,7 +208,7 @@ export class Spool {
   }
 }
 
-/** Spool writes are never aborted, because they are fast and must also succeed during shutdown. */
+/** A signal that never aborts. Spool writes use it because they are fast and must complete even during shutdown. */
 const NEVER = new AbortController().signal;
 
 function encode(encoder: SegmentEncoder, entry: LogEntry): Buffer {

@@ -7,7 +7,7 @@ import { checkRevisionKey, revisionOf } from './revision-key.ts';
 
 /** The backend buckets of etcd 3.4 to 3.6. */
 export const BUCKETS = {
-  /** The records of all revisions. */
+  /** The bucket that holds every stored revision of every key. */
   key: Buffer.from('key'),
   lease: Buffer.from('lease'),
   /** Holds the applied Raft index, the compaction revisions and the storage version. */
@@ -49,7 +49,7 @@ export interface EtcdBackend {
   readonly compactRevision: bigint;
   /** The revision of the last completed compaction, or 0 if there was none. */
   readonly finishedCompactRevision: bigint;
-  /** Index of the last log entry that was applied. */
+  /** The index of the last Raft log entry that was applied. */
   readonly consistentIndex: bigint;
   /** A counter that increases with every change to users, roles or permissions. */
   readonly authRevision: bigint;
@@ -103,7 +103,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   return {
     database,
     schema: schemaOf(meta),
-    // Compaction removes tombstones, so the newest remaining record can be older than the compact revision.
+    // The compact revision can be the higher of the two, because compaction may have removed the newest tombstones.
     revision: newest > compactRevision ? newest : compactRevision,
     compactRevision,
     finishedCompactRevision: finished,
@@ -122,7 +122,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
 
 const AUTH_REVISION = Buffer.from('authRevision');
 const COMPACTION_BYTES = 17;
-/** A sanity limit. In a real etcd database, the metadata buckets are small. */
+/** A sanity limit on the number of entries in a metadata bucket. Real etcd databases have far fewer. */
 const SMALL_BUCKET_PAIRS_MAX = 100_000;
 
 async function bucketsOf(database: BoltDatabase): Promise<ReadonlyMap<string, BoltBucket>> {

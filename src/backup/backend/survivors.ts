@@ -3,14 +3,14 @@ import { KeyPlaces, NO_PLACE } from './key-places.ts';
 import { keyOf } from './key-value.ts';
 import { firstKeyOf, isTombstone } from './revision-key.ts';
 
-/** The memory limit, which fits about a million keys. Larger key sets are processed one partition at a time. */
+/** The memory limit for keys, enough for about a million. Larger key sets are processed in partitions. */
 const KEY_BYTES_MAX = 64 * 1024 * 1024;
 /** The keys are split into at most this many partitions, even if a partition then exceeds the memory limit. */
 const PARTS_MAX = 256;
 
 /** Describes which records survive a compaction. Records are identified by their position in the bucket. */
 export interface Survivors {
-  /** The number of records up to the compaction's revision. */
+  /** The number of records at or below the compact revision. */
   readonly count: number;
   /** Whether the record survives. Compaction keeps the latest version of each key, unless that is a tombstone. */
   isKept(ordinal: number): boolean;
@@ -95,7 +95,7 @@ async function markPart(keys: BoltBucket, part: Part, marks: Marks): Promise<num
   return ordinal;
 }
 
-/** FNV-1a is sufficient because the hash only needs to distribute keys evenly. */
+/** Hashes a key with FNV-1a. A weak hash is enough, because it only has to spread keys evenly over partitions. */
 function hashOf(key: Buffer): number {
   let hash = 0x811c9dc5;
   for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193);

@@ -23,7 +23,7 @@ const BRANCH: ElementLayout = { position: 0, keyBytes: 4, valueBytes: null };
  */
 export class Leaf {
   readonly #page: Buffer;
-  /** The number of leading elements that {@link after} has skipped. */
+  /** The index in the page of this leaf's first element. It is 0 unless {@link after} skipped some elements. */
   readonly #first: number;
   readonly count: number;
 
@@ -33,13 +33,13 @@ export class Leaf {
     this.count = count;
   }
 
-  /** Throws BoltError (`corrupt`) if the page is invalid. @param name the page's name in error messages */
+  /** Parses a page. Throws a `BoltError` (`corrupt`) that mentions `name` if the page is invalid. */
   static parse(page: Buffer, count: number, name: string): Leaf {
     const usedBytes = checkElements(page, count, LEAF, name);
     return new Leaf(page.subarray(0, usedBytes), 0, count);
   }
 
-  /** The page without its unused tail, or `null` if this leaf is a partial view created by {@link after}. */
+  /** The used bytes of the page, or `null` if {@link after} has skipped some of the page's elements. */
   get wholePage(): Buffer | null {
     return this.#first === 0 ? this.#page : null;
   }
@@ -95,7 +95,7 @@ export class Branch {
     this.count = count;
   }
 
-  /** Throws BoltError (`corrupt`) if the page is invalid. @param name the page's name in error messages */
+  /** Parses a page. Throws a `BoltError` (`corrupt`) that mentions `name` if the page is invalid. */
   static parse(page: Buffer, count: number, name: string): Branch {
     if (count === 0) throw corrupt(`${name} has no children`);
     checkElements(page, count, BRANCH, name);
@@ -125,7 +125,7 @@ function keyAt(page: Buffer, element: number, layout: ElementLayout): Buffer {
   return page.subarray(start, start + page.readUInt32LE(element + layout.keyBytes));
 }
 
-/** Returns how many bytes of the page are used. */
+/** Validates a page's elements and returns how many bytes of the page are used. */
 function checkElements(page: Buffer, count: number, layout: ElementLayout, name: string): number {
   const dataStart = elementAt(count);
   if (dataStart > page.length) throw corrupt(`${name} has no room for its ${count} elements`);

@@ -8,7 +8,7 @@ export interface Moment {
 export interface RevisionByTime {
   /** The latest revision that could have been archived by the given time, or `null` if there is no such revision. */
   readonly revision: bigint | null;
-  /** If a clock jump makes the time ambiguous, lists the possible revisions, oldest first. Otherwise empty. */
+  /** The possible revisions, oldest first. Empty unless a clock jump makes the requested time ambiguous. */
   readonly candidates: readonly Moment[];
 }
 
@@ -24,7 +24,7 @@ const CANDIDATES_MAX = 8;
  *
  * - If the log also has a forward jump of the same size, the clock was wrong between the two jumps. The affected
  *   revisions could have been archived at any time between the surrounding trusted timestamps.
- * - Otherwise, the log does not show which timestamps are wrong, so any time that the clock passed twice is ambiguous.
+ * - Otherwise, the log does not show which timestamps are wrong, so times that occurred twice are ambiguous.
  *
  * @param moments timestamps sorted by revision. Not every revision has to be included.
  * @param nowMs the current wall-clock time. Timestamps in the future are not trusted.
@@ -33,10 +33,11 @@ export function revisionByTime(moments: readonly Moment[], atMs: number, nowMs: 
   const trusted = trustedIndexes(moments, nowMs);
   const times = trusted.map((index) => timeAt(moments, index));
   // Compute the earliest and latest time at which each revision may have been archived. If the clock jumped backwards,
-  // `earliest` assumes that it was correct after the jump. `latest` assumes that it was correct before the jump.
+  // `earliest` trusts the timestamps after the jump, while `latest` trusts the timestamps before the jump.
   const earliest = running(times.toReversed(), Math.min).toReversed();
   const highest = running(times.toReversed(), Math.max).toReversed();
-  // If the timestamps never catch up after a backward jump, the clock may still be behind, so there is no upper bound.
+  // If the timestamps never regain their value from before a backward jump, the clock may still be slow. The true time
+  // could then be arbitrarily late.
   const latest = running(times, Math.max).map((ms, at) =>
     ms > (highest[at] ?? ms) + SKEW_MS ? Number.POSITIVE_INFINITY : ms,
   );
@@ -82,7 +83,7 @@ function trustedIndexes(moments: readonly Moment[], nowMs: number): readonly num
     const skipped = (moments[next]?.revision ?? 0n) - (moments[index]?.revision ?? 0n) - BigInt(next - index);
     return skipped === 0n ? timeOf(at + 1) - timeOf(at) : 0;
   };
-  /** The clock jumped backwards at index `at`. Finds the nearest equally large forward jumps before and after it. */
+  /** Given a backward clock jump at index `at`, finds the nearest forward jump at least as large on each side. */
   const jumpsAround = (at: number, high: number, low: number): readonly [number, number] => {
     const isAsFar = (index: number): boolean => jumpAfter(index) >= high - low - SKEW_MS;
     const before = trusted.findLastIndex((_, index) => index < at && timeOf(index) <= low && isAsFar(index));

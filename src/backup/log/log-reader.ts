@@ -76,8 +76,8 @@ export async function* readLog(
 }
 
 /**
- * Yields the log's segments. Skips the final segment if it is empty. Also skips segments that are not part of the hash
- * chain, which requires opening the following segment in advance.
+ * Yields the segments that are part of the log's hash chain. To find out whether a segment is part of the chain, the
+ * next segment is opened in advance. The final segment is skipped if it is empty.
  */
 async function* validSegments(
   archive: Archive,
@@ -88,7 +88,7 @@ async function* validSegments(
 ): AsyncGenerator<OpenSegment, void, undefined> {
   const open = async (sequence: number): Promise<OpenSegment | null> => {
     const segment = await openSegment(archive, epoch, sequence, signal);
-    // The segment existed when reading started, so it has since been pruned. This is not the end of the log.
+    // All segments up to `last` existed when reading started. If one is missing now, it was pruned in the meantime.
     if (segment === null && sequence <= last) {
       throw segmentGone(archive, segmentKey(epoch.document.epoch, sequence));
     }
@@ -115,8 +115,8 @@ async function* validSegments(
 }
 
 /**
- * Ignores the newest segment if it is empty, so that the previous segment is read to its end. The previous writer may
- * have appended more revisions before noticing that another writer had taken over.
+ * Returns the newest segment, or `null` if it is empty. In that case the caller reads the previous segment to its end.
+ * This recovers any revisions that the previous writer appended before noticing that it had been fenced.
  */
 async function unlessEmpty(
   segment: OpenSegment,

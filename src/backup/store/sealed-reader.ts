@@ -16,7 +16,7 @@ import {
 } from './sealing.ts';
 import { type ArchiveStore, ArchiveStoreError, assertWithin, type ReadOptions } from './store-port.ts';
 
-/** Up to 16 MiB of decrypted frames are cached, because successive range reads tend to be close together. */
+/** The number of decrypted frames (1 MiB each) to cache. Successive range reads often need the same frames. */
 const FRAMES_KEPT = 16;
 const OBJECTS_KEPT = 64;
 
@@ -163,7 +163,7 @@ export class SealedReader {
   }
 }
 
-/** `plain` is `null` if the frame failed authentication. */
+/** A decrypted frame. `plain` is `null` if the frame failed authentication. */
 interface OpenedFrame {
   readonly number: number;
   readonly plain: Uint8Array | null;
@@ -183,7 +183,7 @@ async function* openGrown(seal: Seal, sealed: ContentReader): AsyncGenerator<Ope
     const restBytes = (mark?.lengthBytes ?? 0) + SEAL_TAG_BYTES + MARK_BYTES;
     const rest = mark === null ? new Uint8Array() : await sealed.read(restBytes);
     const isTorn = begin.byteLength < MARK_BYTES || (mark !== null && rest.byteLength < restBytes);
-    // Never ignore a damaged first frame. That frame is written together with the header and authenticates it.
+    // Ignore an incomplete final frame, unless it is the first frame, which is needed to authenticate the header.
     if (isTorn && number > 0) return;
     const end = decodeMark(rest.subarray(restBytes - MARK_BYTES));
     const isMarked = mark?.number === number && end !== null && isSame(mark, end);
@@ -195,7 +195,7 @@ async function* openGrown(seal: Seal, sealed: ContentReader): AsyncGenerator<Ope
 const isSame = (left: FrameMark, right: FrameMark): boolean =>
   left.lengthBytes === right.lengthBytes && left.number === right.number;
 
-/** The bytes from `offset` up to `end`. */
+/** Yields the bytes of `content` from `offset` up to `end`. */
 async function* cutOut(
   content: AsyncIterable<Uint8Array>,
   offset: number,

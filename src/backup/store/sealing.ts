@@ -166,7 +166,7 @@ export function frameAt(number: number): number {
   return SEAL_HEADER_BYTES + number * (SEAL_FRAME_BYTES + SEAL_TAG_BYTES);
 }
 
-/** Written before and after each appended frame, so that the plaintext size can be computed without a full scan. */
+/** A marker before and after each appended frame. It lets readers compute the plaintext size without a full scan. */
 export interface FrameMark {
   /** The plaintext length of the frame. */
   readonly lengthBytes: number;

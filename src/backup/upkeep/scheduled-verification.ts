@@ -17,8 +17,8 @@ export interface ArchiveVerification {
   /** Human-readable descriptions of the problems that were found. */
   readonly problems: readonly string[];
   /**
-   * If a hash did not match, the range of revisions that may be missing events, as decimal strings. The range is
-   * recorded as a gap in the log. Later revisions can then be restored only from a full backup taken after the gap.
+   * The revision range that may be missing events according to a hash mismatch, as decimal strings. The range is
+   * recorded as a gap in the log. Restoring a later revision then requires a full backup taken after the gap.
    */
   readonly lost: { readonly from: string; readonly to: string } | null;
 }
@@ -33,7 +33,7 @@ export interface VerificationOptions {
   readonly run: (signal: AbortSignal) => Promise<ArchiveVerification>;
 }
 
-/** The wall clock can jump, so it is re-read at least this often. */
+/** The maximum time between checks of the schedule. A longer sleep could miss a jump of the wall clock. */
 const CHECK_MS_MAX = 60_000;
 /** The delay before retrying a verification that could not be completed. */
 const RETRY_MS = 10 * 60_000;
@@ -50,7 +50,7 @@ export async function verifyBySchedule(
 ): Promise<void> {
   if (schedule === null) return;
   const { clock, logger, onDone } = context;
-  // If the clock is set back, `countedFromMs` moves back with it, so that the next verification is not delayed.
+  // If the clock is set back, move `countedFromMs` back too. Otherwise the next verification would be delayed.
   for (let countedFromMs = clock.wallMs(); !signal.aborted; ) {
     countedFromMs = Math.min(countedFromMs, clock.wallMs());
     const leftMs = schedule.nextMs(countedFromMs) - clock.wallMs();
@@ -102,7 +102,7 @@ export async function verifyNewest(
 /** Returns the revisions between the last matching hash and the first mismatching hash. */
 function lostRevisions({ full, proofs }: RestoreReport): ArchiveVerification['lost'] {
   const to = proofs.disagreeing[0]?.proof.revision;
-  // Revisions up to `full.revision` come from the full backup, so a mismatch there does not mean a gap in the log.
+  // Ignore a mismatch at or before `full.revision`, because that data came from the full backup rather than the log.
   if (to === undefined || BigInt(to) <= BigInt(full.revision)) return null;
   const { newestAgreeing } = proofs;
   const proven = newestAgreeing === null || BigInt(newestAgreeing) > BigInt(to) ? '0' : newestAgreeing;

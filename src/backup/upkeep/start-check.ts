@@ -10,7 +10,7 @@ import type { RestoreOptions } from '../restore/restore-options.ts';
 import { onlyReadableBy, planRestore } from '../restore/restore-plan.ts';
 import { restoreBySplice } from '../restore/splice-restore.ts';
 
-/** The result of starting an etcd on the newest revision of an archive. */
+/** The result of restoring an archive's newest revision and starting etcd on the restored data. */
 export interface StartCheck {
   readonly revision: string;
   readonly etcdVersion: string;

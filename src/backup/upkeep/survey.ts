@@ -45,7 +45,7 @@ export interface DamageSurvey {
   readonly problem: string;
 }
 export interface LogSurvey {
-  /** The revision after which the log has no gaps. */
+  /** The log contains every revision after this one, up to `lastRevision`. */
   readonly base: string;
   readonly lastRevision: string;
   readonly segments: number;

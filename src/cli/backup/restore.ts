@@ -157,7 +157,7 @@ function outputOf(flags: Flags): RestoreRequest['output'] | null {
   return output;
 }
 
-/** Peer URLs are validated up front, because etcd would reject them only at the end of the restore. */
+/** Matches a valid peer URL. Without this early check, an invalid URL would fail only at the end of the restore. */
 const PEER_URL = /^(?:https?|unixs?):\/\/(?:\[[^\]/]+\]|[^/:[\]]+):\d{1,5}$/;
 
 function parsePeerUrls(text: string): string {

@@ -60,7 +60,7 @@ export function planRoutes(source: CommandSource): readonly ApiRoute[] {
   ];
 }
 
-/** The DC/OS plan commands. Some of them are aliases. */
+/** Maps the URL path of each DC/OS plan command to its action. Several paths can share an action. */
 const VERBS: readonly { readonly path: string; readonly verb: PlanVerb; readonly about: string }[] = [
   {
     path: 'start',

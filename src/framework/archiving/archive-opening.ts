@@ -19,9 +19,9 @@ import type { ArchiveAccess } from './archive-access.ts';
 import type { ArchiveClaim } from './archive-claim.ts';
 
 /*
- * The archive ID is saved in the cluster record before the archive is created. The scheduler can therefore detect a
- * deleted or replaced archive. It then reports an error, because silently creating a new archive would hide the loss of
- * the backups.
+ * The input for opening an archive. The archive's ID is saved in the cluster record before the archive is created. If
+ * the archive is later deleted or replaced, the scheduler reports an error. Silently creating a new archive would hide
+ * the loss of the backups.
  */
 
 export interface OpeningInput {
@@ -34,7 +34,7 @@ export interface OpeningInput {
   readonly record: ClusterRecord;
   /** True if this scheduler has not archived anything since it became active. */
   readonly isFirst: boolean;
-  /** Writes `claim` to the cluster record and resolves with the stored record. Rejects if `signal` aborts. */
+  /** Stores `claim` in the cluster record and returns the updated record. Rejects if `signal` aborts. */
   readonly claim: (claim: ArchiveClaim, signal: AbortSignal) => Promise<ClusterRecord>;
   readonly clock: Clock;
   readonly ids: Ids;
@@ -92,7 +92,7 @@ function movedError(place: string, known: ArchiveRecord): ArchiveError {
   );
 }
 
-/** @param intended the archive ID recorded by an earlier attempt to create the archive, or `null`. */
+/** Creates the archive if it does not exist. `intended` is the archive ID chosen by an earlier attempt, if any. */
 async function openNew(input: OpeningInput, intended: string | null, signal: AbortSignal): Promise<Archive> {
   const { store, place, record, clock, ids } = input;
   const owner = record.cluster;
@@ -143,14 +143,14 @@ function epochOf({ epoch }: ClusterRecord): { readonly epoch: number; readonly c
   return { epoch: epoch.number, clusterId: epoch.clusterId };
 }
 
-/** Bounds of the exponential backoff that is used while the store is unavailable. */
+/** The initial and maximum retry delays while the archive storage is unavailable. */
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
 
 /**
- * Checks that no archive exists yet, so that a new, empty cluster never takes the place of an earlier cluster. Rejects
- * with a {@link SchedulerError} (`not-a-first-start`) if an archive exists. Retries until the store is readable, and
- * rejects if `signal` aborts.
+ * Rejects with a {@link SchedulerError} (`not-a-first-start`) if an archive already exists. An archive shows that there
+ * was an earlier cluster, which must not be replaced by an empty one. If the storage is unreadable, the check is
+ * retried until `signal` aborts.
  */
 export async function assertNothingArchived(
   options: {

@@ -43,7 +43,7 @@ export class ArchivingStatus {
     return publishedOf(place, this, this.numbers());
   }
 
-  /** Returns the stopped archiver's statistics. The lag keeps growing if any revisions were left unarchived. */
+  /** Returns the stopped archiver's statistics. If it left revisions unarchived, the reported lag grows over time. */
   #lastNumbers(): ArchiverStatus | null {
     if (this.#last === null) return null;
     const { numbers, atMs } = this.#last;

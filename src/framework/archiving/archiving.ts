@@ -32,7 +32,7 @@ import { createVerifiedFulls } from './verified-fulls.ts';
 export interface Archiving {
   /** Archives until `signal` aborts. Never rejects. */
   run(signal: AbortSignal): Promise<void>;
-  /** Applies the archiver's pending changes to the cluster record. Archiving waits until the result is stored. */
+  /** Returns `record` with the archiver's pending changes. The archiver waits until this record has been stored. */
   claimed(record: ClusterRecord): ClusterRecord;
   /** Called after every pass. */
   passed(pass: ArchivePass): void;
@@ -76,7 +76,7 @@ export const NO_ARCHIVING: Archiving = {
 
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 60_000;
-/** The backoff is reset if the archiver ran for at least this long. */
+/** How long the archiver must run without failing before its restart backoff is reset. */
 const STEADY_MS = 5 * 60_000;
 /** How long to wait for a stopping archiver to flush its buffered data. */
 const SETTLE_MS = 10_000;
@@ -160,7 +160,7 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     claimed: (record) => claims.claimed(record),
     passed: (pass) => {
       claims.passed(pass);
-      // If a full backup finished during the pass, the pass's request for a backup is out of date, so ignore it.
+      // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
       const isCurrent = pass.seen.archive?.verifiedFull === fulls.newest;
       const { fullWanted } = pass.decision;
       if (fullWanted !== null && isCurrent) fulls.want(fullWanted);
@@ -251,8 +251,8 @@ async function endOf(archiver: Archiver, clock: Clock, signal: AbortSignal): Pro
 }
 
 /**
- * Returns the voters that the archiver can read from. If there are none, returns the members that require credentials.
- * The archiver then fails with an authentication error, which shows the operator what is wrong.
+ * Returns the voters that the archiver can read from. If there are none, falls back to members that reject anonymous
+ * requests. Reading from these members fails, but the error tells the operator that credentials are missing.
  */
 export function sourcesOf({
   record,

@@ -16,7 +16,7 @@ export interface VerifiedFullsOptions {
 /** Takes verified full backups, either on an operator's request or before an etcd upgrade. */
 export interface VerifiedFulls {
   now(reason: string): Promise<Full>;
-  /** Starts a backup, unless one is running or the retry delay is still in effect. Safe to call on every pass. */
+  /** Starts a backup, unless a backup is running or has just failed. Safe to call on every pass. */
   want(reason: string): void;
   readonly newest: VerifiedFull | null;
 }

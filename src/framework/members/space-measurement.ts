@@ -10,7 +10,7 @@ export type SpaceMeasurement =
   | { readonly slot: string; readonly report: PrefixReport }
   | { readonly slot: string | null; readonly problem: string };
 
-/** The time limit after which a member returns a partial result. Must be shorter than the API client timeout. */
+/** How long a member may measure before returning a partial result. Must be below the API client's timeout. */
 const MEASURE_MS = 6_000;
 
 /** Asks one member, preferably a follower, to measure the space used by each key prefix. */

@@ -2,10 +2,7 @@ import type { Call, InverseOffer, Offer } from '../../mesos/wire.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { TaskEvidence } from '../../reconcile/observation.ts';
 
-/**
- * Tracks the agent maintenance that operators have scheduled in Mesos. The maintenance windows are read from offers and
- * inverse offers. Mesos expects a response to each inverse offer. Pure.
- */
+/** The agent maintenance that operators have scheduled in Mesos, as reported in offers and inverse offers. */
 export interface Maintenance {
   /** The maintenance window from each agent's latest offer or inverse offer, keyed by agent ID. */
   readonly windows: ReadonlyMap<string, Window>;
@@ -28,18 +25,18 @@ type Unavailability = NonNullable<Offer['unavailability']>;
 
 export const NO_MAINTENANCE: Maintenance = { windows: new Map(), open: new Map() };
 
-/** How long before scheduled maintenance a member may be moved. Moving earlier is wasteful if the schedule changes. */
+/** A member is moved at most this long before scheduled maintenance, because the schedule may still change. */
 export const HORIZON_MS = 24 * 3_600_000;
 /**
- * Maintenance is considered cancelled if Mesos has not reported it for this long. A timeout is needed because Mesos
- * reports a cancellation only while an inverse offer is outstanding. As long as maintenance is scheduled on a member's
- * agent, Mesos keeps resending the inverse offer.
+ * Maintenance is considered cancelled if Mesos sends no inverse offer for it for this long. Mesos keeps resending
+ * inverse offers while maintenance is scheduled on a member's agent. A timeout is needed because Mesos does not report
+ * a cancellation once the last inverse offer has been answered.
  */
 const WINDOW_EXPIRY_MS = 300_000;
-/** How long to wait for members to move off an agent before declining its inverse offer. Mesos resends it later. */
+/** How long an inverse offer is held while members move off the agent. It is then declined until Mesos resends it. */
 const HOLD_MS = 60_000;
 const REFUSE_SHORT_S = 60;
-/** The `refuse_seconds` filter for accepted inverse offers, and for maintenance that is far in the future. */
+/** The `refuse_seconds` value used when an inverse offer is accepted or its maintenance is far in the future. */
 const REFUSE_LONG_S = 3_600;
 
 export function withInverseOffers(
@@ -57,7 +54,7 @@ export function withInverseOffers(
   return { windows, open };
 }
 
-/** Mesos rescinds an inverse offer when the maintenance is cancelled, and also before it sends a replacement. */
+/** Removes a rescinded inverse offer. Mesos rescinds it to cancel the maintenance or to send a newer offer. */
 export function withoutInverseOffer(before: Maintenance, id: string): Maintenance {
   const inverseOffer = before.open.get(id);
   if (inverseOffer === undefined) return before;
@@ -68,7 +65,7 @@ export function withoutInverseOffer(before: Maintenance, id: string): Maintenanc
   return { windows, open };
 }
 
-/** If an offer has no `unavailability`, no maintenance is scheduled for its agent. */
+/** Updates the maintenance windows from offers. An offer without `unavailability` clears its agent's window. */
 export function withOfferedWindows(
   before: Maintenance,
   offers: readonly Offer[],
@@ -86,7 +83,7 @@ export function withOfferedWindows(
   return { ...before, windows };
 }
 
-/** Inverse offers become invalid when the subscription ends. Mesos resends them after we resubscribe. */
+/** Drops all inverse offers when the subscription ends. Mesos resends them after the scheduler resubscribes. */
 export function withoutInverseOffers(before: Maintenance): Maintenance {
   return { ...before, open: new Map() };
 }

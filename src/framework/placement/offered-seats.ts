@@ -58,8 +58,8 @@ export function labelledFor(
 }
 
 /**
- * Finds a seat's resources in an offer and checks whether they are enough to launch the member. Resources that an
- * operator reserved for the role in advance have no seat label, so any sufficient amount of them will do.
+ * Finds a seat's resources in an offer and checks whether they are enough to launch the member. The seat may also use
+ * resources that an operator reserved for the role. These have no seat label, so they are matched by amount.
  */
 export function offeredSeat(
   offer: AgentOffer,
@@ -114,7 +114,7 @@ export function offeredNameShare(
   return taken === null ? null : { task: taken.task, rest: { ...offer, pools: taken.pools } };
 }
 
-/** Takes the name task's CPU and memory from the offer's free resources. Used if the seat has none reserved for it. */
+/** Takes CPU and memory for a name task from the offer's free resources, for seats that did not reserve any. */
 function freeNameShare(
   offer: AgentOffer,
   role: string,
@@ -161,7 +161,7 @@ function take(
   return { task, pools: [...left, ...others] };
 }
 
-/** Whether the offer contains only the name task's part of the seat. If so, the volume's state is unknown. */
+/** Whether only the name task's CPU and memory are offered. Such an offer does not show whether the volume exists. */
 export function isNameShareAlone(offer: AgentOffer, seat: Seat): boolean {
   const { nameShare } = seat;
   if (nameShare === null) return false;

@@ -6,8 +6,8 @@ import type { OperatorTask, OperatorTasks } from '../../mesos/operator-types.ts'
 import { readLabels } from '../mesos/labels.ts';
 
 /**
- * The Unix time in seconds at which another service last used each port, keyed by agent ID and port. Recently used
- * ports are avoided because that service's clients may still connect to them.
+ * When each port was last used by a task outside this etcd cluster, in Unix seconds, keyed by agent ID and port.
+ * Recently used ports are avoided because clients of the old task may still connect to them.
  */
 export type PortHistory = ReadonlyMap<string, ReadonlyMap<number, number>>;
 
@@ -41,7 +41,7 @@ function portsOf({ resources = [] }: OperatorTask): readonly number[] {
     .flatMap(({ begin, end }) => Array.from({ length: end - begin + 1 }, (_, at) => begin + at));
 }
 
-/** Asks the master which ports other services have used recently. Needed only when placing a new member. */
+/** Asks the Mesos master which ports were recently used by tasks outside this cluster, for placing new members. */
 export interface PortHistoryWatch {
   /** Returns `null` if the history is missing, stale or still being fetched. Call `ask` to fetch it. */
   current(): PortHistory | null;
@@ -55,9 +55,9 @@ export interface PortHistoryWatchOptions {
   readonly onChange: () => void;
 }
 
-/** How long the history is cached. On a large Mesos cluster, the master's response is tens of megabytes. */
+/** How long the port history is cached. Refreshing it downloads tens of megabytes on a large Mesos cluster. */
 const CACHE_TTL_MS = 60_000;
-/** After this timeout, ports are chosen without the history. That is acceptable because collisions are rare. */
+/** The timeout for fetching the port history. Placement continues after a timeout, as port collisions are rare. */
 const FETCH_TIMEOUT_MS = 2_000;
 
 export function createPortHistoryWatch(options: PortHistoryWatchOptions): PortHistoryWatch {

@@ -34,7 +34,7 @@ function onNewAgent(seat: Seat, offers: readonly AgentOffer[]): Seat {
   const offer = offers.find((one) => one.agent.host === seat.host && holdsVolumes(one, seat));
   if (offer === undefined || offer.agent.id === seat.agentId) return seat;
   const { id, address, hostname } = offer.agent;
-  // The name task did not survive the agent's re-registration.
+  // Clear `nameTask`, because an agent loses all its tasks when it registers with a new ID.
   return { ...seat, agentId: id, agentAddress: address, hostname, nameTask: null };
 }
 

@@ -44,12 +44,12 @@ export interface Agent {
   /** Whether the agent is connected to a master. */
   isLinked: boolean;
   isRegistered: boolean;
-  /** When the agent will next try to register. Each ping from the master postpones the attempt. */
+  /** The time of the agent's next attempt to register. Each ping from the master postpones the attempt. */
   registerDueMs: number;
   pingTimeoutMs: number;
   /** Whether the agent has shut down and ignores all further input. */
   hasEnded: boolean;
-  /** The time at which the event being handled arrived. */
+  /** The arrival time of the current event. */
   now: Instant;
   /** The actions to perform once the current event has been handled. */
   outputs: AgentOutput[];

@@ -16,16 +16,16 @@ import { type RunningTask, startTask } from './running-task.ts';
 import { createTaskGroups } from './task-groups.ts';
 
 export interface ExecutorOptions {
-  /** The executor changes into this directory and uses relative paths, because the agent renames the directory. */
+  /** The executor's working directory. The agent renames it later, so the executor must use relative paths. */
   readonly directory: string;
   readonly clock: Clock;
 }
 
 /**
- * Runs either one task (like Mesos's command executor) or task groups (like Mesos's default executor). The executor
- * starts, checks and kills tasks on request, and writes every event to its journal. The executor survives agent
- * restarts, and exits when the main process of its last task exits. Any other task processes keep running, as they do
- * with Mesos's posix launcher.
+ * Runs a single task like Mesos's command executor, or task groups like Mesos's default executor. The executor starts,
+ * checks and kills tasks on request, and writes every event to its journal. It survives agent restarts, and exits when
+ * the main process of its last task exits. Child processes left behind by a task keep running, as they do with Mesos's
+ * posix launcher.
  */
 export async function runExecutor({ directory, clock }: ExecutorOptions): Promise<void> {
   process.chdir(directory);

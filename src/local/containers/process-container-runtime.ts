@@ -29,13 +29,13 @@ export interface ProcessContainerRuntimeOptions
    */
   readonly workDirectory: string;
   readonly logger: Logger;
-  /** When this callback runs, {@link ProcessContainerRuntime.handledEvents} already includes the event. */
+  /** Called for each container event, after {@link ProcessContainerRuntime.handledEvents} has counted the event. */
   readonly onEvent: OnContainerEvent;
 }
 
 export interface RecoveredContainer {
   readonly containerId: string;
-  /** The number of events that the agent handled before it restarted. */
+  /** How many of this container's events the agent had handled before the agent restarted. */
   readonly handled: number;
   /** Whether the container's executor runs task groups. */
   readonly isShared: boolean;
@@ -196,7 +196,7 @@ function recoverContainer(runtime: Runtime, recovered: RecoveredContainer): void
   });
 }
 
-/** @param prepare prepares the sandbox and returns the launch request for the executor */
+/** Launches tasks in a container. `prepare` sets up the sandbox and returns the request to send to the executor. */
 function launch(
   runtime: Runtime,
   container: Container,
@@ -244,7 +244,7 @@ async function startExecutor(runtime: Runtime, container: Container): Promise<vo
 function cancel(runtime: Runtime, container: Container, launching: Launch, event: ContainerEvent): void {
   launching.preparing.abort();
   container.launches.delete(launching);
-  // Events must be reported asynchronously.
+  // Defer the events, so that the caller does not receive them while its own call is still running.
   setImmediate(() => {
     for (const { containerId } of launching.tasks) report(runtime, containerId, event);
     if (container.isUsed || container.launches.size > 0 || !runtime.containers.has(container.id)) return;
@@ -253,7 +253,7 @@ function cancel(runtime: Runtime, container: Container, launching: Launch, event
   });
 }
 
-/** Handles an executor that exited without writing a final event. */
+/** Handles an executor that died without recording its exit in its journal. */
 function handleExecutorKilled(runtime: Runtime, container: Container): void {
   runtime.options.logger.warn('executor terminated', { container: container.id });
   if (container.isShared) {

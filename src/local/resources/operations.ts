@@ -13,7 +13,7 @@ import {
 /** A RESERVE, UNRESERVE, CREATE or DESTROY operation. */
 export type ResourceOperation = Exclude<Operation, { type: 'LAUNCH' | 'LAUNCH_GROUP' }>;
 
-/** The resources before and after `operation`. */
+/** Returns the resources that `operation` consumes and the resources that it produces. */
 function conversionOf(operation: ResourceOperation): {
   readonly consumed: Resources;
   readonly converted: Resources;

@@ -4,8 +4,8 @@ import { key, option, variable2019 } from './option-spec.ts';
 const SECOND_MS = 1000;
 
 /**
- * Options for tuning etcd and maintaining its database. To pass a new option to etcd, also add it to `etcdOptions` in
- * `launch.ts`, to `src/etcd/arguments.ts` and to `schedulerConfigOf`.
+ * Options for tuning etcd and maintaining its database. If you add an option that must be passed to etcd, also update
+ * `etcdOptions` in `launch.ts`, `src/etcd/arguments.ts` and `schedulerConfigOf`.
  */
 export const ETCD_TUNING = {
   heartbeatIntervalMs: option({

@@ -33,8 +33,8 @@ export interface Entry {
   readonly value: unknown;
   readonly weak: boolean;
   /**
-   * The parse error, or `null` if the value is valid. The environment variable may be meant for another program, so the
-   * error is reported only if no other setting overrides the variable.
+   * The parse error, or `null` if the value is valid. An invalid environment variable may belong to another program.
+   * Its error is therefore ignored if another setting overrides the variable.
    */
   readonly problem: OptionProblem | null;
 }
@@ -51,7 +51,7 @@ export interface Given {
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
-/** Stop suggesting similar names after this many problems, because the user probably passed the wrong file. */
+/** The number of problems after which "did you mean" hints stop. So many problems usually indicate a wrong file. */
 const NEAREST_MAX = 20;
 
 /** Parses one value. If the value is unusable, adds a problem or warning to `findings` and returns `null`. */
@@ -85,7 +85,7 @@ export function parseRawOption(given: Given, findings: Findings): Entry | null {
   return null;
 }
 
-/** Expands port variables such as `$PORT0`, because Marathon does not. Returns `null` if a variable is not set. */
+/** Expands port variables such as `$PORT0`, which Marathon leaves as is. Returns `null` if a variable is unset. */
 function withPorts(
   { text, where, environment }: Given & { readonly text: string },
   { warnings }: Findings,
@@ -128,7 +128,7 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
     return;
   }
   const near = problems.length < NEAREST_MAX ? nearest(name, namesOf(source)) : null;
-  // A platform may define its own ETCD_MESOS_* variables. An unknown name is an error only if it looks like a typo.
+  // Only warn about an unknown variable unless it looks like a typo, because other tools may also set ETCD_MESOS_*.
   if (source === 'environment' && near === null) {
     warnings.push(`${where} is not an option and has no effect`);
     return;
@@ -144,13 +144,13 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
   });
 }
 
-/** Translates a value from an older package's format to the current format. */
+/** Converts the value of a legacy option to the format that the current option expects. */
 function rewrite(text: string, alias: OptionAlias | null, where: string, { warnings }: Findings): string {
   switch (alias?.reading) {
     case undefined:
       return text;
     case 'seconds':
-      // The 2015 Docker image sets the value to the literal expression `60*60*24*7`.
+      // Accept a product such as `60*60*24*7`, because the 2015 etcd-mesos Docker image uses that literal value.
       return /^\d{1,6}(\*\d{1,6}){1,5}$/.test(text)
         ? `${text.split('*').reduce((product, factor) => product * Number(factor), 1)}s`
         : text;

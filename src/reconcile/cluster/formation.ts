@@ -61,8 +61,8 @@ function prepareMembers(pass: Pass): void {
 }
 
 /**
- * Replaces seats whose etcd version has a serious known bug, so that the cluster is not bootstrapped with it. If the
- * configured tarball itself contains that version, returns an error message instead.
+ * Before the cluster is bootstrapped, replaces seats whose etcd version has a serious known bug. Returns an error
+ * message if a replacement would not help because the configured tarball contains the same version.
  */
 function retireDefectiveSeats(pass: Pass): string | null {
   let found: string | null = null;
@@ -130,7 +130,7 @@ export function tokenOf(cluster: string, epoch: number, attempt: number, freshId
   return `${cluster}-${epoch}-${attempt}-${freshId.slice(0, 8)}`;
 }
 
-/** Marks the cluster as formed once a founding member completes a linearizable read, which proves a quorum. */
+/** Marks the cluster as formed once an initial member completes a linearizable read, which requires a quorum. */
 function recordFormed(pass: Pass): boolean {
   const { epoch } = pass.record;
   const confirmed = witnessesOf(pass).find((witness) => {

@@ -18,8 +18,8 @@ import {
 import { quorumOf } from '../quorum.ts';
 
 /**
- * If hashes are still missing after this long, retry at a newer revision. The old revision may have been compacted, or
- * a member may have failed.
+ * How long to wait for all members' hashes before requesting hashes at a newer revision. A hash may never arrive if the
+ * requested revision was compacted or the member failed.
  */
 const HASH_TIMEOUT_MS = 30_000;
 
@@ -27,10 +27,10 @@ type Space = Draft<SpaceRecord>;
 
 /**
  * Identifies the corrupt member after a CORRUPT alarm, or when etcd's startup check finds a data mismatch. A member
- * whose hash differs from the majority is declared lost and replaced. Without a majority, an operator must decide.
+ * whose hash differs from the majority is replaced. If no hash has a majority, an operator must step in.
  *
  * etcd's startup check compares a member with its peers, so one corrupt peer can keep an intact member from starting.
- * If the running members disagree, the blocked member is started once without the check. It can then report its hash.
+ * If the running members' hashes differ, the blocked member is started once without the check to obtain its hash.
  */
 export function handleCorruption(pass: Pass, membership: Membership, space: Space): void {
   const alarms = membership.contact.probe.alarms.filter(({ alarm }) => alarm === 'CORRUPT');
@@ -58,7 +58,7 @@ export function handleCorruption(pass: Pass, membership: Membership, space: Spac
   }
   for (const seat of pass.record.seats) {
     const id = memberOf(membership, seat)?.id ?? '';
-    // A member is corrupt if it fails its startup check while all other members have matching hashes.
+    // A member also counts as corrupt if it fails etcd's startup corruption check and the other members' hashes match.
     const isAlone = refusing.includes(seat) && !verdict.sound.has(id) && verdict.differing.size === 0;
     const isCorrupt = verdict.differing.has(id) || isAlone;
     if (!isCorrupt || seat.lost !== null || !set.voters.has(id)) continue;
@@ -79,9 +79,9 @@ export function handleCorruption(pass: Pass, membership: Membership, space: Spac
 }
 
 /**
- * Recovers the quorum if a majority of the members fail etcd's startup corruption check. Those members probably have
- * the correct data, so they are started without the check and their hashes are compared. If only a minority fails the
- * check, the scheduler waits for the missing members to return.
+ * Recovers the quorum if a majority of the members fail etcd's startup corruption check. A majority is unlikely to be
+ * corrupt, so those members are restarted with the check disabled. Their hashes are compared afterwards. Does nothing
+ * if only a minority fails the check.
  */
 export function startMajorityUnchecked(pass: Pass, space: Space): void {
   if (witnessesOf(pass).some(({ probe }) => probe.leaderId !== null)) return;
@@ -89,7 +89,7 @@ export function startMajorityUnchecked(pass: Pass, space: Space): void {
   const known = pass.record.seats.filter(({ data }) => data?.started === true).length;
   if (refusing.length < quorumOf(Math.max(known, pass.record.size))) return;
   startUnchecked(pass, null, refusing);
-  // Store a hash request that has already timed out. This triggers a new request as soon as there is a quorum.
+  // Record a dummy hash request as timed out, so that hashes are requested as soon as the quorum is back.
   space.hashes = { revision: '0', waitedMs: HASH_TIMEOUT_MS };
 }
 
@@ -108,7 +108,7 @@ function startUnchecked(pass: Pass, membership: Membership | null, refusing: rea
   }
 }
 
-/** Whether every running voter that supports `hash-kv` has reported the requested hash. */
+/** Whether all running voters have reported a hash. Ignores voters whose supervisor lacks the `hash-kv` order. */
 function haveAllHashes(pass: Pass, { witnesses, set }: Membership, { hashes }: Space): boolean {
   const known = hashes === null ? null : hashesAt(pass, hashes.revision);
   return witnesses

@@ -7,7 +7,7 @@ import { changesMinor, isMinorUpgrade } from './etcd-upgrades.ts';
 
 /*
  * If an archive is configured, a full backup is taken and verified before any member changes its etcd minor version.
- * The backup is needed for a rollback if the update fails or etcd cannot be downgraded.
+ * The operator can restore this backup if the update fails or etcd cannot be downgraded.
  */
 
 /** The name of the backup step in the `update` plan. */
@@ -68,9 +68,9 @@ export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Dra
 }
 
 /**
- * Checks whether a member whose tarball is missing may be launched with a newer etcd minor version. If a full backup is
- * needed first, this function requests the backup and returns the reason for waiting. The backup must have been
- * verified since this scheduler started, which is when the newer version became available.
+ * If a member's tarball is missing, relaunching the member with the current tarball may upgrade etcd. A minor version
+ * upgrade requires a full backup that was verified since this scheduler started. If there is no such backup yet, this
+ * function requests one and returns the reason for waiting.
  */
 export function objectionToSubstitute(pass: Pass, from: string | null, to: string | null): string | null {
   const { record, seen } = pass;
@@ -88,7 +88,7 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
       `etcd-mesos update start, then etcd-mesos plan force-complete update etcd ${FULL_STEP}`
     );
   }
-  // Once any member has been upgraded, the backup may come from the newer etcd and be unusable for a rollback.
+  // Record the backup for rollback only before the first member is upgraded. Later backups may come from the new etcd.
   const isFirst = record.seats.every((seat) => !isMinorUpgrade(from, etcdVersionOf(pass, seat)));
   if (from !== null && isFirst && record.upgradeFull?.atMs !== atMs) {
     record.upgradeFull = { rollout: rollout?.id ?? `substitute-${seen.freshId}`, etcd: from, atMs };

@@ -28,7 +28,7 @@ export interface S3Credentials {
 
 export interface S3Connection {
   readonly client: S3Client;
-  /** Switches the region or reloads the credentials if the error calls for it. Returns whether to retry. */
+  /** Tries to recover from `error` by switching regions or reloading credentials. Returns whether to retry. */
   adapt(error: unknown): Promise<boolean>;
 }
 

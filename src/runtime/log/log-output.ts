@@ -16,7 +16,7 @@ export interface LostLines {
   readonly problem: string;
 }
 
-/** While a pipe is full, lines are buffered in memory up to this size. Further lines are dropped. */
+/** How many bytes of log lines are buffered while the output pipe is full. Further lines are dropped. */
 const BUFFER_BYTES_MAX = 1024 * 1024;
 
 /** @param noticeOf formats the notice that is logged after lines have been dropped */

@@ -12,7 +12,7 @@ import { createProcesses } from '../machine/processes.ts';
 import { createSystemRandom } from '../machine/random.ts';
 
 const VERSION_TIMEOUT_MS = 20_000;
-/** Since etcd 3.6, only etcdutl can restore snapshots. */
+/** The last etcd minor version whose etcdctl can restore snapshots. Later versions require etcdutl. */
 const LAST_ETCDCTL_MINOR = 5;
 const HINT = 'Set --etcdutl to the path of etcdutl (or etcdctl 3.4 or 3.5), or use --snapshot-file instead.';
 

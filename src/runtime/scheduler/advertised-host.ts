@@ -6,9 +6,9 @@ import { isLoopback } from '../../framework/api/api-access.ts';
 
 /** The timeout for resolving a master's host name. */
 const LOOKUP_TIMEOUT_MS = 5_000;
-/** A server can listen on a wildcard address, but clients cannot connect to it. */
+/** The wildcard addresses. They are never advertised, because clients cannot connect to them. */
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
-/** Used to find the default route. These addresses are reserved for documentation, so no other route matches. */
+/** Addresses for finding the default route. They are reserved for documentation, so only that route matches them. */
 const OTHER_MACHINES = ['198.51.100.1', '2001:db8::1'] as const;
 
 /** Returns the local address that this machine uses to reach a host, or `null` if there is no route. */
@@ -43,7 +43,7 @@ export async function advertisedHost(
   return hostname();
 }
 
-/** A zk:// URL yields the ZooKeeper hosts, which are usually on the same network as the masters. */
+/** Returns the hosts in a master URL. For zk://, these are ZooKeeper servers, usually on the masters' network. */
 function hostsOf(masterUrl: string): readonly string[] {
   const zooKeeper = parseZooKeeperUrl(masterUrl);
   if (zooKeeper !== null) return zooKeeper.servers.map(({ host }) => host);
@@ -66,7 +66,7 @@ async function systemRouteTo(host: string): Promise<string | null> {
   try {
     return await new Promise<string>((done, reject) => {
       socket.once('error', reject);
-      // The port does not matter.
+      // Any port works, because connecting a UDP socket only selects a route and sends nothing.
       socket.connect(9, target.address, () => done(socket.address().address));
     });
   } catch {

@@ -14,7 +14,7 @@ export interface MasterAccess {
   readonly principal: string;
   /** CA certificates in PEM format, trusted in addition to the system's CAs. */
   readonly ca: string | null;
-  /** Returns `undefined` if no credentials are configured. */
+  /** Provides the authentication headers for the masters, or `undefined` if no credentials are configured. */
   headers(ports: { readonly transport: HttpTransport; readonly clock: Clock }): MasterHeaders | undefined;
 }
 
@@ -51,13 +51,13 @@ export async function openMasterAccess(
 /** @param given a file path or inline JSON, since DC/OS may pass either form */
 async function readServiceAccount(given: string, sandbox: string | undefined): Promise<ServiceAccount> {
   if (given.trimStart().startsWith('{')) return parseServiceAccount(given);
-  // If the task runs in a Docker image, its working directory is not the sandbox.
+  // Fall back to the sandbox for relative paths, because a scheduler in Docker has a different working directory.
   const isInSandbox = sandbox !== undefined && !path.isAbsolute(given) && !existsSync(given);
   const file = isInSandbox ? path.join(sandbox, given) : given;
   return parseServiceAccount(await readSecretText('--service-account-file', file), file);
 }
 
-/** Mesos rejects a framework whose principal differs from the authenticated principal. */
+/** Returns the service account's name as the principal. Throws if `--principal` differs, as Mesos would reject it. */
 function principalOf({ uid }: ServiceAccount, principal: string | null): string {
   if (principal === null || principal === uid) return uid;
   throw new OptionsError([

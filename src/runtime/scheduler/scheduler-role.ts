@@ -103,7 +103,7 @@ async function runWith(
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
   try {
     if (etcd !== null) await assertFitForNewCluster(options, etcd, state);
-    // Without an election, the signing key can be loaded now, so a bad key is found before the slow tarball build.
+    // Load the order signing key early to fail fast if it is invalid. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
     await serve({ options, log, wrapPorts, token, access, archive, state, clock }, etcd, signal);
   } finally {
@@ -112,7 +112,7 @@ async function runWith(
   }
 }
 
-/** Rejects an etcd version with serious defects if a new cluster is about to be created. */
+/** Throws if a new cluster is about to be created with an etcd version that has serious known bugs. */
 async function assertFitForNewCluster(
   { bootstrap, uninstall }: SchedulerOptions,
   { path, refusal }: EtcdProgram,
@@ -136,7 +136,7 @@ interface Parts {
   readonly clock: Clock;
 }
 
-/** Binds the port first, so that a port conflict is found before packing the tarball or registering with Mesos. */
+/** Runs the API server and the scheduler. The API port is bound first, so that a port conflict fails early. */
 async function serve(
   parts: Parts,
   etcd: Parameters<typeof prepareMemberArtifact>[1],
@@ -198,8 +198,8 @@ async function serve(
 }
 
 /**
- * Keeps the API up after an uninstall. DC/OS polls the API until the uninstall is complete, and then stops the
- * scheduler. If the scheduler exited on its own, it would be restarted and would create a new cluster.
+ * Keeps the API up after an uninstall. DC/OS polls the API to learn that the uninstall is complete, and then stops the
+ * scheduler. A scheduler that exited on its own would be restarted and would create a new cluster.
  */
 async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
   log.info('uninstalled; the api remains available until the scheduler is stopped');

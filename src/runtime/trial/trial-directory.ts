@@ -23,7 +23,7 @@ export interface TrialDirectory {
 }
 
 /**
- * Rejects with a {@link LocalTrialError}.
+ * Opens the working directory of a trial cluster. Rejects with a {@link LocalTrialError} if the directory is unusable.
  * @param options.directory the directory to use, or `null` to create a temporary directory
  * @param options.keep whether to keep a temporary directory after it is released
  */
@@ -55,7 +55,7 @@ export async function openTrialDirectory(options: {
   };
 }
 
-/** In the result, `firstMade` is the topmost newly created directory, or `null` if the path already existed. */
+/** Creates the working directory if needed. `firstMade` is the topmost directory that was created, if any. */
 async function findDirectory(
   directory: string | null,
 ): Promise<{ readonly directory: string; readonly firstMade: string | null }> {
@@ -95,7 +95,7 @@ async function assertRoomFor(members: number, directory: string): Promise<void> 
   );
 }
 
-/** Retries the removal, because exiting processes may still be writing log lines to the directory. */
+/** Removes a directory, with retries because processes that are shutting down may still write logs to it. */
 async function removeTree(directory: string): Promise<void> {
   await rm(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
 }

@@ -92,7 +92,7 @@ function reregisterAgent(master: Master, link: string, message: Message<'reregis
   if (master.recoveredAgents.size === 0) master.recoveredDueMs = null;
   if (known === undefined) removeAtSameAddress(master, message.agent);
   const agent = known ?? addAgent(master, agentId, message);
-  // Messages in flight can still reach the agent only if it is using the same connection as before.
+  // If the agent has opened a new connection, any messages in flight on the old connection are lost.
   const isSameLink = agent.link === link;
   connect(master, agent, link);
   agent.total = mergeResources(message.totalResources);

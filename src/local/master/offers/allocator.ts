@@ -8,7 +8,7 @@ import {
   subtractResources,
 } from '../../resources/resources.ts';
 
-/** A framework and role pair that can receive offers. */
+/** A recipient of offers, which is a framework in one of its roles. */
 export interface Recipient {
   readonly frameworkId: string;
   readonly role: string;

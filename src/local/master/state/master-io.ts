@@ -60,7 +60,7 @@ export type MasterOutput =
   | { readonly kind: 'record'; readonly exchange: string; readonly json: string }
   | { readonly kind: 'close-stream'; readonly exchange: string }
   | { readonly kind: 'send'; readonly link: string; readonly message: MasterToAgent }
-  /** The caller must persist the registry before handling the next output. Used only with multiple masters. */
+  /** Tells the caller to persist the registry before handling the next output. Used only with multiple masters. */
   | { readonly kind: 'store'; readonly registry: Registry }
   /** The master has lost leadership, so its process must exit. All further input is ignored. */
   | { readonly kind: 'exit'; readonly message: string };

@@ -26,13 +26,12 @@ export interface Master {
   readonly config: MasterConfig;
   leadership: MasterLeadership;
   readonly ids: Ids;
-  /** The time at which the event being handled arrived. */
+  /** The arrival time of the current event. */
   now: Instant;
   /** The actions to perform once the current event has been handled. */
   outputs: MasterOutput[];
   /** The agents whose free resources will be offered as soon as the current event has been handled. */
   allocateNow: 'all' | Set<string>;
-  /** Keyed by framework ID. */
   readonly frameworks: Map<string, Framework>;
   readonly completedFrameworks: Map<string, Framework>;
   /** All registered agents, including disconnected ones, keyed by agent ID. */
@@ -62,7 +61,7 @@ export interface Master {
   nextOffer: number;
 }
 
-/** A standalone master is always the leader. A standby redirects requests to the leader. */
+/** Whether this master leads, or is a standby that redirects to the leader. A standalone master always leads. */
 export type MasterLeadership =
   | { readonly kind: 'leading'; readonly electedWallMs: number }
   | { readonly kind: 'standby'; readonly leader: LocalMasterInfo | null };
@@ -190,7 +189,7 @@ export const FRAMEWORKS_MAX = 1000;
 /** The maximum number of unacknowledged operations. New operations fail once this limit is reached. */
 export const OPERATIONS_MAX = 10_000;
 
-/** Mesos masters list entries newest first in their responses. */
+/** Returns the map's values newest first, which is the order that a Mesos master uses in its responses. */
 export function newestFirst<Value>(entries: ReadonlyMap<string, Value>): readonly Value[] {
   return [...entries.values()].reverse();
 }
