@@ -5,8 +5,8 @@ import { BUILD_ID } from '../base/build.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 
 /*
- * The entry point of the build. It checks the Node.js version before loading code that older versions cannot parse. If
- * the build directory is writable, Node.js caches compiled code there to speed up later starts.
+ * The entry point of the bundled program. It checks the Node.js version before loading code that older versions cannot
+ * parse. If the program's directory is writable, Node.js caches compiled code there to speed up later starts.
  */
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < 22 || (major === 22 && minor < 22)) {

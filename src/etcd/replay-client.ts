@@ -4,7 +4,7 @@ import { headerOf, type UnaryMethod } from './messages.ts';
 import { EtcdError } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
-/** The client used to replay a backup. It writes one complete revision at a time and recreates leases by ID. */
+/** Writes archived revisions into etcd during a restore, and recreates leases with their original IDs. */
 export interface ReplayClient {
   /** Applies all operations in a single transaction and returns the resulting revision. */
   write(operations: readonly ReplayOperation[], signal: AbortSignal): Promise<bigint>;
@@ -17,10 +17,10 @@ export type ReplayOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array; readonly lease: bigint }
   | { readonly type: 'delete'; readonly key: Uint8Array };
 
-/** The timeout is long because a single revision can be very large. */
+/** The timeout for writing one revision. It is long because a revision can be very large. */
 const WRITE_MS_MAX = 600_000;
 
-/** Creates a client for a single member. No other client may write to that member. */
+/** Creates a client that replays archived revisions into an etcd member. It must be the member's only writer. */
 export function createReplayClient(endpoint: EtcdEndpoint, clock: Clock): ReplayClient {
   // Disable the size limits, because a transaction can be very large and its response has one entry per write.
   const { call, close } = openChannel(endpoint, clock, {

@@ -61,7 +61,7 @@ export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): Stream
       });
       return untilCancelled(responses);
     },
-    // The result is wrapped in an object, because grpc-js treats null as a missing response.
+    // `leaseTtlMethod` wraps the nullable TTL in an object, because grpc-js treats `null` as a missing response.
     leaseTtl: async (leaseId, signal) => (await call(leaseTtlMethod, leaseId, signal)).grantedSeconds,
     hashKv: (revision, signal) => requestHashKv(call, revision, signal),
     authRevision: async (signal) => {

@@ -32,7 +32,7 @@ export async function checkEtcd(
 ): Promise<Preflight> {
   const output = await printedVersion(ports, run);
   const version = parseEtcdVersion(output);
-  // Reject only unsupported versions here. The scheduler decides whether a version is too buggy for a new cluster.
+  // Reject only unsupported versions here. Rejecting versions with known bugs is the scheduler's job.
   const { unsupported, warnings } = judgeVersion(version);
   if (unsupported === null) return { version, warnings };
   throw new EtcdBinaryError('refused', unsupported, {

@@ -24,7 +24,7 @@ export function decideRestart(seen: {
   /** The number of consecutive failures before this exit. */
   readonly failures: number;
 }): ExitDecision {
-  // etcd exits with code 0 only if the member was removed. After SIGTERM, it dies from the signal and has no exit code.
+  // Exit code 0 means that the member was removed. A normal stop with SIGTERM reports a signal instead of a code.
   if (seen.exit.code === 0 || seen.loggedRemoval) return { kind: 'removed' };
   if (seen.stopping) return { kind: 'down' };
   const failures = seen.servedMs >= STABLE_MS ? 0 : seen.failures;

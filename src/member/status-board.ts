@@ -6,7 +6,7 @@ export type StatusDraft = Omit<MemberStatus, 'sequence'>;
 /** Assigns sequence numbers to status changes and wakes long-polling callers. */
 export interface StatusBoard {
   readonly sequence: number;
-  /** Increments the sequence number if the status has changed. Changes caused only by etcd writes are rate-limited. */
+  /** Publishes the status under a new sequence number if it has changed. Updates due to etcd writes are throttled. */
   publish(draft: StatusDraft): void;
   /** Resolves when the sequence number differs from `after`, when `waitMs` elapses, or when `signal` aborts. */
   wait(after: number, waitMs: number, signal: AbortSignal): Promise<void>;

@@ -33,7 +33,7 @@ export interface KnownVolume {
   readonly trouble: Trouble | null;
   /** A problem with the data on an otherwise usable volume. Cleared only when the data is replaced. */
   readonly dataTrouble: Trouble | null;
-  /** The error from the latest best-effort write, if that write failed. */
+  /** The error from the last attempt to store the member's identity or log position, or `null` if it succeeded. */
   readonly writeTrouble: string | null;
 }
 const NOTHING_KNOWN: KnownVolume = {
@@ -56,7 +56,7 @@ export interface VolumeStateOptions {
   readonly onOpen: () => void;
 }
 
-/** The minimum interval between saves of the Raft log position. Without it, every etcd write could trigger a save. */
+/** The minimum interval between saves of the Raft log position, which avoids a save for every etcd write. */
 const FLOOR_MS = 2_000;
 
 /** Caches the state of the supervisor's volume and serializes all writes to the volume. */
@@ -129,7 +129,7 @@ export class VolumeState {
     this.#note({ dataTrouble: null });
   }
 
-  /** Stores the IDs that etcd reported, unless the data directory has since been replaced. Never rejects. */
+  /** Stores the member and cluster IDs, unless the data directory was replaced in the meantime. Never rejects. */
   async learnIdentity(identity: StoredIdentity): Promise<void> {
     await this.#tryToWrite('identity not stored', identity, async () => {
       await this.#options.volume.writeIdentity(identity);

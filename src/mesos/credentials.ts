@@ -8,7 +8,7 @@ export interface MasterHeaders {
   readonly renew?: (refused: Readonly<Record<string, string>>) => boolean;
 }
 
-/** HTTP Basic authentication, which Mesos itself supports. */
+/** Provides the headers for HTTP Basic authentication with the Mesos master. */
 export function basicHeaders(principal: string, secret: string): MasterHeaders {
   const credentials = Buffer.from(`${principal}:${secret}`, 'utf8').toString('base64');
   return () => Promise.resolve({ authorization: `Basic ${credentials}` });

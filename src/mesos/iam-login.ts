@@ -10,7 +10,7 @@ import { loginToken, type ServiceAccount, tokenExpiryMs } from './service-accoun
 /** The default DC/OS login URL, used if the secret has no `login_endpoint`. */
 export const DCOS_LOGIN_URL = 'http://master.mesos/acs/api/v1/auth/login';
 
-/** The login timeout is shorter than the master request timeout, because logging in counts towards that timeout. */
+/** The login timeout. A login runs as part of a request to the master, so it must time out before the request does. */
 export const LOGIN_DEADLINE_MS = 8_000;
 /** A token is renewed this many milliseconds before it expires. */
 export const RENEW_AHEAD_MS = 30_000;
@@ -20,17 +20,17 @@ const LIFE_MS_MAX = 7 * 86_400_000;
 const LIFE_MS_DEFAULT = 300_000;
 /** Minimum delay before a failed login is retried. */
 export const LOGIN_RETRY_MS = 1_000;
-/** If the master rejects a token this soon after login, logging in again would not help, so the token is kept. */
+/** The minimum age at which a rejected token is renewed. This prevents a rapid loop of useless logins. */
 export const RENEW_INTERVAL_MS_MIN = 10_000;
 const RESPONSE_BYTES_MAX = 64 * 1024;
-/** With more clock skew than this, the server may consider a login request expired or not yet valid. */
+/** The tolerated clock skew between this machine and the login server. A larger skew can make logins fail. */
 const SKEW_MS_MAX = 30_000;
 
 const responseSchema = z.object({ token: z.string().regex(/^[\x21-\x7e]{1,16384}$/) });
 
 interface Token {
   readonly text: string;
-  /** All three timestamps use the monotonic clock. */
+  /** When the token was received. All timestamps in this interface use the monotonic clock. */
   readonly gotAtMs: number;
   readonly renewAtMs: number;
   readonly endsAtMs: number;
@@ -115,7 +115,7 @@ async function requestToken(
 ): Promise<string> {
   const url = account.loginUrl ?? DCOS_LOGIN_URL;
   let answer = await postLogin({ transport, clock, account, url }, clock.wallMs());
-  // A login request expires two minutes after its timestamp. If the local clock is wrong, retry with the server's time.
+  // A wrong local clock can make the signed login request look expired, so retry with the server's time.
   const isOurClockWrong = Math.abs(answer.serverMs - clock.wallMs()) > SKEW_MS_MAX;
   if (isRefusal(answer.status) && isOurClockWrong) {
     answer = await postLogin({ transport, clock, account, url }, answer.serverMs);

@@ -17,7 +17,7 @@ const REFUSAL_DEADLINE_MS = 5000;
 export interface MasterLink {
   readonly transport: HttpTransport;
   readonly clock: Clock;
-  /** Default: no credentials. */
+  /** Provides the authentication headers. By default, requests carry no credentials. */
   readonly headers?: MasterHeaders | undefined;
 }
 
@@ -27,10 +27,10 @@ export interface MasterRequest {
   /** The path relative to `base`, such as `/api/v1/scheduler`. */
   readonly path: string;
   readonly method: 'GET' | 'POST';
-  /** Sent as JSON. */
+  /** The request body, which is sent as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Defaults to {@link REDIRECTS_MAX}. If 0, a redirect response is returned to the caller. */
+  /** How many redirects to follow (default {@link REDIRECTS_MAX}). If 0, the caller receives the redirect response. */
   readonly redirectsMax?: number;
 }
 

@@ -27,10 +27,7 @@ import { isRecord, parseMasterJson, type Shape, ShapeMismatch } from './shape.ts
 
 /** Overall timeout for one call, including redirects, reading the body, and trying other masters. */
 export const OPERATOR_DEADLINE_MS = 30_000;
-/**
- * Maximum response size. By default a master remembers 50,000 completed tasks of 2 to 3 KB each, and a response may
- * list 10,000 agents with all their resources and tasks.
- */
+/** The maximum response size. It allows for 50,000 completed tasks of up to 3 KB each, or for 10,000 agents. */
 export const OPERATOR_BODY_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Calls the leading master's operator API. Methods reject with a {@link MesosError} on failure or abort. */
@@ -46,7 +43,7 @@ export interface OperatorClientOptions {
   readonly transport: HttpTransport;
   readonly clock: Clock;
   readonly masters: MasterSource;
-  /** Default: no credentials. */
+  /** Provides the authentication headers. By default, requests carry no credentials. */
   readonly masterHeaders?: MasterHeaders;
 }
 

@@ -60,7 +60,7 @@ export interface OperatorTask {
   readonly state: string;
   readonly resources?: readonly Resource[];
   readonly labels?: Labels;
-  /** Oldest first. */
+  /** The task's status updates, oldest first. */
   readonly statuses?: readonly ReceivedTaskStatus[];
 }
 export interface OperatorTasks {

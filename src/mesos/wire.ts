@@ -131,7 +131,7 @@ export interface TaskStatus {
 
 /** A status from a master. Newer masters may send states that are not in {@link TASK_STATES}. */
 export type ReceivedTaskStatus = Omit<TaskStatus, 'state' | 'source'> & {
-  /** `UNKNOWN` if the field is missing. The master omits states that its v1 API does not define. */
+  /** The state, or `UNKNOWN` if the master sent none. The master omits states that its v1 API does not define. */
   readonly state: string;
   readonly source?: string;
 };
@@ -246,7 +246,7 @@ export interface FrameworkInfo {
   readonly id?: Value;
   readonly roles: readonly string[];
   readonly principal?: string;
-  /** The timeout in seconds. */
+  /** How many seconds Mesos waits for a disconnected scheduler before it removes the framework. */
   readonly failover_timeout?: number;
   readonly checkpoint?: boolean;
   readonly webui_url?: string;
@@ -372,7 +372,7 @@ export interface MasterInfo {
 
 export interface OperationStatus {
   readonly operation_id?: Value;
-  /** `UNKNOWN` if the field is missing. The master omits states that its v1 API does not define. */
+  /** The state, or `UNKNOWN` if the master sent none. The master omits states that its v1 API does not define. */
   readonly state: string;
   readonly message?: string;
   readonly uuid?: Value;

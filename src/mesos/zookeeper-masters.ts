@@ -30,7 +30,7 @@ const CANDIDATE = /^json\.info_(\d{10})$/;
 /** Matches the protobuf-encoded nodes that Mesos wrote before 0.24. */
 const OLD_CANDIDATE = /^info_\d{10}$/;
 
-/** The content of a node: `MasterInfo` as JSON. Only newer masters write `address`. */
+/** The JSON `MasterInfo` that each master stores in ZooKeeper. Older Mesos versions omit `address`. */
 const masterInfoSchema = z.object({
   address: z
     .object({ hostname: z.string().optional(), ip: z.string().optional(), port: z.number() })
@@ -42,7 +42,7 @@ const masterInfoSchema = z.object({
 /** Finds the leading master in ZooKeeper. The leader owns the election node with the lowest sequence number. */
 export function createZooKeeperMasters(options: ZooKeeperMastersOptions): MasterSource {
   const { zooKeeper, clock, log } = options;
-  /** The last known leader, used while ZooKeeper is unavailable. */
+  /** The last known leading master, used while ZooKeeper is unavailable. */
   let known: Leader | null = null;
 
   return {
@@ -110,8 +110,8 @@ function candidatesOf(names: readonly string[]): readonly string[] {
 }
 
 /**
- * Returns a master's base URLs. The IP address comes first because it needs no DNS lookup. With TLS, the host name
- * comes first because it must match the certificate.
+ * Returns a master's base URLs in order of preference. HTTP prefers the IP address, which needs no DNS lookup. HTTPS
+ * prefers the host name, because the URL must match the certificate.
  */
 function basesOf(path: string, data: Uint8Array, scheme: 'http' | 'https'): readonly string[] {
   let info: z.infer<typeof masterInfoSchema>;

@@ -7,8 +7,8 @@ export interface EtcdDefect {
   /** The affected patch releases, keyed by minor version (5 for etcd 3.5). Unlisted versions are unaffected. */
   readonly affected: Readonly<Record<number, PatchRange>>;
   /**
-   * `refuse` blocks affected versions for new clusters and updates. `compare` makes the scheduler check the members'
-   * data for divergence. `compare` is used instead of `warn` if a bug affects nearly all versions.
+   * How the scheduler handles an affected version. `refuse` rejects the version for new clusters and updates. `compare`
+   * checks the members' data for divergence, and is meant for bugs that affect nearly all versions.
    */
   readonly answer: 'refuse' | 'warn' | 'compare';
   /** Set if the bug can make a watch drop or alter events, which could leave the archive incomplete. */

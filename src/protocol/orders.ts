@@ -9,8 +9,8 @@ import { kvHashSchema } from './member-status.ts';
 
 const url = z.string().regex(/^https?:\/\//, 'must be a URL');
 /**
- * The voters on which the scheduler based its safety check (invariant S1). The supervisor rejects the change if the
- * actual voters differ. This can happen if the scheduler read the member list from a member that was lagging.
+ * The voter IDs that the scheduler assumed when it decided that a membership change was safe (invariant S1). The
+ * supervisor rejects the change if etcd lists different voters, because the scheduler's member list was then stale.
  */
 const voters = z.array(etcdId).max(32).readonly();
 
@@ -32,9 +32,9 @@ const kinds = [
     kind: z.literal('start'),
     args: z.strictObject({
       /**
-       * `bootstrap` forms a new cluster with the other members of `initialCluster`. `join` starts a member that was
-       * just added to an existing cluster. `resume` starts from existing data and is rejected if there is none
-       * (invariant S5).
+       * - `bootstrap` forms a new cluster with the other members of `initialCluster`.
+       * - `join` starts a member that was just added to an existing cluster.
+       * - `resume` restarts a member from its data directory, and fails if the data is missing (invariant S5).
        */
       mode: z.enum(['bootstrap', 'join', 'resume']),
       token: z.string().min(1),
@@ -48,9 +48,8 @@ const kinds = [
        */
       floor: logPosition.nullable(),
       /**
-       * Skip etcd's initial corruption check for this start. Otherwise, one peer with diverged data could keep all
-       * other members from starting. Allowed only in `resume` mode, after the check has failed (`differs` in the
-       * status).
+       * Skip etcd's startup corruption check, so that one corrupt peer cannot block all other members from starting.
+       * Allowed only in `resume` mode, and only if the check has already failed on this member.
        */
       unchecked: z.literal(true).optional(),
     }),
@@ -70,7 +69,7 @@ const kinds = [
   z.strictObject({ kind: z.literal('move-leader'), args: z.strictObject({ memberId: etcdId }) }),
   /**
    * Enable a downgrade to the previous minor version, such as `3.5`. If `to` is `null`, cancel the downgrade instead.
-   * The order is idempotent. Older supervisors, whose status has no `program` field, do not support this order.
+   * The order is idempotent. A supervisor supports this order only if its status includes the `program` field.
    */
   z.strictObject({
     kind: z.literal('downgrade'),
@@ -83,8 +82,8 @@ const kinds = [
   }),
   /**
    * Defragment the member's database and respond when finished. In the meantime, etcd may be unresponsive and the
-   * status reports `busy`. `limitMs` depends on the database size. Repeating an order with the same `run` ID does not
-   * defragment again.
+   * supervisor reports `busy`. The timeout, `limitMs`, depends on the database size. `run` is an idempotency key, so a
+   * repeated order does not defragment again.
    */
   z.strictObject({
     kind: z.literal('defragment'),
@@ -112,13 +111,13 @@ const kinds = [
 const envelope = z.object({
   id: z.string().min(1).max(200),
   cluster: z.string().min(1),
-  /** The ID of the target task. A different task that reuses the same address rejects the order. */
+  /** The ID of the target task. Supervisors reject orders for other tasks, because tasks can reuse an address. */
   task: z.string().min(1),
   epoch: z.number().int().min(1),
   attempt: z.number().int().min(1),
   /** The sender's generation. A supervisor rejects the order if it has accepted a newer epoch or generation. */
   generation: z.number().int().min(1),
-  /** Numbers the orders within a generation. Supervisors reject an order that reuses another order's number. */
+  /** The order's sequence number within its generation. Supervisors reject a new order that reuses a number. */
   counter: z.number().int().min(1),
 });
 
@@ -204,7 +203,7 @@ export const prefixReportSchema = z.object({
   /** `false` if the scan timed out, in which case the report covers only the keys up to `lastKey`. */
   complete: z.boolean(),
   lastKey: z.string().nullable(),
-  /** The prefixes that hold the most data. Each has one to three path segments, so one prefix can contain another. */
+  /** The key prefixes with the most data, up to three levels deep. Entries can overlap, such as `/a/` and `/a/b/`. */
   prefixes: z.array(z.object({ prefix: z.string(), keys: z.number().int(), bytes: z.number() })).max(64),
 });
 export type PrefixReport = z.infer<typeof prefixReportSchema>;

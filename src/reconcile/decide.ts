@@ -42,12 +42,12 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   recordEvidence(pass);
   if (isUninstalling(pass.record)) return decideUninstall(pass);
   const forming = pass.record.epoch.phase !== 'formed';
-  // Do not bootstrap while unrecorded members are running. The cluster record may be an outdated copy.
+  // If members are running that the cluster record does not list, the record may be stale, so do not bootstrap.
   const isRecordStale = forming && unknownMembers(pass).length > 0;
   if (forming && !isRecordStale) formOrAdopt(pass);
   const membership = membershipOf(pass);
   const objection = authenticationObstacle(pass);
-  // If etcd requires authentication, it would reject membership changes, so suspend them.
+  // Suspend membership changes while etcd requires authentication, because etcd would reject the requests.
   const changeable = objection === null ? membership : null;
   if (objection !== null)
     block(pass, 'needs-user', null, `${objection}; membership changes are suspended until then`);
@@ -104,8 +104,8 @@ function formOrAdopt(pass: Pass): void {
 }
 
 /**
- * Whether the master has reported the state of every task that `want` affects. Other tasks are not awaited. After a
- * failover, the master can take ten minutes to report the tasks of agents that have not re-registered.
+ * Whether the master has reported the state of every task that the requested seat operation affects. Unrelated tasks
+ * are ignored, because waiting for all tasks can take ten minutes after a master failover.
  */
 function isReconciled(pass: Pass, want: Want): boolean {
   const { unanswered, agentsGone } = pass.seen.mesos;
@@ -131,8 +131,8 @@ function isReconciled(pass: Pass, want: Want): boolean {
 const NO_QUORUM = 'membership changes are suspended because no member can complete a linearizable read';
 
 /**
- * Holds back orders until a majority of the supervisors accept this scheduler as the active one. Only supervisors that
- * have etcd data count. The rest receive a `fence` order when they respond, so they stop obeying the old scheduler.
+ * Withholds orders until a majority of the supervisors with etcd data accept this scheduler as the active one. Sends a
+ * `fence` order to each of those supervisors that has not yet accepted this scheduler.
  */
 function permittedActions(pass: Pass): Action[] {
   const { generation } = pass.record;
@@ -167,7 +167,7 @@ function fence(pass: Pass, seat: DraftSeat): void {
   );
 }
 
-/** Keeps only the first order that changes membership or leadership. This is a final safeguard for invariant S2. */
+/** Keeps only the first order that changes membership or leadership. Such changes must not overlap (invariant S2). */
 function withOneClusterChange(actions: readonly Action[]): Action[] {
   let taken = false;
   return actions.filter((action) => {

@@ -2,13 +2,13 @@ import type { Seat } from '../protocol/record/seat.ts';
 import type { DraftSeat } from './pass.ts';
 
 /*
- * Only this file abandons and reinstates seats. All other code treats `lost` as read-only. Every cause of loss must
- * define its consequences in the table below. `members/find-loss.ts` decides when a seat is lost.
+ * This file abandons and reinstates seats. No other code may modify `seat.lost`. The table below defines the
+ * consequences of each reason for abandoning a seat. `members/find-loss.ts` decides when to abandon a seat.
  */
 
 export type Loss = NonNullable<Seat['lost']>;
 
-/** Abandons a seat, so that its slot gets a new seat. Overwrites any previously recorded loss. */
+/** Abandons a seat so that it will be replaced. If the seat is already abandoned, overwrites the stored reason. */
 export function abandonSeat(seat: DraftSeat, loss: Loss): void {
   const writable: { lost: Loss | null } = seat;
   writable.lost = loss;
@@ -20,23 +20,25 @@ export function reinstateSeat(seat: DraftSeat): void {
 }
 
 interface Consequences {
-  /** Whether the member keeps serving until it is replaced or removed. This applies to planned changes. */
+  /** Whether the member keeps serving until it is replaced or removed, as it does during a planned move. */
   readonly mayServe: boolean;
-  /** The member may be restarted with its existing data if the cluster needs it. */
+  /** Whether the member may be restarted with its existing data if the cluster needs the member. */
   readonly mayStartAgain: boolean;
   /**
-   * The event that puts an abandoned seat back into use. Ignored once the member's replacement has started.
+   * The event that puts an abandoned seat back into use, unless its member is already being replaced.
    * - `return`: the task is running again, or the volume is offered.
    * - `sound-data`: the supervisor reports that the data is intact.
    * - `cancelled`: the reason for abandoning the seat no longer applies.
-   * - `null`: none, except that the agent may reappear while the scheduler is adopting an existing cluster.
+   * - `null`: the seat stays abandoned, unless its agent returns while the scheduler is adopting the cluster.
    */
   readonly takenBackOn: 'return' | 'sound-data' | 'cancelled' | null;
-  /** Whether a more serious cause, such as the permanent loss of the seat, may later replace this cause. */
+  /** Whether the stored reason for abandoning the seat may later be overwritten by a more serious reason. */
   readonly isProvisional: boolean;
-  /** The volume contains another cluster's data, which only an operator may destroy (S8). */
+  /**
+   * Whether to keep the volume because it holds another cluster's data. Only operators may destroy it (invariant S8).
+   */
   readonly keepsVolume: boolean;
-  /** Tasks failed to run on this agent, so other agents are preferred for the next seat. */
+  /** Whether to prefer a different agent for the replacement seat, because tasks failed to run on this agent. */
   readonly shunsAgent: boolean;
 }
 
@@ -65,9 +67,9 @@ const CONSEQUENCES: Readonly<Record<Loss['cause'], Consequences>> = {
 };
 
 /**
- * Messages for permanent data losses, as confirmed by etcd or by a quorum. Do not reword these messages, because the
- * scheduler matches them against the stored cluster record. A separate `cause` value cannot be used, because older
- * releases would not recognize it.
+ * The messages stored when etcd or a quorum confirms that a member's data is permanently unusable. Do not reword them,
+ * because the scheduler recognizes these cases by their text. A new `cause` value would be cleaner, but older releases
+ * could not read it.
  */
 export const PROVEN = {
   removed: 'etcd says that this member was removed from its cluster',
@@ -75,7 +77,7 @@ export const PROVEN = {
   notAdopted: 'the cluster that was adopted does not list it',
   /** A message prefix. The details reported by etcd are appended. */
   cut: 'its log lacks what its member had reported',
-  /** A message prefix, followed by the number of voters whose data agrees. */
+  /** A message prefix. The number of voters in the majority and the compared revision are appended. */
   differs: 'its data differs from that of',
 } as const;
 

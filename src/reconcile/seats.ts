@@ -38,7 +38,7 @@ export function seatRelaunched(
   }: {
     readonly task: string;
     readonly run: Seat['pinned'];
-    /** Omit to keep the current resources. */
+    /** The seat's new resources. If omitted, the seat keeps its current resources. */
     readonly resources?: Seat['resources'] | undefined;
     readonly atMs: number;
   },

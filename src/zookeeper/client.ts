@@ -13,14 +13,14 @@ export interface ZooKeeperOptions {
   readonly log: Logger;
   /** The servers of the ensemble. Must not be empty. */
   readonly servers: readonly ServerAddress[];
-  /** The requested session timeout. The servers clamp it to between 2 and 20 ticks. */
+  /** The requested session timeout. ZooKeeper limits it to between 2 and 20 times its `tickTime` setting. */
   readonly sessionTimeoutMs: number;
   readonly credentials?: DigestCredentials | null;
 }
 
 /** Maximum delay before retrying after all servers have failed. */
 const PAUSE_MAX_MS = 1_000;
-/** A connection that closes sooner than this counts as a failed attempt. */
+/** How long a connection must stay open to count as a successful attempt. */
 const STEADY_MS = 1_000;
 /** Timeout for closing the session. */
 const CLOSE_MS = 1_000;

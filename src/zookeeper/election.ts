@@ -17,14 +17,14 @@ export interface ElectionOptions {
 }
 
 /**
- * The active scheduler steps down when one third of its session timeout remains. This margin covers one heartbeat
- * interval, plus the time for a ZooKeeper follower to relay the heartbeat. Relaying takes up to half a tick, which is
- * at most a quarter of the session timeout.
+ * The active scheduler steps down when one third of its session timeout remains. This safety margin covers one
+ * heartbeat interval, plus the time that a ZooKeeper follower needs to forward the heartbeat to its leader. Forwarding
+ * takes at most a quarter of the session timeout (half of ZooKeeper's `tickTime`).
  */
 const MARGIN_DIVISOR = 3;
 /** Delay between retries while the client reconnects. */
 const RETRY_MS = 200;
-/** Maximum number of attempts to remove our election node. */
+/** The maximum number of attempts to remove this scheduler's election node. */
 const WITHDRAWALS_MAX = 50;
 
 const candidateSchema = z.object({ url: z.string().max(2_000) });
@@ -47,7 +47,7 @@ export function createElection(options: ElectionOptions): Leadership {
           const term = startTerm(candidate, session, path);
           if (term !== null) return term;
         } catch (error) {
-          // Withdraw so that a cancelled candidate is not elected later. Closing the session also removes the node.
+          // If the caller has aborted, delete the election node so that this scheduler cannot be elected later.
           if (signal.aborted && session !== null) void withdraw(candidate, session);
           if (!isTransient(error)) throw error;
           log.debug('election is waiting for zookeeper', { reason: error.message });
@@ -64,7 +64,7 @@ interface Candidate extends ElectionOptions {
   leaderUrl: string | null;
 }
 
-/** Joins the election and waits until our node has the lowest sequence number. Returns the node's path. */
+/** Joins the election and waits until this scheduler's node has the lowest sequence number. Returns the node's path. */
 async function becomeFirst(
   candidate: Candidate,
   session: ZooKeeperSession,
@@ -103,7 +103,7 @@ async function namesInOrder(session: ZooKeeperSession, folder: string): Promise<
   }
 }
 
-/** Finds this candidate's node in the current session. Removes its older nodes, which would delay the election. */
+/** Finds this scheduler's election node. Deletes nodes left by its earlier sessions, which would delay the election. */
 async function ownName(
   { id, nodes }: Candidate,
   session: ZooKeeperSession,
@@ -140,7 +140,7 @@ async function noteLeader(candidate: Candidate, session: ZooKeeperSession, path:
   }
 }
 
-/** Returns `null` if the session may already have expired. */
+/** Starts this scheduler's term. Returns `null` if the ZooKeeper session may already have expired. */
 function startTerm(candidate: Candidate, session: ZooKeeperSession, path: string): LeadershipTerm | null {
   const { clock, log } = candidate;
   const over = new AbortController();
@@ -191,7 +191,7 @@ function startTerm(candidate: Candidate, session: ZooKeeperSession, path: string
   };
 }
 
-/** Removes our election node without waiting for the session to close. Never rejects. */
+/** Removes this scheduler's election node without waiting for the session to close. Never rejects. */
 async function withdraw({ id, nodes, clock }: Candidate, session: ZooKeeperSession): Promise<void> {
   for (let tries = 0; tries < WITHDRAWALS_MAX && !session.ended.aborted; tries += 1) {
     try {

@@ -1,8 +1,8 @@
 import type { WatchEvent } from './messages.ts';
 
 /**
- * The watches of one connection. Callers that watch the same node share one promise, so repeated calls cost nothing.
- * All watches fire when the connection closes, so that callers re-read their nodes after reconnecting.
+ * The watches of one ZooKeeper connection. Callers that watch the same node share one promise. All watches fire when
+ * the connection closes, so that callers re-read their nodes after reconnecting.
  */
 export interface Watches {
   /** Resolves when the node is created, changed or removed. */

@@ -73,7 +73,7 @@ export interface ArchiverOptions {
    * archiver reports the error in its status and buffers revisions only in memory.
    */
   readonly spool: (() => Promise<SpoolStorage | null>) | null;
-  /** If `null`, full backups are taken only on request or when the archive needs one, for example after a gap. */
+  /** The schedule for full backups. If `null`, they are taken only on request or when the archive requires one. */
   readonly fullSchedule: Schedule | null;
   /** Prunes old backups after each full backup. Errors are reported but not fatal. `null` disables pruning. */
   readonly retain: ((signal: AbortSignal) => Promise<void>) | null;
@@ -89,9 +89,9 @@ export interface ArchiverLimits {
   readonly batchBytesMax: number;
   /** The size of the memory buffer. When the buffer is full, entries spill to disk or the watch is paused. */
   readonly waitingBytesMax: number;
-  /** The size at which an appendable segment is rotated. */
+  /** The segment size at which the log writer stops appending and starts a new segment. */
   readonly segmentBytesMax: number;
-  /** The age at which an appendable segment is rotated. */
+  /** The segment age at which the log writer stops appending and starts a new segment. */
   readonly segmentAgeMsMax: number;
   /** The maximum interval between proofs (recorded HashKV results). */
   readonly proofMs: number;

@@ -9,17 +9,17 @@ import { ArchiveStoreError } from '../store/store-port.ts';
 import type { Spool } from './spool.ts';
 
 export interface LogQueueOptions {
-  /** Reading from the member pauses while this many bytes are buffered in memory. */
+  /** The size of the memory buffer. The archiver stops reading from etcd while the buffer is full. */
   readonly bytesMax: number;
   /** A batch is closed as soon as it reaches or exceeds this size. */
   readonly batchBytesMax: number;
   readonly clock: Clock;
-  /** If `null`, all entries are buffered in memory. */
+  /** The spool settings, or `null` to buffer all entries in memory. */
   readonly spooling: Spooling | null;
 }
 export interface Spooling {
   readonly spool: Spool;
-  /** The queue starts with the next revision after this one. */
+  /** The revision that precedes the first revision in the queue. */
   readonly after: bigint;
   /** Whether the archive store is currently unavailable. */
   readonly isStoreAway: () => boolean;
@@ -53,7 +53,7 @@ type Item =
 
 /** How often to check whether entries need to move to the spool. */
 const CHECK_MS = 1_000;
-/** After this many consecutive checks find the archive unavailable, all entries are spooled to survive a crash. */
+/** How many consecutive checks must find the archive unavailable before all entries are saved to the spool. */
 const AWAY_CHECKS = 5;
 
 /**
@@ -66,7 +66,7 @@ export class LogQueue {
   /** The entries in memory, which are always newer than the entries in the spool. */
   #items: Item[] = [];
   #itemsBytes = 0;
-  /** The number of entries in memory that are gaps or proofs rather than revisions. */
+  /** The number of gap entries and proof entries in memory. */
   #markers = 0;
   /** The entry that {@link peek} last returned. Cleared by {@link drop}. */
   #head: { readonly entry: LogEntry; isSpooled: boolean } | null = null;
@@ -135,7 +135,7 @@ export class LogQueue {
       const head = this.#head;
       this.#head = null;
       if (head?.isSpooled === false) this.#removeFromMemory(head.entry);
-      // `spool.drop()` requires a preceding peek at the spool. The caller's peek may have read from memory instead.
+      // Peek at the spool first, as `spool.drop()` requires. The entry may have been spooled after the caller's peek.
       else if (head !== null && (await this.#peekSpool(NEVER)) !== null) this.#options.spooling?.spool.drop();
     });
   }
@@ -211,7 +211,7 @@ export class LogQueue {
     let sizeBytes = 0;
     for (const item of this.#items) {
       if (item.kind !== 'revision' || sizeBytes >= this.#options.batchBytesMax) break;
-      // A revision's timestamp must not precede its batch's timestamp, so end the batch if the clock went backwards.
+      // End the batch if the clock went backwards, because no revision may be older than the batch's timestamp.
       if (item.atMs < first.atMs) break;
       const isLater = item.atMs > first.atMs;
       revisions.push(isLater ? { ...item.revision, atMs: item.atMs } : item.revision);
@@ -252,7 +252,7 @@ export class LogQueue {
     }
   }
 
-  /** Returns `true` if no entries remain in memory. */
+  /** Moves the entries from memory to the spool. Returns `true` if all entries were moved. */
   async #spillAll(spooling: Spooling): Promise<boolean> {
     while (this.#items.length > 0) {
       if (!(await this.#exclusively(async () => await this.#spillFirst(spooling)))) break;

@@ -16,7 +16,7 @@ export const BUCKET_HEADER_BYTES = 16;
 export const META_BYTES = 64;
 /** bbolt rejects keys that are empty or longer than this limit. */
 export const KEY_BYTES_MAX = 32_768;
-/** bbolt uses the operating system's page size. */
+/** The supported page sizes in bytes. bbolt uses the page size of the system that created the database. */
 export const PAGE_SIZES = [1024, 2048, 4096, 8192, 16_384, 32_768, 65_536] as const;
 export const PAGE_FLAG = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
 /** The flag of a leaf element that holds a bucket. */

@@ -15,11 +15,11 @@ import type { Leaf } from './pages.ts';
 
 /** The page fill factor. etcd uses the same value for sequential writes. */
 const FILL = 0.9;
-/** A source page is copied verbatim if its fill ratio is at least `WHOLE_FROM * FILL`. */
+/** How full a source page must be to be copied verbatim, as a fraction of {@link FILL}. */
 const WHOLE_FROM = 0.75;
 /** Pages are buffered and written in chunks of this size. */
 const PIECE_BYTES = 1024 * 1024;
-/** Tree pages follow the two meta pages and the freelist page. */
+/** The ID of the first B+ tree page, which follows the two meta pages and the freelist page. */
 const FIRST_TREE_PAGE = 3;
 const FREELIST_PAGE = 2;
 
@@ -139,7 +139,7 @@ class TreeWriter {
     this.#lastKey = leaf.key(leaf.count - 1);
   }
 
-  /** Flushes all levels and returns the root page ID. */
+  /** Writes the pending pages at every level of the tree, and returns the root page ID. */
   close(): number {
     if (this.#levels.length === 0) return this.#output.leaf(this.#leaf, this.#elementFlags);
     if (this.#leaf.length > 0) this.#flushLeaf();

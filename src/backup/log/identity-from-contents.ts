@@ -18,7 +18,7 @@ export interface Identity {
   readonly lineage: Lineage;
 }
 
-/** At most this many full backups, and this many segments, are searched for the archive's identity. */
+/** How many objects of each kind (full backups, segments) to search for a copy of the lost metadata. */
 const READ_MAX = 16;
 
 /**

@@ -7,7 +7,7 @@ export interface LogBounds {
   readonly last: number;
 }
 
-/** Returns the numbers of the log's first and last segments, or `null` if it has none. Assumes no number is skipped. */
+/** Returns the first and last segment numbers, or `null` if the log is empty. Assumes consecutive numbering. */
 export async function findBounds(
   archive: Archive,
   epoch: Epoch,
@@ -46,7 +46,7 @@ export async function readableSegmentOf(
   return last === found ? found : await readableSegmentOf(archive, epoch, { first, last }, revision, signal);
 }
 
-/** Finds the segment that contains `revision`. If some headers are unreadable, the result may be a later segment. */
+/** Finds the segment that contains `revision`. The search may overshoot if some segment headers are unreadable. */
 export async function segmentOf(
   archive: Archive,
   epoch: Epoch,

@@ -20,9 +20,9 @@ import {
 } from './log-segments.ts';
 
 export interface LogWriterOptions extends SegmentAuthor {
-  /** The size at which an appendable segment is rotated. */
+  /** The segment size at which the writer stops appending and starts a new segment. */
   readonly segmentBytesMax: number;
-  /** The age at which an appendable segment is rotated. */
+  /** The maximum age of a segment. After this time, the writer stops appending and starts a new segment. */
   readonly segmentAgeMsMax: number;
 }
 
@@ -31,7 +31,7 @@ export type LogEntry =
   | { readonly kind: 'gap'; readonly gap: Gap }
   | { readonly kind: 'proof'; readonly proof: Proof };
 
-/** The maximum number of attempts to create the next segment if other writers keep creating it first. */
+/** The maximum number of attempts to create a segment while competing with other writers. */
 const CLAIMS_MAX = 20;
 /** The space reserved for headers and framing when checking whether a write fits in a segment. */
 const HEADER_ROOM_BYTES = 4096;
@@ -49,8 +49,8 @@ const NOTHING: Encode = () => Buffer.alloc(0);
  * Writes an epoch's log. If the store supports appending, entries are appended to the newest segment. Otherwise, each
  * write creates a new segment. Calls must not overlap.
  *
- * Two rules exclude concurrent writers. First, the store allows only one writer to create a given segment. Second, an
- * append is considered durable only after checking that no other writer has created the next segment.
+ * Two rules protect the log from concurrent writers. First, creating a segment fails if the segment already exists.
+ * Second, an append succeeds only if no other writer has created the next segment.
  */
 export class LogWriter {
   readonly #options: LogWriterOptions;
@@ -93,9 +93,9 @@ export class LogWriter {
   }
 
   /**
-   * Resolves once the batch is durable. After an `ArchiveStoreError`, the caller may retry with the same or a longer
-   * batch. A retry skips revisions that were already written. An {@link ArchiveError} is fatal and means that the
-   * writer was fenced or the archive has disappeared.
+   * Writes a batch and resolves once it is durable. After an `ArchiveStoreError`, the caller may retry and may add
+   * newer revisions to the batch. A retry skips revisions that were already written. An {@link ArchiveError} is fatal
+   * and means that the writer was fenced or the archive has disappeared.
    */
   async write(batch: Batch): Promise<void> {
     for (let rest = this.#missingOf(batch); rest !== null; rest = this.#missingOf(batch)) {
@@ -141,8 +141,8 @@ export class LogWriter {
         await this.#releaseSegment();
         throw error;
       }
-      // If the log still ends with the new segment, the previous writer has appended nothing in the meantime. The
-      // previous writer is now fenced, because it checks for a newer segment after every append.
+      // The takeover succeeded if the log ends with the segment just created. The previous writer will notice that
+      // segment after its next append, and will then stop.
       if (end.position.hash === claimed?.hash) return;
       await this.#releaseSegment();
     }
@@ -224,7 +224,7 @@ export class LogWriter {
       const nextSegment = await this.#options.archive.store.head(this.#keyOf(next), this.#signal);
       if (nextSegment !== null) for await (const _ of this.#readOwn(next)) break;
     } catch (error) {
-      // The append may have been partial, so close this segment. The next segment continues from the last good frame.
+      // The append may have been partial, so close this segment. The next segment resumes after the last good write.
       await this.#releaseSegment();
       throw error;
     }
@@ -242,7 +242,7 @@ export class LogWriter {
     await segment?.object.close().catch(() => undefined);
   }
 
-  /** Moves the log position past a segment that already exists. An earlier write succeeded but got no response. */
+  /** Advances the log position past a segment that this writer created in a request whose response was lost. */
   async #adoptSegment(sequence: number): Promise<void> {
     for await (const item of this.#readOwn(sequence)) {
       if (item.kind === 'header') this.#base = BigInt(item.header.base);

@@ -9,7 +9,7 @@ import type { BoltDatabase } from '../bolt/reader.ts';
 import { BoltWriter } from '../bolt/writer.ts';
 import { readEvent } from '../format/events.ts';
 
-/** Leases must not expire during a replay, because deleting their keys would shift all later revision numbers. */
+/** The lease TTL used while replaying the log into etcd. It is huge because an expiry would add an extra revision. */
 const REPLAY_TTL_SECONDS = 1_000_000_000n;
 
 /** Maps lease IDs to TTLs in seconds. */
@@ -61,7 +61,7 @@ export async function leaseTimes(database: BoltDatabase): Promise<LeaseTimes> {
   return times;
 }
 
-/** Writes the snapshot that a replay starts from. The snapshot is the full backup with very long lease TTLs. */
+/** Copies a full backup and extends its lease TTLs, so that no lease expires while the log is replayed into etcd. */
 export async function writeReplayBase(
   to: ReadableFile & WritableFile,
   database: BoltDatabase,

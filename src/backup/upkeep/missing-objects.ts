@@ -27,7 +27,7 @@ export async function findMissing(
   let sequence = 0;
   for await (const { key } of store.list(EPOCHS_PREFIX, { signal })) {
     const [number, next] = [epochWithin(key), sequenceOf(key)];
-    // Consider only log segments, `full.json` and `epoch.json`. Backup data alone is not a complete backup.
+    // Skip everything except log segments, `full.json` and `epoch.json`. Other files may belong to unfinished backups.
     if (number === null || (next === null && fullOf(key) === null && key !== epochKey(number))) continue;
     if (number !== epoch) {
       [epoch, sequence] = [number, 0];

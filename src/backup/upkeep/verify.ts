@@ -47,14 +47,14 @@ export interface Restorable {
   readonly full: string;
   readonly fromRevision: string;
   readonly toRevision: string;
-  /** The hash comparisons from a test restore to `toRevision`, or `null` if no test restore was completed. */
+  /** The results of the hash checks during a test restore, or `null` if no test restore was completed. */
   readonly proofs: ProofReport | null;
 }
 export interface VerifyOptions {
-  /** The directory for test restores. If set, each intact full backup is restored, replayed and checked by hash. */
+  /** The directory for test restores. If set, every intact full backup is restored and its hashes are verified. */
   readonly work?: WorkDirectory;
   readonly onProgress?: (progress: VerifyProgress) => void;
-  /** Called immediately for each finding, so that findings are not lost if the verification fails later. */
+  /** Receives each result as soon as it is known, so that partial results survive if the verification fails later. */
   readonly onFinding?: (finding: Finding) => void;
   readonly signal: AbortSignal;
 }

@@ -108,7 +108,7 @@ export async function commandPlan(
   });
 }
 
-/** Returns `null` while the plan is running. A plan that has failed or needs confirmation counts as unsuccessful. */
+/** Returns the plan's outcome, or `null` while it is running. Waiting for confirmation counts as a failure. */
 function resultIn(name: string, { plans }: PublishedView): Result {
   const plan = plans.find((candidate) => candidate.name === name);
   if (plan === undefined) return { isDone: false, text: `the plan ${name} no longer exists` };

@@ -15,7 +15,7 @@ export function register(command: Command): void {
         process.stdout.write(await client.text(`/v1/endpoints/${encodeURIComponent(kind)}`));
         return;
       }
-      // This request is made only for its error message, which explains why there are no endpoints yet.
+      // If there are no endpoints yet, this request throws an error that explains why. The response is not used.
       await client.text('/v1/endpoints/client');
       const { endpoints } = await client.view();
       if (flags.json === true) process.stdout.write(`${prettyJson(endpoints)}\n`);

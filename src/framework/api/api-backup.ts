@@ -14,7 +14,7 @@ export interface BackupSource {
   readonly fulls: FullRequests;
 }
 
-/** The reason is stored with the full backup. */
+/** The body of a backup request. The optional `reason` is stored with the full backup. */
 const bodySchema = z.strictObject({ reason: z.string().trim().min(1).max(200).optional() });
 
 const NONE = 'no archive is configured';

@@ -18,7 +18,6 @@ import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } f
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 
-/** `view` returns the cluster status that the API serves, or `null` if no status is available yet. */
 export interface ApiOptions extends SpaceSource, BackupSource {
   /** Reports why recent offers were accepted or rejected. */
   readonly offers: () => OfferReport;
@@ -94,7 +93,7 @@ function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] 
   ];
 }
 
-/** The response format must match `debugOffersSchema`. */
+/** Converts a slot's offer summary to the format that `debugOffersSchema` defines. */
 const summaryOf = ({ slot, sinceMs, lastMs, ...counts }: OfferSummary): DebugOffers['summary'][number] => ({
   'pod-instance-name': slot,
   since: new Date(sinceMs).toISOString(),

@@ -20,11 +20,11 @@ interface Mark {
 const MARKS = 10;
 
 /**
- * Samples are not persisted, so a restart resets the retention period. etcd's own compactor works the same way.
+ * Tracks the age of revisions in memory. After a scheduler restart, the retention period therefore starts over.
  * @param retentionMs the retention period, or 0 if revisions never expire.
  */
 export function createRevisionHistory(clock: Clock, retentionMs: number): RevisionHistory {
-  /** Oldest first. */
+  /** The revision samples, oldest first. */
   let marks: readonly Mark[] = [];
 
   const note = (mark: Mark): void => {

@@ -45,7 +45,7 @@ export interface MesosDriverOptions {
 
 /** How long to wait before resending KILL for a task that is still running. */
 const KILL_RETRY_MS = 5_000;
-/** After Mesos removes the framework, the cluster record is polled at this interval until the framework ID is gone. */
+/** The poll interval while waiting for a removed framework's ID to be cleared from the cluster record. */
 const RECORD_POLL_MS = 20;
 
 /**
@@ -192,7 +192,7 @@ export class MesosDriver {
     return this.#connection;
   }
 
-  /** Resolves when the scheduler may register as a new framework. */
+  /** Handles the framework's removal by Mesos. Resolves when the scheduler may register as a new framework. */
   async #forgetFramework(message: string, signal: AbortSignal): Promise<void> {
     const { ports, record, onChange, onRemoved } = this.#options;
     this.#removedAtMs = recentRemovals(this.#removedAtMs, this.#nowMs());

@@ -1,6 +1,6 @@
 import type { Call } from '../../mesos/wire.ts';
 
-/** Decides when to send REVIVE, SUPPRESS and DECLINE, so that Mesos sends offers only when needed. Pure. */
+/** The state used to decide when to send REVIVE, SUPPRESS and DECLINE calls. */
 export interface InterestState {
   readonly subscription: number;
   readonly suppressed: boolean;
@@ -28,7 +28,7 @@ export interface InterestInput {
 export interface InterestResult {
   readonly state: InterestState;
   readonly calls: readonly Call[];
-  /** The IDs of the offers that `calls` declines. */
+  /** The IDs of the offers that are being declined. */
   readonly declined: readonly string[];
   readonly wakeMs: number;
 }
@@ -47,10 +47,10 @@ const REFUSE_WANTED_S = 5;
 const REFUSE_IDLE_S = 3600;
 /** How long to hold offers after the scheduler becomes idle, in case its next step needs them. */
 const IDLE_HOLD_MS = 1_000;
-/** How long to receive offers after subscribing. Offers can reveal reservations missing from the cluster record. */
+/** How long to keep offers enabled after subscribing, to discover reservations that the cluster record lacks. */
 const DISCOVERY_MS = 5_000;
 const REVIVE_MIN_GAP_MS = 200;
-/** REVIVE is resent at this interval because the call can get lost. */
+/** The interval for resending REVIVE, in case an earlier call was lost. */
 const REVIVE_RETRY_MS = 30_000;
 
 export function nextInterest(before: InterestState, input: InterestInput): InterestResult {
@@ -80,7 +80,7 @@ function whileWanted(state: InterestState, input: InterestInput, unused: readonl
     state: {
       ...state,
       suppressed: state.suppressed && !due,
-      // A new key triggers a REVIVE. Remember the key only once the REVIVE is sent, so that a delayed call is not lost.
+      // Store new keys only when their REVIVE call is sent. Otherwise, a postponed REVIVE would never be sent.
       keys: due ? wanted : new Set([...state.keys].filter((key) => wanted.has(key))),
       revivedAtMs: due ? nowMs : state.revivedAtMs,
       idleSinceMs: null,

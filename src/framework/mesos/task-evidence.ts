@@ -48,16 +48,15 @@ function explainExitCode(message: string): string {
 }
 
 /**
- * Merges a new status update into the known state of a task. Once a task is known to have exited, later updates are
- * ignored. A duplicate task ID or an inconsistent agent can make Mesos report a rejected launch for a task that has
- * already run. Such a task is not marked as `never-ran`.
+ * Merges a status update into the known state of a task. Updates after the task's exit are ignored. A task that has
+ * already run is never marked `never-ran`, even if Mesos later reports that its launch was rejected.
  */
 export function mergeEvidence(before: TaskEvidence | undefined, next: TaskEvidence): TaskEvidence {
   if (before === undefined) return next;
   if (before.kind === 'over' && before.end.standing === 'ended') return before;
   if (next.kind === 'alive') return { ...next, healthy: next.healthy ?? healthOf(before) };
   if (next.kind === 'over' && next.end.standing === 'never-ran' && hasRun(before)) {
-    // These updates refer to a rejected duplicate launch, not to the running task with the same ID.
+    // Ignore these errors. They mean that Mesos rejected a duplicate launch, which does not affect the original task.
     if (next.end.state === 'TASK_ERROR' || next.end.reason === 'REASON_INVALID_OFFERS') return before;
     return { ...next, end: { ...next.end, standing: 'asserted' } };
   }

@@ -11,7 +11,7 @@ import { type RecordedTask, tasksOf } from './recorded-tasks.ts';
  */
 export interface ReconciliationState {
   readonly subscription: number;
-  /** When all tasks are next reconciled, in monotonic time. */
+  /** The monotonic time at which the next reconciliation of all tasks is due. */
   readonly nextAllMs: number;
   readonly nextOpenMs: number;
   readonly openWaitMs: number;
@@ -25,9 +25,9 @@ export const NOT_RECONCILED: ReconciliationState = {
 
 export const RECONCILE_ALL_MS = 600_000;
 const ASK_OPEN_FIRST_MS = 1_000;
-/** Must be far below the timeouts for replacing a member, so that the decision uses a recent task status. */
+/** The maximum interval for reconciling missing tasks. It is short so that no member is replaced on stale data. */
 const ASK_OPEN_MAX_MS = 5_000;
-/** A launched task is reconciled if no status update arrives within this time. */
+/** How long to wait for a new task's first status update before reconciling the task. */
 const SILENT_LAUNCH_MS = 10_000;
 
 export function nextReconciliation(
@@ -68,7 +68,7 @@ export function nextReconciliation(
   return { state, calls: [reconcileCall(open)], wakeMs: openWaitMs };
 }
 
-/** Whether the launch may not have reached the master yet. Reconciling now could wrongly report the task as gone. */
+/** Whether the launch may still be on its way to the master. If so, reconciling could report the task as gone. */
 function isLaunchInFlight(
   { task }: RecordedTask,
   input: { view: MesosView; nowMs: number; launchedAtMs: ReadonlyMap<string, number> },
@@ -79,9 +79,8 @@ function isLaunchInFlight(
 }
 
 /**
- * Whether the task needs frequent reconciliation, because its status is unknown, unreachable or lost. Mesos does not
- * always send an update when such a task comes back. For example, a master that restarted without its registry learns
- * of an agent's tasks only when that agent re-registers.
+ * Whether the task is unknown, unreachable or lost. Such tasks are reconciled frequently, because Mesos does not always
+ * report their return, for example after a master has lost its registry.
  */
 function isOpen(
   { task }: RecordedTask,
@@ -95,7 +94,7 @@ function isOpen(
 
 function isAbsent(evidence: TaskEvidence): boolean {
   if (evidence.kind !== 'over') return evidence.kind === 'unreachable';
-  // Reconciling a drained agent's tasks is the only way to learn that the agent is permanently gone.
+  // Keep reconciling the tasks of a drained agent. Only reconciliation reveals whether the agent is gone for good.
   return evidence.end.standing === 'asserted' || evidence.end.reason === 'REASON_AGENT_DRAINING';
 }
 

@@ -18,7 +18,7 @@ import {
 } from './resources.ts';
 import { PORTS_REQUIREMENT, type PortInput, portRequirements, takePorts } from './seat-ports.ts';
 
-/** Allocates a new seat from an agent's offer, or lists the requirements that the offer fails. Pure. */
+/** Pure functions that allocate a new seat from an agent's offer, or explain why the offer is unsuitable. */
 
 /** The resource requirements of a new seat. */
 export interface SeatNeed {
@@ -111,7 +111,7 @@ export function allocateSeat(offer: AgentOffer, input: AllocationInput): Placeme
     ['cpus', need.resources.cpus, share.cpus],
     ['mem', need.resources.memMb, share.memMb],
   ] as const) {
-    // The member task and the name task must share one reservation, so take their resources from the same source.
+    // The member task and the name task must share one reservation, so allocate both from the same resource pool.
     const source = pools.find((pool) => atLeast(pool[name], total));
     if (source === undefined) return null;
     const piece = (task: Piece['task'], value: number): Piece => ({
@@ -154,7 +154,7 @@ function cutDisks(
   let { pools, mounts } = offer;
   const pieces: Piece[] = [];
   const isVolume = need.storage.kind === 'persistent';
-  // Allocate the smaller volume first. This order finds disks for both the data and the WAL whenever possible.
+  // Allocate the smaller of the data and WAL volumes first, leaving the larger disks for the larger volume.
   for (const disk of disksOf(need).toSorted((a, b) => a.diskMb - b.diskMb)) {
     const volume = isVolume ? disk.volume : null;
     if (disk.type === 'mount') {

@@ -39,16 +39,16 @@ export interface PlacedMember extends AgentTraits {
   readonly slot: string;
 }
 
-/** For each GROUP_BY field, the values found in recent offers that met all other requirements. */
+/** Maps each GROUP_BY field, such as `zone`, to the values seen in recent offers that were otherwise suitable. */
 export type SeenValues = ReadonlyMap<string, ReadonlySet<string>>;
 
 /** Checks candidate agents against the constraints, given where the other members are placed. */
 export interface ConstraintChecks {
   /** Evaluates the constraints that do not depend on other agents' offers. */
   direct(traits: AgentTraits): readonly OfferRequirement[];
-  /** Evaluates the GROUP_BY constraints that have no group count. `seen` lists the groups that exist. */
+  /** Evaluates GROUP_BY constraints that omit the number of groups. The groups are inferred from recent offers. */
   openGroups(seen: SeenValues): (traits: AgentTraits) => readonly OfferRequirement[];
-  /** Counts the members on the agent's host and in the agent's GROUP_BY groups. Lower is better. */
+  /** Counts the members that share the agent's host or GROUP_BY groups. Agents with lower counts are preferred. */
   crowding(traits: AgentTraits): { readonly host: number; readonly groups: number };
 }
 
@@ -77,12 +77,12 @@ export function constraintChecks(rules: PlacementRules, members: readonly Placed
   };
 }
 
-/** Whether the constraint is a GROUP_BY without a group count. In that case, offers determine which groups exist. */
+/** Whether the constraint is a GROUP_BY that omits the number of groups. */
 export function isOpenGroup({ operator, parameter }: PlacementConstraint): boolean {
   return operator === 'GROUP_BY' && parameter === null;
 }
 
-/** The other members' slots, grouped by their agents' value for `field`. */
+/** Groups the already placed members by an agent field, such as `zone`. */
 interface Tally {
   readonly field: string;
   readonly slots: ReadonlyMap<string, readonly string[]>;
@@ -108,7 +108,7 @@ function slotsAt(tally: Tally, traits: AgentTraits): readonly string[] {
 
 type Check = (traits: AgentTraits) => OfferRequirement;
 
-/** Caches `check` by field value. Thousands of agents may be spread over only a few racks, for example. */
+/** Caches the result of `check` per field value, because many agents share a value such as their rack. */
 function oncePerValue(field: string, check: Check): Check {
   const cache = new Map<string | null, OfferRequirement>();
   return (traits) => {
@@ -151,7 +151,7 @@ function checkOf(constraint: PlacementConstraint, tally: Tally): Check {
   }
 }
 
-/** Builds the check for a constraint that counts members. An agent that lacks the field is always rejected. */
+/** Builds the check for a constraint such as `rack:UNIQUE`. Agents without the constrained field are rejected. */
 function counting(
   constraint: PlacementConstraint,
   tally: Tally,
@@ -196,8 +196,8 @@ function isSame(value: string, parameter: string): boolean {
 }
 
 /**
- * While the members span too few groups, a new member must start a new group. After that, it may also join the group
- * with the fewest members.
+ * Checks a GROUP_BY constraint. Until the members span the required number of groups, only an empty group is allowed.
+ * After that, the smallest occupied group is also allowed.
  */
 function groupVerdict(field: string, groups: number, count: number, tally: Tally): Verdict {
   const least = Math.min(...[...tally.slots.values()].map((slots) => slots.length));
@@ -226,8 +226,8 @@ const fewest = (field: string, least: number): string =>
     : `a ${nameOf(field)} with at most ${least} members (at least one exists)`;
 
 /**
- * CLUSTER requires the field to have the same value for all members. By default, the first member sets the value. If
- * the constraint specifies a value, existing members are ignored. This lets an operator move them one at a time.
+ * Checks a CLUSTER constraint. Without a parameter, the agent must have the same field value as all existing members.
+ * With a parameter, the agent only has to match that parameter, so members can migrate one at a time.
  */
 function clusterVerdict(
   { field, parameter }: PlacementConstraint,

@@ -12,7 +12,7 @@ export interface RecentLaunchFailures {
 
 /** The recent launch failures on one agent. */
 export interface LaunchFailures {
-  /** The ports of the failed seats. A process outside of Mesos may be using these ports. */
+  /** The ports to avoid because recent launches failed on them. A process outside Mesos may be using them. */
   readonly ports: ReadonlySet<number>;
   /** The remaining backoff before another seat may be placed on the agent, or 0 if the backoff has expired. */
   readonly pauseMs: number;
@@ -20,9 +20,9 @@ export interface LaunchFailures {
   readonly reason: string;
 }
 
-/** After a failed launch, other agents are preferred for this long. */
+/** How long to prefer other agents after a launch has failed on an agent. */
 const AVOID_MS = 1_800_000;
-/** The delay after the second failure. After the first failure, the launch is retried at once on other ports. */
+/** The retry delay after the second failed launch. The first failed launch is retried immediately on other ports. */
 const PAUSE_FIRST_MS = 10_000;
 const PAUSE_MAX_MS = 600_000;
 

@@ -4,7 +4,7 @@ import { type Ownership, ownerOf, reservationLabels } from '../mesos/labels.ts';
 import { VOLUME_PATH, WAL_VOLUME_PATH } from '../tasks/member-task.ts';
 import type { Piece, Placement } from './new-seat.ts';
 
-/** Builds the resource lists for reserving a seat, creating its volumes and releasing it. Pure. */
+/** Pure functions that list the resources for reserving a seat, creating its volumes and releasing the seat. */
 
 /** The resources for a new seat's RESERVE, CREATE and LAUNCH operations. */
 export interface SeatClaim {

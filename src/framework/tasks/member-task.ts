@@ -103,9 +103,9 @@ const TARBALL = 'etcd-mesos.tar.gz';
 /** The top-level directory in the tarball. */
 const PROGRAM = 'etcd-mesos';
 /**
- * Mesos keeps old sandboxes for days, so a member that restarts often would fill the agent's disk. This command starts
- * a background process that deletes the binaries when the task terminates. The logs are kept. The background process
- * waits on a pipe, which the kernel closes when the task's last process exits.
+ * A shell command that deletes the task's binaries when the task terminates, but keeps its logs. Mesos keeps old
+ * sandboxes for days, so frequent restarts would otherwise fill the agent's disk. The cleanup waits in the background
+ * on a pipe, which closes when the task's last process exits.
  */
 const CLEAN_UP_AT_THE_END = `mkfifo .task && { (trap '' TERM; read -r end <.task; rm -rf .task ${PROGRAM} ${TARBALL}) & exec 9>.task; }`;
 /** The task's exit code if the tarball checksum does not match. */
@@ -117,8 +117,8 @@ function quote(word: string): string {
 }
 
 /**
- * Returns the tarball or checkout that is recorded for a seat. If it is no longer available, returns the scheduler's
- * configured artifact instead. The scheduler then records that artifact for the seat at launch.
+ * Resolves `pinned`, the tarball or source checkout that a seat is set to run. Falls back to the scheduler's configured
+ * artifact if `pinned` is no longer available.
  */
 export function artifactOf(
   pinned: string,
@@ -155,9 +155,9 @@ export interface MemoryShares {
 /** The supervisor's total memory, including its heap and the Node.js overhead. */
 const SUPERVISOR_MB = 128;
 const SUPERVISOR_HEAP_MB = 64;
-/** The other 10% is headroom for dirty pages, stacks and sockets, which the kernel cannot reclaim immediately. */
+/** The fraction of available memory that etcd may use. The rest is headroom for dirty pages, stacks and sockets. */
 const ETCD_PART = 0.9;
-/** With less memory, Go's garbage collector would run constantly. A valid configuration always gives etcd more. */
+/** The lowest memory limit for etcd. With less memory, Go's garbage collector would run constantly. */
 const ETCD_MB_MIN = 64;
 
 export function memorySharesOf(memMb: number): MemoryShares {

@@ -7,7 +7,7 @@ import { describeDifference } from '../members/data-comparison.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-/** Collects warnings about conditions that could lead to a failure. Pure. */
+/** Returns warnings about conditions that could lead to a failure. */
 export function warningsOf(snapshot: SchedulerSnapshot, members: readonly PublishedMember[]): ViewWarning[] {
   const { record } = snapshot;
   return [
@@ -36,7 +36,7 @@ function differenceWarnings({ comparison }: SchedulerSnapshot): readonly ViewWar
   ];
 }
 
-/** Warns if a single zone or host has a majority of the members, because its failure would break the quorum. */
+/** Warns if a majority of the members share one zone or host, because a single failure would then break the quorum. */
 export function concentrationsOf(record: ClusterRecord): readonly ViewWarning[] {
   if (record.size === 1) return [];
   const majority = quorumOf(record.size);
@@ -73,15 +73,14 @@ function concentration(kind: 'zone' | 'host', name: string, count: number, size:
   };
 }
 
-/** Uncompacted history triggers a warning once the database uses this fraction of its quota. */
+/** The fraction of the database quota at which the scheduler warns about uncompacted history. */
 const UNCOMPACTED_WARN_SHARE = 0.5;
 const DAY_MS = 86_400_000;
 
 /**
- * Warns about members whose database is close to etcd's quota, or is growing toward it because the history is not being
- * compacted. Free pages in the database are not counted.
- * @param uncompactedMs the time since the last compaction. Kubernetes compacts every 5 minutes, and most other
- * applications compact at least once a day.
+ * Warns if a member's database is close to etcd's quota, not counting free pages. Warns earlier if the history has not
+ * been compacted for a day, because most applications compact at least that often.
+ * @param uncompactedMs the time since the last compaction
  */
 export function quotaWarningsOf(
   members: readonly PublishedMember[],

@@ -34,7 +34,7 @@ export async function claimPortRange(count: number, random: Random): Promise<Por
 
 /** Reserves the given port range. Returns `null` if any port in the range is in use or already reserved. */
 export async function claimPorts(begin: number, end: number): Promise<PortRange | null> {
-  // There is one lock file per 100 ports. Take all that cover the range, so that overlapping ranges share a lock.
+  // Each lock file covers a block of 100 ports. Lock every block that the range touches, to prevent overlaps.
   const lockFiles = range(Math.floor(begin / 100), Math.floor(end / 100)).map(claimFile);
   const claimed: string[] = [];
   const release = () => {
@@ -71,7 +71,7 @@ export function isPortFree(port: number): Promise<boolean> {
   });
 }
 
-/** Lock files are in the shared temporary directory because any user on the machine can run a local cluster. */
+/** Returns a lock file path in the system's temporary directory, so that the lock applies to all users. */
 const claimFile = (hundred: number): string => join(tmpdir(), `etcd-mesos-local-ports-${hundred}`);
 
 function claim(path: string): boolean {

@@ -6,13 +6,13 @@ export interface OptionSpec<T> {
   readonly kind: OptionKind<T>;
   /** The default value, or `null` if there is no fixed default (see {@link otherwise}). */
   readonly initial: T | null;
-  /** If `initial` is null, the help shows this text as the default. Absent for required options. */
+  /** The default to show in the help text if `initial` is `null`. Required options omit this field. */
   readonly otherwise?: string;
   /** Set if the option may still be `null` after all defaults have been applied. */
   readonly mayBeAbsent?: true;
   readonly about: string;
   readonly changes: Changes;
-  /** Names of the same option in older packages. */
+  /** The names that older etcd packages for Mesos and DC/OS used for this option. */
   readonly aliases: readonly OptionAlias[];
 }
 
@@ -20,7 +20,7 @@ export interface OptionSpec<T> {
  * When a changed value takes effect:
  * - `restart`: when the scheduler restarts.
  * - `new members`: only for members that are placed after the change.
- * - `update`: also for running members, through a rollout.
+ * - `update`: when a rollout updates the members.
  * - `never`: the option cannot change while the cluster has members.
  */
 export type Changes = 'restart' | 'new members' | 'update' | 'never';
@@ -30,11 +30,13 @@ export interface OptionAlias {
   readonly name: string;
   /** How to convert a value given under this alias, for example if the alias uses a different unit. */
   readonly reading?: AliasReading;
-  /** Marks an alias that the platform sets automatically. It is ignored if the option is also set by another name. */
+  /** Whether the option's other names override this alias. Used for aliases that the platform sets automatically. */
   readonly weak?: boolean;
-  /** A second variable that must be set for the alias to apply. Used for generic names that other programs may set. */
+  /** The alias applies only if this environment variable is also set. This avoids clashes with other programs. */
   readonly beside?: string;
-  /** A default from an older package that is too small to run a member. This value is replaced by today's default. */
+  /**
+   * An older package's default that is too small for a member. If the alias has this value, the new default applies.
+   */
   readonly unfitDefault?: string;
 }
 export type AliasReading =
@@ -45,7 +47,7 @@ export type AliasReading =
   | 'log4j'
   | 'update-strategy-2019';
 
-/** This variable is used to detect the 2019 DC/OS package. The package's other variable names are too generic. */
+/** The environment variable whose presence shows that the 2019 DC/OS package launched the scheduler. */
 export const VARIABLE_OF_2019 = 'NODE_COUNT';
 
 export const flag = (name: string, reading?: AliasReading): OptionAlias => alias('flag', name, reading);

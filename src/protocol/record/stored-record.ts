@@ -58,8 +58,8 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
 }
 
 /*
- * Schema migration. Records in older schemas are upgraded when they are read. Records are written in an older schema
- * whenever possible, because the operator may roll back to the previous release.
+ * Records in older schemas are upgraded when they are read. Writes use an older schema whenever possible, so that the
+ * previous release can still read the record after a rollback.
  */
 
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
@@ -70,7 +70,7 @@ function migrated(json: unknown, version: unknown): unknown {
   return version === 3 ? from3(json) : json;
 }
 
-/** Schema 2 adds name tasks, WAL volumes, sandbox storage, regions, attributes and the uninstall state. */
+/** Upgrades to schema 2, which adds name tasks, WAL volumes, sandbox storage, regions, attributes and uninstalls. */
 function from1(old: Fields): Fields {
   const added = {
     storage: 'persistent',
@@ -83,7 +83,7 @@ function from1(old: Fields): Fields {
   return { ...withSeats(old, (seat) => ({ ...seat, ...added })), schemaVersion: 2, uninstall: null };
 }
 
-/** Schema 3 adds operator commands, updates and archives. */
+/** Upgrades a record from schema 2 to schema 3, which adds fields for operator commands, updates and archives. */
 function from2(old: Fields): Fields {
   const added = { paused: null };
   return {
@@ -100,7 +100,7 @@ function from2(old: Fields): Fields {
   };
 }
 
-/** Schema 4 adds `cancelledUninstall`. For a formed cluster, it also moves `epoch.waitedMs` to `withoutSeatMs`. */
+/** Upgrades a record from schema 3 to schema 4, which adds `cancelledUninstall` and `epoch.withoutSeatMs`. */
 function from3(old: Fields): Fields {
   const { epoch } = old;
   return {

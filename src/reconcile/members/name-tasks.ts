@@ -32,8 +32,8 @@ export function isNameTaskOver(pass: Pass, seat: DraftSeat): boolean {
 }
 
 /**
- * How long a member may fail to serve clients before its DNS name is withdrawn. This is long enough to outlast an
- * election or an etcd restart. A long election timeout extends the delay.
+ * The minimum time that a member may fail to serve clients before its DNS name is withdrawn. The delay keeps the name
+ * in place during an election or an etcd restart.
  */
 const NOT_SERVING_MS = 15_000;
 const ELECTIONS = 5;
@@ -80,7 +80,7 @@ function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat
   if (view.failingMs === 0 && view.notServingMs >= timeoutMs) {
     return `the member has not served clients for ${seconds(view.notServingMs)}`;
   }
-  // Clients may still reach a member that the scheduler cannot. Keep the name unless the port check also fails.
+  // The member may be unreachable only from the scheduler, so keep its DNS name unless its client port is closed.
   const evidence = seat.nameTask === null ? undefined : evidenceOf(pass, seat.nameTask.task);
   const isPortClosed = evidence?.kind === 'alive' && evidence.healthy === false;
   if (isPortClosed && view.failingMs >= timeoutMs) {
@@ -93,7 +93,7 @@ function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat
 function shouldHaveName(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
   if (status === null || !servesClients(status)) return false;
-  // With authentication on, the role is unknown. Use the quorum check, which only a connected voter can pass.
+  // etcd authentication hides whether the member is a voter. Rely on the quorum check, which only voters can pass.
   if (hidesStatus(status)) return pass.record.epoch.phase === 'formed' && status.needsUser?.quorum === true;
   const member = membership === null ? undefined : memberOf(membership, seat);
   return member?.isLearner === false && membership?.set.healthy.has(member.id) === true;

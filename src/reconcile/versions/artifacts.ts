@@ -7,7 +7,7 @@ import { type Draft, type DraftSeat, type Pass, seatsOf } from '../pass.ts';
 import { objectionToVersion } from './etcd-upgrades.ts';
 import { needsFullBackup, objectionToSubstitute } from './upgrade-backup.ts';
 
-/* Each task is launched with the version recorded for its seat, so upgrading the scheduler changes no members. */
+/* Each task runs the version recorded for its seat, so upgrading the scheduler does not upgrade the members. */
 
 export interface Launchable {
   readonly run: Pinned;
@@ -15,7 +15,7 @@ export interface Launchable {
   readonly instead: string | null;
 }
 
-/** Returns the seat's recorded version or a safe substitute. If neither is available, returns the reason. */
+/** Returns the version to launch, which is `pinned` or a safe substitute. If neither is available, explains why. */
 export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly objection: string } {
   const { spec } = pass;
   const current = { artifact: spec.artifact, etcd: pinned.etcd };
@@ -23,7 +23,7 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
   const pin = readPin(pinned.artifact);
   if (pin.source !== null && pin.source.from !== 'scheduler') return { run: pinned, instead: null };
   if (spec.kept.has(sha256Of(pin) ?? '')) return { run: pinned, instead: null };
-  // Older releases did not record the tarball's source and always launched the scheduler's current tarball.
+  // Older releases did not record where a tarball came from. Launch the scheduler's own tarball, as they did.
   if (pin.source === null) return { run: current, instead: null };
   const missing = `this scheduler does not have ${describeArtifact(pinned.artifact)}, which the member was running`;
   const { etcd } = readPin(spec.artifact);
@@ -43,9 +43,8 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
 }
 
 /**
- * Chooses the version for a new seat. Normally, this is the version of the member being replaced. If there is no such
- * member or it failed to update, uses the most common version in the cluster. The last resort is the configured
- * version.
+ * Chooses the version for a new seat. A replacement inherits the old member's version, unless the rollout failed on
+ * that member. Other seats get the cluster's most common version, or the configured version if the cluster is empty.
  */
 export function pinnedForSlot(pass: Pass, slot: string): Pinned {
   const { seats, rollout } = pass.record;
@@ -75,7 +74,7 @@ export interface Run {
   readonly resources: Seat['resources'];
 }
 
-/** Returns the version and resources for the seat's next task. Only a restart for a rollout changes these values. */
+/** Returns the version and resources for the seat's next task. They change only if a rollout restarts the member. */
 export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
   const { rollout, disruption } = pass.record;
   const same = { pinned: seat.pinned, resources: seat.resources };
@@ -85,7 +84,7 @@ export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
   return updatedRun(pass, rollout, seat);
 }
 
-/** If the rollout is moving this slot's member, returns its new version and resources. Otherwise, returns `null`. */
+/** Returns the new version and resources of a member that the rollout is moving, or `null` for any other member. */
 export function runOfMovedMember(pass: Pass, slot: string): Run | null {
   const { rollout } = pass.record;
   const old = pass.record.seats.find((seat) => seat.slot === slot && seat.lost?.cause === 'moved');
@@ -96,7 +95,7 @@ export function runOfMovedMember(pass: Pass, slot: string): Run | null {
 function updatedRun(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): Run {
   const { target, scope } = rollout;
   const { cpus, memMb } = target.resources;
-  // Keep the old tarball if the update still needs a full backup. The update may have been requested mid-restart.
+  // Keep the old tarball until the pre-upgrade full backup exists, even if the member is already restarting.
   const bringsArtifact = scope === 'all' && !needsFullBackup(pass, rollout, seat);
   return {
     pinned: { artifact: bringsArtifact ? target.artifact : seat.pinned.artifact, etcd: target.etcd },

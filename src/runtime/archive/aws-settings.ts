@@ -23,9 +23,8 @@ const VARIABLES = [
 let problems: readonly string[] = [];
 
 /**
- * Loads the AWS region and credentials for the S3 client. The client's built-in loader cannot parse UTF-16 files,
- * blocks forever on a pipe, and treats a trailing newline as part of a key. The file contents are cached until this
- * function is called again.
+ * Loads and caches the AWS region and credentials, replacing the S3 client's built-in loader. That loader cannot parse
+ * UTF-16 files, hangs on pipes, and keeps trailing newlines in access keys.
  */
 export async function readAwsSettings(): Promise<void> {
   for (const name of VARIABLES) {

@@ -21,7 +21,7 @@ export { ArtifactError, type ArtifactManifest } from './artifact-contents.ts';
 
 /** A tarball with everything that a member's task needs. */
 export interface BuiltArtifact {
-  /** An absolute path. */
+  /** The absolute path of the tarball. */
   readonly path: string;
   /** The tarball's hash in lower-case hex. */
   readonly sha256: string;
@@ -36,7 +36,7 @@ export interface BuiltArtifact {
 }
 
 export interface ArtifactOptions extends ArtifactParts {
-  /** The directory is created if missing. Old tarballs are kept because members may still be using them. */
+  /** The directory for built tarballs, created if missing. Old tarballs are kept because members may still use them. */
   readonly cacheDirectory: string;
   /** Aborts the build and removes its temporary files. */
   readonly signal?: AbortSignal | undefined;
@@ -47,7 +47,7 @@ const ARTIFACT_FOLDER = 'etcd-mesos';
 const PACK_TIMEOUT_MS = 10 * 60_000;
 /** The name prefix of temporary directories. */
 const STAGING = 'staging-';
-/** Higher levels take several times as long, and save only 1 % of the size. */
+/** The tarball's compression level. Higher levels take several times as long and save only 1% of the size. */
 const GZIP_LEVEL = 6;
 
 /**

@@ -7,7 +7,7 @@ import type { Relay } from '../../framework/api/api-standby.ts';
 import { protocolMistakeOf } from './protocol-mistake.ts';
 import { isUntrusted, trustedContext } from './trusted-certificates.ts';
 
-/** Includes the TLS handshake. */
+/** The timeout for opening a connection, including the TLS handshake. */
 const CONNECT_TIMEOUT_MS = 5000;
 /** How long an idle connection stays open. */
 const KEEP_ALIVE_MS = 4000;
@@ -74,7 +74,7 @@ export function createHttpTransport(options: HttpTransportOptions = {}): Closabl
   };
 }
 
-/** Loading the system's certificates is slow, so it is deferred until the first HTTPS connection. */
+/** Creates a connector that defers the slow loading of system certificates until the first HTTPS connection. */
 function createConnector(ca: string | null): buildConnector.connector {
   const common = { allowH2: false, timeout: CONNECT_TIMEOUT_MS };
   const connect = buildConnector(common);
@@ -110,7 +110,7 @@ function joinRepeated(headers: NodeJS.Dict<string | string[]>): Record<string, s
   return joined;
 }
 
-/** With these errors the server cannot have received any part of the request. */
+/** The error codes of a failed connection attempt. They guarantee that the server never received the request. */
 const CONNECT_CODES: ReadonlySet<string> = new Set([
   'ECONNREFUSED',
   'EHOSTUNREACH',

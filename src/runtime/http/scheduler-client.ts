@@ -36,7 +36,7 @@ export class SchedulerClientError extends CodedError<
 /** The timeout for receiving the entire response. */
 const RESPONSE_TIMEOUT_MS = 10_000;
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
-/** Retry for two seconds in total. A restarting scheduler accepts connections within one second. */
+/** The number of connection retries. They span two seconds, and a scheduler restart takes at most one second. */
 const RESTART_RETRIES = 8;
 const RETRY_DELAY_MS = 250;
 

@@ -20,7 +20,7 @@ export { parseTarget, timeText } from '../../backup/restore/restore-target.ts';
 export interface RestoreRequest
   extends Pick<SnapshotOptions, 'archive' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax'> {
   readonly target: RestoreTarget;
-  /** Defaults to the newest epoch. */
+  /** The epoch to restore. Defaults to the newest epoch. */
   readonly epoch?: number | undefined;
   readonly programs: NamedPrograms;
   readonly output: SnapshotOutput | DataDirectoryOutput;
@@ -40,7 +40,7 @@ export interface DataDirectoryOutput extends NewDataDirectory {
   readonly kind: 'data-directory';
 }
 export interface RestoreOutcome extends RestoreReport {
-  /** An absolute path. */
+  /** The absolute path of the restored file or data directory. */
   readonly output: string;
   /** The program that created the data directory, or `null` if the output is a snapshot. */
   readonly program: RestoreProgram | null;

@@ -42,9 +42,7 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
   const { clock, log } = options.ports;
   let current: Scheduler | null = null;
   let generation = 0;
-  /**
-   * If the cluster record disappears while this flag is set, the uninstall is complete. Do not create a new cluster.
-   */
+  /** Whether an uninstall was in progress. If so, a missing cluster record means that the uninstall has finished. */
   let wasUninstalling = false;
   let isRegistered = false;
   const noteRecord = (record: ClusterRecord): void => {

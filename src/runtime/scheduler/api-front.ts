@@ -14,17 +14,17 @@ import { createMetrics } from '../../framework/view/metrics.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
 import type { ActiveScheduler } from './active-scheduler.ts';
 
-/** Serves the full API while this process is the active scheduler, and a forwarding API while it is a standby. */
+/** Serves API requests. While this process is a standby, it forwards them to the active scheduler. */
 export interface ApiFront {
   /** Returns the API that should handle the next request. */
   readonly app: () => Hono<ApiEnvironment>;
   /** @param baseUrl the advertised URL of this process */
   setAddress(baseUrl: string, leadership: Leadership | null): void;
-  /** Until this is called, the API has no cluster data to serve. */
+  /** Connects the API to the scheduler's data. Before this call, the API cannot report on the cluster. */
   setSource(source: ApiSource): void;
   /** @param term `null` when a term has ended */
   readonly setTerm: (term: LeadershipTerm | null) => void;
-  /** Stops forwarding. This process then handles all requests itself. */
+  /** Stops forwarding API requests to the active scheduler. This process then handles all requests itself. */
   endElection(): void;
 }
 
@@ -55,7 +55,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
   let hasElection = isElected;
   let terms = isElected ? 0 : 1;
 
-  /** False as soon as the term is over, even if this process is still finishing its work. */
+  /** Whether this scheduler is active. Becomes false as soon as its term ends, even if cleanup is still running. */
   const isActive = (): boolean => !hasElection || term?.over.aborted === false;
   const liveness = (): Liveness => ({
     role: isActive() ? 'leader' : 'standby',

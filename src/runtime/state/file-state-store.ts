@@ -35,7 +35,7 @@ export interface FileStateStore extends StateStore {
 
 /** A log may exceed {@link LOG_ENTRIES_MAX} by this many entries before its oldest entries are removed. */
 const LOG_SLACK_ENTRIES = 50;
-/** This much space is freed if the disk fills up. It exceeds one record because other processes compete for it. */
+/** The disk space set aside for saving the record on a full disk. It includes a margin for competing processes. */
 const RESERVE_BYTES = 4 * RECORD_BYTES_MAX;
 
 /**

@@ -13,14 +13,14 @@ export interface FormerHolder {
   readonly boot: string;
 }
 
-/** How long to watch the cluster record for changes. A busy scheduler writes the record every second. */
+/** How long to watch the cluster record for writes by another scheduler. A busy scheduler writes every second. */
 const WATCH_MS = 15_000;
 const POLL_MS = 250;
 
 /**
- * Whether a scheduler from the first etcd-mesos release is still running. That release writes a lock file but takes no
- * kernel lock, so the file alone proves nothing. If possible, this function looks for the process in /proc. If the
- * process may be in another container or on another machine, it watches the cluster record for writes instead.
+ * Whether a scheduler from the first etcd-mesos release is still running. That release takes no kernel lock, so its
+ * lock file may be stale. This function looks for the old scheduler in /proc. If /proc cannot show that process, the
+ * function watches the cluster record for writes instead.
  *
  * An idle scheduler may go undetected, but this is safe because the new scheduler increments the record's generation.
  * Members then reject the old scheduler's orders, and the old scheduler exits when its next write fails.
@@ -76,7 +76,7 @@ function versionOf(file: string): string {
 export function startOf(pid: number): string | null {
   try {
     const { state, startTicks } = parseProcStat(readFileSync(`/proc/${pid}/stat`, 'latin1'));
-    // A zombie process has already exited.
+    // Treat a zombie process (state `Z`) as no longer running.
     return state === 'Z' ? null : String(startTicks);
   } catch {
     return null;

@@ -8,7 +8,7 @@ import { StateStoreError } from '../../base/ports.ts';
  */
 const MAGIC = 'etcd-mesos-state 1';
 const HEADER = /^etcd-mesos-state 1 version=([1-9]\d{0,15}) bytes=(\d{1,9}) sha256=([0-9a-f]{64})$/;
-/** A valid header is much shorter than this limit. */
+/** How many bytes of a state file to search for the end of the header. */
 const HEADER_BYTES_MAX = 256;
 
 export interface StateFile {

@@ -32,7 +32,7 @@ interface LockHolder extends FormerHolder {
   readonly lock?: 'flock';
 }
 
-/** Locking is retried because another scheduler can replace the file between `open` and `flock`. */
+/** The maximum number of lock attempts. A retry is needed if the file is replaced between `open` and `flock`. */
 const TRIES_MAX = 5;
 
 /** If another process holds the lock, rejects with a {@link StateStoreError} (`unavailable`) naming that process. */
@@ -116,7 +116,7 @@ function writeHolder(file: number): void {
     ftruncateSync(file);
     writeSync(file, `${JSON.stringify(holder)}\n`, 0);
   } catch {
-    // The disk may be full. The lock works even if the file is empty.
+    // Ignore write errors, such as a full disk. The lock works even if the file is empty.
   }
 }
 
@@ -132,7 +132,7 @@ function parseHolder(text: string): LockHolder | null {
 }
 
 async function release(path: string, file: number): Promise<void> {
-  // Remove the file. Otherwise, a scheduler from the first etcd-mesos release would assume the lock is still held.
+  // Remove the lock file, because the first etcd-mesos release would mistake a leftover file for a held lock.
   if (isStillAt(path, file)) await unlink(path).catch(() => undefined);
   closeSync(file);
 }

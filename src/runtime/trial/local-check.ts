@@ -40,7 +40,7 @@ export interface LocalCheckReport {
 
 const READ_BACK_MS_MAX = 30_000;
 
-/** Runs `etcd-mesos local up --check`, which injects four faults under constant writes and checks the recovery. */
+/** Runs `etcd-mesos local up --check`. It injects four faults under write load and checks that the cluster recovers. */
 export async function runLocalCheck(
   trial: LocalTrial,
   { note, signal }: { readonly note: (line: string) => void; readonly signal: AbortSignal },
