@@ -4,16 +4,16 @@ import { defineConfig } from 'vitest/config';
 interface Project {
   readonly include: string[];
   readonly exclude?: string[];
-  /** For a test and for a hook. */
+  /** The timeout for each test and each hook. */
   readonly timeoutMs: number;
   readonly env?: Record<string, string>;
-  /** Tests of one file at the same time, where they are `concurrent`. */
+  /** The maximum number of `concurrent` tests that run at once within a file. */
   readonly maxConcurrency?: number;
-  /** `false`: files share what they import, which spares half of the time of many small files. Default `true`. */
+  /** If `false`, test files share imported modules, so small files run about twice as fast. Defaults to `true`. */
   readonly isolate?: boolean;
 }
 
-/** Tests that need more than node: each folder is a project of its own. */
+/** The test folders that have their own vitest projects and are excluded from `unit`. */
 const APART = [
   'contract',
   'replay',
@@ -28,26 +28,26 @@ const APART = [
 ];
 const below = (folder: string): string => `test/${folder}/**/*.test.ts`;
 
-/** Some forty deaths of a scheduler, each with what follows: too long for every change. */
+/** The test file that kills a scheduler about forty times. It is too slow to run on every change. */
 const CRASH = 'test/e2e/crash.test.ts';
 
-/** Dozens of simulations, each with a bug in the sources; two processes at a time. */
+/** The test file that injects dozens of bugs, one per simulation, and checks that each bug is detected. */
 const MUTANTS = 'test/sim/mutants.test.ts';
 
-/** Simulated clusters of one kind each, dozens of every kind: too long for every change. */
+/** The test files that simulate dozens of clusters per scenario. They are too slow to run on every change. */
 const LIVES = ['crashes', 'interrupted-move', 'scaling', 'users'].map((name) => `test/sim/${name}.test.ts`);
 
-/** The local Mesos has no quotas. */
+/** The quota tests. They need Apache Mesos, because the local Mesos does not support quotas. */
 const QUOTA = 'test/production/quota.test.ts';
 
-/** Tests that run on the local Mesos, and here on an Apache Mesos. */
+/** The project settings for running the end-to-end tests on Apache Mesos instead of the local Mesos. */
 const ON_REAL_MESOS: Project = {
   include: [below('e2e'), below('production'), below('operations')],
   exclude: [
     CRASH,
-    // What `etcd-mesos local` itself does.
+    // This file tests `etcd-mesos local` itself.
     'test/e2e/local-up.test.ts',
-    // The previous release cannot subscribe to an Apache Mesos.
+    // This file runs the previous etcd-mesos release, which cannot subscribe to Apache Mesos.
     'test/operations/compatibility.test.ts',
   ],
   timeoutMs: 600_000,
@@ -57,7 +57,7 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   unit: { include: ['test/**/*.test.ts'], exclude: APART.map(below), timeoutMs: 60_000, isolate: false },
   contract: { include: [below('contract')], timeoutMs: 120_000, isolate: false },
   replay: { include: [below('replay')], timeoutMs: 60_000, isolate: false },
-  // Ten runs a test need half a minute of a processor that others may use as well.
+  // The timeout allows for a busy machine. A test with ten simulations needs about 30 s of CPU time.
   sim: { include: [below('sim')], exclude: [MUTANTS, ...LIVES], timeoutMs: 600_000, isolate: false },
   lives: { include: LIVES, timeoutMs: 600_000, isolate: false },
   mutants: { include: [MUTANTS], timeoutMs: 600_000, maxConcurrency: 2 },
@@ -77,14 +77,14 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   'real-mesos-linux': { ...ON_REAL_MESOS, env: { ETCD_MESOS_TEST_ON: 'linux' } },
 };
 
-/** Where node keeps what it has compiled: tests start our command line some hundred times, from its sources. */
+/** Enables the Node.js compile cache, because the tests start etcd-mesos hundreds of times. */
 process.env['NODE_COMPILE_CACHE'] ??= path.join(import.meta.dirname, '.cache/compiled');
 
 export default defineConfig({
   test: {
     maxWorkers: 2,
     globalSetup: 'test/built-program.ts',
-    // Sources and tests run as node itself runs them, which takes a quarter less than through vite.
+    // Load modules with Node.js directly, which takes about 25% less time than loading them through Vite.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     projects: Object.entries(PROJECTS).map(([name, { timeoutMs, ...files }]) => ({
       test: { name, environment: 'node', testTimeout: timeoutMs, hookTimeout: timeoutMs, ...files },
