@@ -8,14 +8,14 @@ export class DeadlineError extends CodedError<'deadline-passed'> {}
 export interface Deadline {
   /** Aborts with a {@link DeadlineError} on timeout. If the caller aborts first, the caller's reason is used. */
   readonly signal: AbortSignal;
-  /** Whether the deadline has expired. It can no longer expire once {@link lift} has been called. */
+  /** Whether the deadline has expired. Calling {@link lift} prevents it from expiring later. */
   readonly passed: boolean;
   /**
    * Removes the time limit, for example once the headers of a streaming response have arrived. The caller can still
    * abort through its own signal.
    */
   lift(): void;
-  /** Aborts immediately. */
+  /** Aborts the deadline's signal immediately. */
   cancel(): void;
   /** Clears the timer and stops listening to the caller's signal. Always call `release` or `cancel` when done. */
   release(): void;

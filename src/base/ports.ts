@@ -43,8 +43,8 @@ export type LogFields = Readonly<Record<string, unknown>>;
 /** An HTTP client that supports long-lived streaming responses, such as a Mesos master's event stream. */
 export interface HttpTransport {
   /**
-   * Resolves when the response headers arrive, or rejects with an `HttpTransportError`. Does not follow redirects.
-   * Aborting `signal` rejects the promise, or makes the body stream throw if the headers have already arrived.
+   * Resolves when the response headers arrive, or rejects with an `HttpTransportError`. Does not follow redirects. If
+   * `signal` aborts before the headers arrive, the promise rejects. If it aborts later, reading the body throws.
    */
   request(request: HttpRequest): Promise<HttpResponse>;
 }
@@ -112,8 +112,8 @@ export interface LeadershipTerm {
   /** Aborts as soon as another scheduler could have become active. Do not start any new work after the abort. */
   readonly over: AbortSignal;
   /**
-   * Checks the clock and returns whether the term is still valid. Call this immediately before any action that only the
-   * active scheduler may take. The {@link over} signal is not enough, because it fires late if the process was
+   * Uses the clock to check that this scheduler's term is still valid. Call this immediately before any action that
+   * only the active scheduler may take. The {@link over} signal is not enough, because it fires late if the process was
    * suspended.
    */
   holds(): boolean;

@@ -36,7 +36,7 @@ export async function reportFailure(error: unknown): Promise<number> {
   return exitCodeOf(error);
 }
 
-/** Indents all lines after the first. Control characters are replaced, because the message is untrusted. */
+/** Formats an error and its hint for the terminal. Replaces control characters, because the message is untrusted. */
 function formatError(message: string, hint: string | undefined): string {
   const lines = [...message.split('\n'), ...(hint ?? '').split('\n')].filter((line) => line !== '');
   return lines.map((line, index) => `${index === 0 ? '' : '  '}${printable(line)}\n`).join('');

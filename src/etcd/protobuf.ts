@@ -13,7 +13,7 @@ const FIXED64 = 1;
 const DELIMITED = 2;
 const FIXED32 = 5;
 const VARINT_BYTES_MAX = 10;
-/** Varints of up to this many bytes fit in a JavaScript number without losing precision. */
+/** The size of the longest varint that always fits in a JavaScript number without losing precision. */
 const NUMBER_VARINT_BYTES = 7;
 
 /** Decodes all fields, keeping repeated values in order. Throws an {@link EtcdError} on malformed input. */

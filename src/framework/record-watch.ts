@@ -4,7 +4,7 @@ import type { Clock, Logger, StateStore } from '../base/ports.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { parseRecord } from '../protocol/record/stored-record.ts';
 
-/** The poll interval. Polls must be frequent to notice an uninstall, because uninstalling deletes the record. */
+/** The poll interval. It is short so that a standby notices an uninstall before the record is deleted. */
 const POLL_MS = 1_000;
 
 /** Polls the cluster record until `signal` aborts, and reports each change. Retries on errors and never rejects. */

@@ -7,7 +7,7 @@ import { decideRestart, type ExitDecision } from './restart-policy.ts';
 export interface StartPlan {
   readonly command: string;
   readonly args: readonly string[];
-  /** Used instead of `args` once etcd has served requests. These arguments cannot bootstrap a new cluster. */
+  /** The arguments that replace `args` once etcd has served requests. They never bootstrap a new cluster. */
   readonly laterArgs: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
@@ -28,7 +28,7 @@ export interface EtcdProcessOptions {
   readonly onStarted: (pid: number, ended: AbortSignal) => void;
   /** Called when etcd exits or fails to start. */
   readonly onEnded: (exit: LastExit, decision: ExitDecision) => Promise<void>;
-  /** Decides whether to restart etcd. `later` repeats the check after a delay, and `no` leaves etcd stopped. */
+  /** Decides whether to restart etcd. If the result is `later`, this function is called again after a delay. */
   readonly mayRestart: () => Promise<'yes' | 'later' | 'no'>;
   readonly onChange: () => void;
 }
@@ -39,7 +39,7 @@ type State =
   /** etcd has exited and will be restarted after a delay. */
   | { readonly kind: 'backing-off' };
 
-/** The state that lasts from a call to `start` through all the automatic restarts that follow. */
+/** The state shared by one call to `start` and all the automatic etcd restarts that follow it. */
 interface Session {
   readonly plan: StartPlan;
   stopping: boolean;
@@ -60,7 +60,7 @@ interface Run {
 const KILL_MS_MAX = 10_000;
 /** The delay before `mayRestart` is called again after it returned `later`. */
 const RECHECK_MS = 5_000;
-/** After this long, assume that etcd accepts peer connections even if its log does not say so. */
+/** How long to wait for etcd to log that it accepts peer connections. After that, it is assumed to accept them. */
 const PEERS_MS_MAX = 1_500;
 
 /** Starts etcd, restarts it whenever it exits, and stops it on request. */
@@ -95,9 +95,7 @@ export class EtcdProcess {
     return saidServesPeers || this.#options.clock.monotonicMs() - startedAtMs >= PEERS_MS_MAX;
   }
 
-  /**
-   * Resolves once etcd runs. If the first attempt fails, rejects with a `ProcessError` and retries in the background.
-   */
+  /** Starts etcd. If the first attempt fails, the call rejects with a `ProcessError`, but retries continue. */
   async start(plan: StartPlan): Promise<void> {
     assert(this.#session === null, 'etcd has already been started');
     const started = Promise.withResolvers<void>();
@@ -135,7 +133,7 @@ export class EtcdProcess {
     throw new Error(`etcd (pid ${this.pid}) did not exit after SIGKILL`);
   }
 
-  /** Records that etcd has responded to a request. The supervisor calls this because this class sends no requests. */
+  /** Records that etcd has responded to a request. Called by the supervisor, which is responsible for polling etcd. */
   noteServing(): void {
     if (this.#session !== null) this.#session.hasServed = true;
     if (this.#state.kind === 'running') {
@@ -190,7 +188,7 @@ export class EtcdProcess {
       const ended = new AbortController();
       this.#options.onStarted(process.pid, ended.signal);
       started.resolve();
-      // If `stop` was called before the process existed, it could not send SIGTERM, so send the signal now.
+      // `stop` may have been called while the process was still being spawned. In that case, send SIGTERM now.
       if (session.stopping) process.signal('SIGTERM');
       const { code, signal } = await process.exit;
       ended.abort();

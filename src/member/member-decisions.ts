@@ -23,7 +23,7 @@ export interface MemberView {
   /** The highest Raft log position that this member has reported, as stored on the volume. */
   readonly floor: LogPosition | null;
   readonly etcd: 'down' | 'running' | 'backing-off';
-  /** A previously detected problem that is still unresolved. */
+  /** An unresolved problem with the member's data, or `null` if none has been detected. */
   readonly dataProblem: DataProblem | null;
 }
 
@@ -146,7 +146,7 @@ function resume(
   { floor, unchecked }: StartArgs,
 ): Work {
   if (!identity.started) {
-    // The volume is unused. If the member has reported a log position before, its data must have been lost.
+    // etcd has never run on this volume. If the member once reported a Raft log position, it has lost its data.
     const lost = floor === null ? null : 'data-missing';
     return refuse('data-missing', 'etcd was never started on this volume’s data', lost);
   }
@@ -161,7 +161,7 @@ function resume(
   if (view.dataProblem !== null) {
     return refuse(REFUSAL_OF[view.dataProblem], `the data is unusable: ${view.dataProblem}`);
   }
-  // A restart needs no peer list. The cluster state is `existing`, so etcd cannot accidentally form a new cluster.
+  // etcd needs no peer list to restart. `--initial-cluster-state=existing` keeps it from forming a new cluster.
   const initialCluster = [{ name: view.slot, peerUrl: view.peerUrl }];
   return { kind: 'start', identity: started, mode: 'resume', initialCluster, unchecked: unchecked === true };
 }
@@ -193,7 +193,7 @@ export const REFUSAL_OF: Readonly<Record<DataProblem, OrderProblem>> = {
   corrupt: 'volume-error',
 };
 
-/** Returns `null` if etcd is running with data from the order's epoch and attempt. Otherwise returns a rejection. */
+/** Returns a rejection unless etcd is running and its data matches the order's epoch and bootstrap attempt. */
 function refusalToAsk(view: MemberView, order: Order): Work | null {
   const { identity } = view;
   if (identity === null || view.etcd !== 'running')
@@ -220,17 +220,16 @@ function refuse(problem: OrderProblem, message: string, dataProblem: DataProblem
 }
 
 /**
- * Whether `known` is behind the log position that the member reported earlier (invariant S4). The supervisor stores
- * each position on the volume before reporting it, and positions never decrease. A lower stored position therefore
- * means that the volume was restored from an old copy. A truncated WAL is detected separately, by
- * {@link checkPollResult}.
+ * Whether the Raft log position on the volume (`known`) is behind the position reported earlier (invariant S4). The
+ * supervisor stores each position before reporting it, and positions never decrease. A lower stored position therefore
+ * means that the volume was restored from an old copy. {@link checkPollResult} separately detects a truncated WAL.
  */
 export function isBehind(known: LogPosition | null, reported: LogPosition): boolean {
   if (known === null) return true;
   return compareUint64(known.term, reported.term) < 0 || compareUint64(known.index, reported.index) < 0;
 }
 
-/** Combines two positions by taking the higher term and the higher index. */
+/** Combines two Raft log positions by taking the higher term and the higher index. */
 export function raiseFloor(floor: LogPosition | null, seen: LogPosition): LogPosition {
   if (floor === null) return seen;
   return {
@@ -265,7 +264,7 @@ export type PollVerdict =
   | { readonly kind: 'learned'; readonly identity: StoredIdentity }
   /** The local etcd belongs to another cluster. Stop it so that clients cannot reach the wrong cluster. */
   | { readonly kind: 'foreign'; readonly message: string }
-  /** etcd is serving, but the cluster has lost log entries that were reported earlier. */
+  /** etcd is serving, but the cluster has lost Raft log entries that this member once had. */
   | { readonly kind: 'rolled-back'; readonly message: string };
 
 /**
@@ -289,10 +288,10 @@ export function checkPollResult(
     }
   }
   if (identity.clusterId === null || identity.memberId === null) {
-    // The response may come from an unrelated etcd process that is using our port.
+    // The response may come from an unrelated etcd process that is listening on this member's port.
     const own = look.members.find((member) => member.id === status.memberId);
     if (own?.peerUrls.includes(view.peerUrl) === false) return { kind: 'fine' };
-    // etcd reports IDs even before the cluster has formed, so wait for a successful quorum read (invariant S5).
+    // etcd reports IDs even before the cluster has formed. Trust them only after a quorum read (invariant S5).
     if (identity.clusterId === null && !look.confirmed) return { kind: 'fine' };
     const { clusterId, memberId } = status;
     return { kind: 'learned', identity: { ...identity, clusterId, memberId } };

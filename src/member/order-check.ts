@@ -8,8 +8,9 @@ export interface OrderContext {
   /** The highest (epoch, generation) of any accepted order, or `null` if no order has been accepted yet. */
   readonly fence: Fence | null;
   /**
-   * The highest order counter seen for the current epoch and generation. The counter does not need to be persisted. A
-   * relaunched supervisor has a new task ID, so old orders cannot be replayed against it.
+   * The highest order counter seen for the current epoch and generation, used to reject replayed orders. It is kept
+   * only in memory. A relaunched supervisor rejects old orders anyway, because they are addressed to the previous task
+   * ID.
    */
   readonly counter: number;
   readonly remembered: ReadonlyMap<string, RememberedOrder>;
@@ -20,14 +21,14 @@ export interface RememberedOrder {
 }
 
 export type OrderCheck =
-  /** The order was already executed, or is rejected. */
+  /** Respond with `receipt` without executing the order, because it is a duplicate or has been rejected. */
   | { readonly kind: 'answer'; readonly receipt: Receipt }
-  /** The order may be executed once `fence` is stored. */
+  /** The order may be executed once its epoch and generation (`fence`) have been persisted. */
   | { readonly kind: 'accept'; readonly fence: Fence };
 
 /**
- * Decides whether a correctly signed order may be executed. The recipient must be checked first, then whether the order
- * is a duplicate. The last check is whether the sender is still the active scheduler.
+ * Decides whether a correctly signed order may be executed. The sequence of the checks matters. Wrong recipients are
+ * detected first, then duplicates, and finally orders from a superseded scheduler.
  */
 export function checkOrder(state: OrderContext, order: Order): OrderCheck {
   if (order.cluster !== state.cluster) {

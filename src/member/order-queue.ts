@@ -16,7 +16,7 @@ import {
 
 /** Validates incoming orders and executes them one at a time, first in, first out. */
 export interface OrderQueue {
-  /** Never rejects. If the order is invalid, the returned receipt describes the error. */
+  /** Queues an order and returns its receipt. Never throws, because errors are reported in the receipt. */
   take(signed: SignedOrder): Promise<Receipt>;
   /** Queues `work` so that it never runs concurrently with an order. */
   between(work: () => Promise<void>): Promise<void>;

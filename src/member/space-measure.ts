@@ -11,8 +11,8 @@ const TEXT_MAX = 256;
 
 /**
  * Finds the prefixes that hold the most live data by paging through all keys and values on this member. Keys arrive
- * sorted, so keys with the same prefix are adjacent. Only the current prefix and the largest prefixes at each level are
- * kept in memory. Concurrent writes may or may not be counted.
+ * sorted, so each prefix can be totalled before the next one starts. For each prefix depth, only the current total and
+ * the largest totals are kept in memory. Concurrent writes may or may not be counted.
  * @param limitMs the time limit, after which a partial result is returned.
  */
 export async function measureSpace(

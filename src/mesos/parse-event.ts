@@ -44,7 +44,7 @@ export function parseEvent(bytes: Uint8Array): SchedulerEvent {
 
 type KnownType = Exclude<SchedulerEvent['type'], 'UNKNOWN'>;
 
-/** Typed as a `Record` so that the compiler reports any missing event type. */
+/** The expected fields of each event type. Using a `Record` makes the compiler report any missing event type. */
 const SHAPES: Readonly<Record<KnownType, Shape>> = {
   SUBSCRIBED: eventWith('subscribed', {
     required: { framework_id: valueShape },

@@ -62,17 +62,17 @@ export interface Stray {
 export interface OfferedSeat {
   /** `false` if the offered disk no longer contains the volume. */
   readonly volume: boolean;
-  /** Whether the offer includes the CPUs, memory, disk and all three ports. */
+  /** Whether the offer includes all of the seat's reserved CPUs, memory, disk and ports. */
   readonly complete: boolean;
 }
 
 /** The newest status of a supervisor. */
 export interface MemberView {
-  /** The latest response from the current task, or `null` if it has not responded yet. */
+  /** The latest status from the supervisor of the seat's current task, or `null` before its first response. */
   readonly status: MemberStatus | null;
-  /** Milliseconds since the latest response, or `Infinity` if there has been none. */
+  /** The time since the supervisor last responded, or `Infinity` if it has never responded. */
   readonly ageMs: number;
-  /** How long requests have been failing continuously, or 0 if the last request succeeded. */
+  /** How long status requests to the supervisor have been failing, or 0 if the last request succeeded. */
   readonly failingMs: number;
   /** How long the supervisor has continuously reported that etcd is not serving clients, or 0 if etcd is serving. */
   readonly notServingMs: number;
@@ -92,18 +92,18 @@ export interface Observation {
     readonly unanswered: ReadonlySet<string>;
     /** Every task that the master has reported, keyed by task ID. Includes tasks that are not in the record. */
     readonly tasks: ReadonlyMap<string, TaskEvidence>;
-    /** Keyed by seat ID. */
+    /** The seats that Mesos is currently offering, keyed by seat ID. */
     readonly offered: ReadonlyMap<string, OfferedSeat>;
-    /** Agents that were marked gone, or were replaced by an agent at the same address without the member's volume. */
+    /** Agents that were marked gone or replaced. A replacement has the same address but lacks the member's volume. */
     readonly agentsGone: ReadonlySet<string>;
     /** The start time (Unix milliseconds) of upcoming or ongoing maintenance, keyed by agent ID. */
     readonly maintenance: ReadonlyMap<string, number>;
     /** Offered reservations that have this framework's labels but are not in the cluster record. */
     readonly strays: readonly Stray[];
   };
-  /** Keyed by seat ID. */
+  /** The latest status of each supervisor, keyed by seat ID. */
   readonly members: ReadonlyMap<string, MemberView>;
-  /** `null` if no archive is configured. */
+  /** The state of the archive, or `null` if no archive is configured. */
   readonly archive: ObservedArchive | null;
   /** The newest revision that is old enough to compact. `null` if unknown or if periodic compaction is off. */
   readonly expiredRevision: string | null;
@@ -118,11 +118,11 @@ export interface ObservedArchive {
 
 export interface VerifiedFull {
   readonly finishedAtMs: number;
-  /** The ID of the rollout during which the backup was requested. Matching by ID is safe even if the clock jumps. */
+  /** The ID of the rollout that was in progress when the backup was requested, or `null` if there was none. */
   readonly rollout: string | null;
 }
 
-/** Timers advance by at most this much per pass, so that a stalled scheduler does not trigger timeouts. */
+/** The most that a timer can advance in one pass. The cap keeps a stalled scheduler from triggering timeouts. */
 export const ELAPSED_MS_MAX = 5_000;
-/** A status older than this is considered stale. */
+/** The age at which a supervisor's status becomes stale. */
 export const FRESH_MS = 3_000;

@@ -31,8 +31,8 @@ export interface ZooKeeperSession {
   /** Aborts when the session is closed or a server reports it as expired. All later calls reject. */
   readonly ended: AbortSignal;
   /**
-   * Returns the earliest monotonic time at which the session could expire. This is one session timeout after the client
-   * last sent a request that reached the ZooKeeper leader.
+   * Returns the earliest monotonic time at which the session could expire. The session timeout is counted from the send
+   * time of the last request that reached the ZooKeeper leader.
    */
   certainUntilMs(): number;
   get(path: string): Promise<NodeContent>;

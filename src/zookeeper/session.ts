@@ -134,7 +134,7 @@ async function readOn<T>(
   return second.value;
 }
 
-/** Reads a node and sets a watch. Returns the result and a promise for the watch. Rejects if no watch was set. */
+/** Reads a node and sets a watch, or rejects if it cannot. The result's `changed` resolves when the watch fires. */
 async function watchOn<T>(
   connection: Connection,
   request: Request<T>,

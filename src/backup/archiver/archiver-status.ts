@@ -35,7 +35,7 @@ export interface ArchiverStatus {
  * function periodically with that revision's wall-clock arrival time, or with `null` if no revision is pending.
  */
 export function createLagMeter(clock: Clock): (oldestAtMs: number | null) => number {
-  /** The last monotonic time at which no revision was pending. */
+  /** The last monotonic time at which no revision was waiting to be archived. */
   let idleAtMs = Number.NEGATIVE_INFINITY;
   let oldest: { readonly atMs: number; readonly seenAtMs: number } | null = null;
   return (oldestAtMs) => {

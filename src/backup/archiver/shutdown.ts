@@ -2,7 +2,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 
 /** The time allowed for flushing pending revisions during shutdown. */
 export const FLUSH_MS_MAX = 3_000;
-/** The time allowed for cleanup after the flush. */
+/** The time allowed for cleanup during shutdown, after the pending revisions have been flushed. */
 const END_MS_MAX = 1_000;
 
 /** Coordinates an archiver's shutdown. Waits a limited time for the archiver to flush its pending revisions. */

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import { BackendError } from './backend-error.ts';
 
-/** A snapshot is a database followed by its SHA-256. */
+/** The size of the SHA-256 hash that follows the database in a snapshot file. */
 export const HASH_BYTES = 32;
-/** A database is a multiple of 512 bytes, so a file with 32 extra bytes ends with a hash. */
+/** The size of a database is a multiple of 512 bytes. A file with 32 extra bytes therefore ends with a hash. */
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
 

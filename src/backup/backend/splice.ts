@@ -13,7 +13,7 @@ import { sealSnapshot } from './snapshot-file.ts';
 export interface SpliceBatch {
   /** Consecutive revisions. The first revisions may overlap with the full backup. */
   readonly revisions: readonly RevisionEvents[];
-  /** The leases used by the events. These leases may be missing from the full backup. */
+  /** The leases that this batch's events refer to. These leases may be missing from the full backup. */
   readonly leases: readonly SplicedLease[];
 }
 export interface SplicedLease {
@@ -47,7 +47,7 @@ export interface SpliceResult {
   readonly unknownLeases: readonly bigint[];
 }
 
-/** The fallback for an unknown TTL, chosen to give the lease's owner enough time to renew the lease. */
+/** The TTL for leases whose original TTL is unknown. It gives clients enough time to renew their leases. */
 export const UNKNOWN_LEASE_TTL_SECONDS = 300n;
 /** The TTL for leases that had already expired. etcd rounds this value up to its minimum TTL. */
 export const ENDED_LEASE_TTL_SECONDS = 1n;
@@ -85,7 +85,7 @@ export async function splice(
 interface SplicedKeys {
   readonly revision: bigint;
   readonly events: number;
-  /** Leases that the events use. */
+  /** The IDs of the leases that the logged events refer to. */
   readonly uses: ReadonlySet<bigint>;
   /** The TTLs recorded in the batches, keyed by lease ID. */
   readonly granted: ReadonlyMap<bigint, bigint | null>;
@@ -162,7 +162,7 @@ function checkedEvent(bytes: Uint8Array, revision: bigint): EtcdEvent {
   return event;
 }
 
-/** Writes the leases of both the full backup and the events, sorted by ID. Returns the IDs with no known TTL. */
+/** Writes the leases from the full backup and the log, sorted by ID. Returns the IDs of leases with no known TTL. */
 async function writeLeases(
   writer: BoltWriter,
   full: EtcdBackend,
@@ -198,7 +198,7 @@ async function writeLeases(
   writer.begin(BUCKETS.lease);
   const bucket = await full.database.root.bucket(BUCKETS.lease);
   if (bucket !== null) {
-    // If a lease ID was reused, the new lease replaces the lease from the full backup.
+    // If a lease ID appears in both the full backup and the log, the lease from the log wins.
     await copyBucket(bucket, writer, { keeps: (key) => !addBefore(key) });
   }
   addBefore(null);

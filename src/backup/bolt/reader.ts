@@ -124,8 +124,8 @@ function parseBucket(pages: PageCache, value: Buffer, name: string): BoltBucket 
 }
 
 /**
- * Yields a tree's leaves in key order. To avoid looping forever on a corrupt file, limits both the depth and the number
- * of leaf pages. Also rejects out-of-order keys and any empty leaf other than the root.
+ * Yields a tree's leaves in key order. The depth and the number of leaf pages are limited so that a corrupt file cannot
+ * cause an endless loop. Throws if keys are out of order or a non-root leaf is empty.
  */
 async function* walk(
   pages: PageCache,

@@ -34,7 +34,7 @@ export interface Epoch {
   readonly damage: string | null;
 }
 
-/** Returns the metadata that backups and segments carry so that `archive.json` and `epoch.json` can be rebuilt. */
+/** Returns the metadata needed to rebuild `archive.json` and `epoch.json`. Backups and segments store a copy. */
 export function lineageOf({ owner, createdAtMs }: Archive, { document }: Epoch): Lineage {
   const { parent, createdAtMs: epochCreatedAtMs } = document;
   return { owner, archiveCreatedAtMs: createdAtMs, parent, epochCreatedAtMs };
@@ -137,7 +137,7 @@ type ReadOrDamage<T> =
   | { readonly document: T; readonly bytes: Buffer; readonly damage: null; readonly error: null }
   | { readonly document: null; readonly damage: string; readonly error: ArchiveError | null };
 
-/** Reads and validates a document. The result has `damage` if it is missing, or `damage` and `error` if corrupt. */
+/** Reads and validates a document. If it is missing or corrupt, the result's `damage` field describes the problem. */
 async function readOrDamage<T>(
   store: ArchiveStore,
   key: string,
@@ -160,8 +160,8 @@ async function readOrDamage<T>(
 export type NewEpoch = Pick<EpochDocument, 'epoch' | 'clusterId' | 'parent'> & { readonly atMs: number };
 
 /**
- * Creates an epoch, or opens it if it exists. Two clusters must never write to the same log. If the epoch belongs to
- * another cluster, the call therefore rejects with {@link ArchiveError} (`other-owner`).
+ * Creates an epoch, or opens it if it exists. Rejects with {@link ArchiveError} (`other-owner`) if the epoch belongs to
+ * another cluster, because two clusters must never write to the same log.
  */
 export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: AbortSignal): Promise<Epoch> {
   const { store, id: archiveId, owner, createdAtMs } = archive;
@@ -169,7 +169,7 @@ export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: Abor
   if (archive.damage !== null) {
     await putOnce(store, ARCHIVE_KEY, archiveDocument({ archiveId, owner, createdAtMs }), signal);
   }
-  // The log's hash chain starts from the hash of `epoch.json`. If the file was lost, recreate it byte for byte.
+  // Recreate a lost `epoch.json` byte for byte, because the log's hash chain starts from that file's hash.
   const before = await loadEpoch(archive, epoch, signal);
   const identity = { archiveId, epoch, clusterId, parent, createdAtMs: atMs };
   await putOnce(store, epochKey(epoch), before?.document ?? epochDocument(identity), signal);
@@ -258,7 +258,7 @@ async function* epochNumbers(
   store: ArchiveStore,
   signal: AbortSignal,
 ): AsyncGenerator<number, void, undefined> {
-  // Seek past each epoch instead of listing its objects, because an epoch can have a million segments.
+  // Jump from one epoch to the next without listing all objects, because an epoch can have a million segments.
   for (let after = EPOCHS_PREFIX; ; ) {
     const number = await nextEpoch(store, after, signal);
     if (number === null) return;

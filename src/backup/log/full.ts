@@ -39,7 +39,7 @@ export interface FullOptions {
   readonly onProgress?: ((sizeBytes: number) => void) | undefined;
 }
 
-/** The read timeout is restarted after this many bytes. Restarting it for every gRPC message would be too slow. */
+/** How many bytes to receive before resetting the read timeout. Resetting it per gRPC message would be too slow. */
 const CHUNK_BYTES = 1024 * 1024;
 const CHUNK_MS_MAX = 60_000;
 
@@ -64,8 +64,8 @@ export async function takeFull(options: FullOptions, signal: AbortSignal): Promi
 }
 
 /**
- * Streams a snapshot to the store, verifies etcd's hash, and then writes `full.json`. If a step fails, the snapshot may
- * be left in the store, but it does not count as a backup without `full.json`.
+ * Streams a snapshot to the store, verifies etcd's hash, and then writes `full.json`. A failure may leave the snapshot
+ * in the store. Without `full.json`, that snapshot does not count as a backup.
  *
  * Rejects with {@link ArchiveError} (`corrupt`) if the hash is wrong or the revision is below `revisionAtLeast`.
  */
@@ -130,7 +130,7 @@ export async function dropFull(archive: Archive, full: Full, signal: AbortSignal
   await archive.store.remove(fullDataKey(epoch, full.name), signal);
 }
 
-/** Reads the exact revision from the snapshot. It can be higher than the revision that the member reported earlier. */
+/** Reads the revisions from the snapshot itself, because the member may have advanced since it reported its status. */
 async function revisionsIn(database: ReadableFile): Promise<Pick<FullDocument, 'revision' | 'authRevision'>> {
   try {
     const { revision, authRevision } = await openBackend(database);
@@ -254,7 +254,7 @@ function objectFile(store: ArchiveStore, key: string, sizeBytes: number, signal:
   };
 }
 
-/** Streams a member's snapshot. The gRPC message buffers are passed on as they are, because copying them is slow. */
+/** Streams a member's snapshot. For speed, the gRPC message buffers are yielded without being copied. */
 async function* snapshotOf(
   client: StreamClient,
   clock: Clock,

@@ -15,7 +15,7 @@ export interface LogPart {
 
 /** Controls the sampling density. At a distance of d segments from the target, samples are d / SPREAD apart. */
 const SPREAD = 8;
-/** If clock jumps make several segments match a time, at most this many of the newest are read in full. */
+/** The maximum number of segments to read in full if clock jumps make several segments match the requested time. */
 const PLACES_MAX = 4;
 
 /**
@@ -39,7 +39,7 @@ export async function momentsAround(
     seen.set(sequence, moment);
     return await moment;
   };
-  // A timestamp in the future cannot be trusted, so continue the search in the later segments.
+  // A future timestamp cannot be trusted. Treat its segment as early so that the search moves on to later segments.
   const isEarly = async (sequence: number): Promise<boolean> => {
     const moment = await firstMomentOf(sequence);
     return moment !== null && (moment.atMs <= atMs || isFromFuture(moment, nowMs));
@@ -70,8 +70,8 @@ export async function momentsAround(
 }
 
 /**
- * Finds the segments in which the clock may have jumped. Backward jumps are found first. For each, the nearest earlier
- * and later forward jumps of at least the same size are added.
+ * Finds the segments in which the wall clock may have jumped. A backward jump may be paired with a forward jump that is
+ * at least as large. The result therefore also includes the nearest such forward jump on each side.
  */
 async function findJumps(
   samples: readonly number[],
@@ -119,7 +119,7 @@ function samplesAround(centre: number, { first, last }: LogBounds): readonly num
 const inOrder = (sequences: readonly number[]): readonly number[] =>
   [...new Set(sequences)].toSorted((left, right) => left - right);
 
-/** Yields the revision timestamps of a segment and of the first batch that follows the segment. */
+/** Yields each revision in a segment with its timestamp. Also includes the first batch after the segment. */
 async function* momentsIn(
   archive: Archive,
   epoch: Epoch,

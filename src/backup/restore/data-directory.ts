@@ -23,7 +23,7 @@ export interface NewDataDirectory {
   readonly peerUrls: string;
 }
 
-/** Forces etcdctl 3.4 to use the v3 API. */
+/** The environment variables that make etcdctl 3.4 use the v3 API. */
 export const RESTORE_ENVIRONMENT = { ETCDCTL_API: '3' } as const;
 const REASON_CHARACTERS_MAX = 1000;
 

@@ -39,15 +39,15 @@ const STATUS_MS_MAX = 2_000;
 /** The grace period between SIGTERM and SIGKILL. */
 const STOP_MS_MAX = 10_000;
 const LINES_KEPT = 5;
-/** The quota is effectively unlimited so that a backup of any size fits. */
+/** The database quota of the temporary etcd. It is large enough for a backup of any size. */
 const QUOTA_BYTES = 2 ** 43;
 const MEMBER = { name: 'private', peerUrl: 'http://127.0.0.1:2380' } as const;
 const TOKEN = 'private';
 
 /**
- * Starts a temporary etcd from a snapshot and calls `use` with that etcd. The snapshot is deleted once the data
- * directory exists. The data directory is deleted after `use` finishes. Rejects with `not-run` if etcd is not ready
- * within a minute.
+ * Starts a temporary etcd from a snapshot and passes it to the `use` callback. The snapshot is deleted once the data
+ * directory exists. The data directory is deleted after the callback finishes. Rejects with code `not-run` if etcd is
+ * not ready within a minute.
  */
 export async function withPrivateEtcd<T>(
   { etcd, restore }: EtcdPrograms,

@@ -140,7 +140,7 @@ async function compareHashes(
   const from = earliest > compactRevision ? earliest : compactRevision + 1n;
   await collectProofs(proofs, archive, ancestry, { from, to: full.revision, signal });
   await collectProofs(proofs, archive, ancestry, { from: revision, to: revision, signal });
-  // Use the revisions from before `--raise-by` was applied, because the archived hashes refer to them.
+  // The archived hashes refer to the original revision numbers, so ignore the `--raise-by` bump here.
   const result = { ...(await openBackend(databaseIn(file))), revision, compactRevision };
   return await compareProofs(result, proofs.within(compactRevision + 1n, revision), {
     countMax: proofsMax,

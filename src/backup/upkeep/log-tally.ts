@@ -6,7 +6,7 @@ import type { LogItem } from '../log/log-reader.ts';
 export interface TalliedRun {
   from: bigint;
   to: bigint;
-  /** The archiver's timestamps for the first and last revisions. */
+  /** The times at which the archiver received the first and last revisions of the range. */
   fromMs: number;
   toMs: number;
 }

@@ -5,8 +5,8 @@ import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 
 /*
- * Some options cannot change while a cluster has members, so the scheduler checks them at startup. The cluster record
- * does not contain the role and user, so both are stored in the `plans` log. Earlier releases ignore that log entry.
+ * Some options cannot change while a cluster has members, so the scheduler checks them at startup. The Mesos role and
+ * user are stored in the `plans` log, because the cluster record has no fields for them. Older releases ignore them.
  */
 
 const REMEMBERED = 'options';

@@ -6,8 +6,8 @@ import { adoptingEpoch } from './adopted-record.ts';
 import { type FoundSeat, recordedSeat, reservationsIn } from './found-seats.ts';
 
 /**
- * Pure functions that adopt seats discovered through offers. Offers include the framework's unused reservations and
- * their labels. This works even if the scheduler is not authorized to query the master for reservations.
+ * The input for adopting seats that are discovered in offers. Offers include the framework's unused reservations and
+ * their labels. The scheduler can therefore find these seats without permission to query the master for reservations.
  */
 export interface OfferedSeatsInput {
   readonly record: ClusterRecord;
@@ -43,7 +43,7 @@ export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boole
   return withFoundSeats({ ...record, cluster, epoch: adoptingEpoch(found, wallMs) }, input);
 }
 
-/** Adds the IDs of the seats that are in `before` but not in `after` to `forgotten`. The oldest IDs are dropped. */
+/** Returns `forgotten` plus the IDs of the seats just removed from the record. Keeps at most FORGOTTEN_MAX IDs. */
 export function withForgotten(
   forgotten: readonly string[],
   before: ClusterRecord,
@@ -55,7 +55,7 @@ export function withForgotten(
 }
 const FORGOTTEN_MAX = 1_000;
 
-/** Switches an outdated cluster record to the `adopting` phase, in which it is rebuilt from the members' volumes. */
+/** Switches an outdated cluster record to the `adopting` phase, to be rebuilt from the members' volumes. */
 function asAdopting(record: ClusterRecord, found: readonly FoundSeat[], wallMs: number): ClusterRecord {
   const epoch = adoptingEpoch(found, wallMs);
   const number = Math.max(epoch.number, record.epoch.number);

@@ -186,7 +186,7 @@ function streamOf(
 
 const BODILESS: ReadonlySet<number> = new Set([204, 205, 304]);
 
-/** Hop-by-hop headers (RFC 9110, 7.6.1) are not forwarded. Neither are `host` and `expect`. */
+/** The headers that are not forwarded: `host`, `expect` and the hop-by-hop headers (RFC 9110, 7.6.1). */
 const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'connection',
   'expect',

@@ -11,9 +11,9 @@ import type { Observation } from '../../reconcile/observation.ts';
 import type { OrderSender } from './order-sender.ts';
 
 /**
- * Periodically compares the members' data. In nearly every etcd version, members can diverge undetected
- * (etcd-io/etcd#18667). The members hash their keys at a common revision, one member at a time. A comparison runs only
- * while all members are healthy and no other operation is in progress.
+ * Periodically compares the members' data, because members can diverge undetected in nearly every etcd version
+ * (etcd-io/etcd#18667). Each member in turn hashes its keys at the same revision. A comparison runs only while all
+ * members are healthy and no other operation is in progress.
  */
 export interface DataComparison {
   /** Called after every pass. */
@@ -33,16 +33,16 @@ export interface ComparisonPass {
 export interface DataComparisonOptions {
   readonly clock: Clock;
   readonly orders: Pick<OrderSender, 'ask'>;
-  /** Called when the members' data diverges, and again when the data is consistent. */
+  /** Called when the members' data diverges, and when it becomes consistent again. */
   readonly onFound: (text: string, reason: string) => void;
 }
 
 /** The delay between scheduler startup and the first comparison. */
 const FIRST_MS = 60_000;
 const INTERVAL_MS = 3_600_000;
-/** The delay before rechecking a mismatch. A mismatch is reported only if the recheck confirms it. */
+/** The delay before comparing again after a hash mismatch. A mismatch is reported only if it is found twice. */
 const RECHECK_MS = 60_000;
-/** The pause between comparisons is at least this many times as long as a comparison takes. */
+/** The minimum pause between data comparisons, as a multiple of the time that a comparison takes. */
 const REST_SHARE = 100;
 /** The delay before retrying a comparison that could not be completed. */
 const RETRY_MS = 300_000;
@@ -59,9 +59,9 @@ interface Voter {
 
 type Stage =
   | { readonly kind: 'resting'; readonly untilMs: number }
-  /** One voter's current revision was chosen for the comparison. That voter must now report its applied index. */
+  /** The comparison will use the current revision of the voter `by`. Waiting for that voter's applied index. */
   | { readonly kind: 'chosen'; readonly by: string; readonly revision: string; readonly atMs: number }
-  /** All voters must now reach the index `applied`. A voter that is then still below `revision` has diverged. */
+  /** Waiting for all voters to reach the Raft index `applied`. After that, any voter below `revision` has diverged. */
   | {
       readonly kind: 'levelling';
       readonly revision: string;
@@ -147,7 +147,7 @@ export function describeDifference({ differing, revision }: Omit<ComparedData, '
   return `${differing.join(', ')} ${verb} at revision ${revision}`;
 }
 
-/** Returns the voters if all are healthy, idle and on the same etcd version. Otherwise returns `null`. */
+/** Returns the voters if they are all healthy, idle and running the same etcd version. Otherwise returns `null`. */
 function votersAtRest({ record, seen, decision }: ComparisonPass, nowMs: number): readonly Voter[] | null {
   const { epoch, seats, size, intent, disruption, rollout, space, uninstall } = record;
   const isAtRest = [intent, disruption, rollout, space, uninstall].every((work) => work === null);

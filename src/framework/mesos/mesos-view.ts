@@ -82,7 +82,7 @@ export interface MesosCounts {
 /** How many recent operations to keep. This is far more than a cluster ever has pending. */
 const OPERATIONS_MAX = 1_000;
 const AGENTS_MAX = 10_000;
-/** Evicting the oldest tasks is safe. If a task is in the cluster record, reconciliation fetches its state again. */
+/** The maximum number of tasks to track. If an evicted task is still needed, reconciliation fetches it again. */
 const TASKS_MAX = 10_000;
 
 export const EMPTY_VIEW: MesosView = {
@@ -177,7 +177,7 @@ function reduceEvent(view: MesosView, event: StreamEvent, now: ViewTime): MesosV
       return withUpdate(view, event.update.status, now);
     case 'UPDATE_OPERATION_STATUS':
       return withOperation(view, event.update_operation_status.status);
-    // The connection handles ERROR. FAILURE is ignored, because an agent failure does not prove that data was lost.
+    // ERROR events are handled by the connection. FAILURE events are ignored because they do not prove data loss.
     case 'ERROR':
     case 'FAILURE':
     case 'MESSAGE':
@@ -226,7 +226,7 @@ export function withDeclined(view: MesosView, offerIds: readonly string[]): Meso
   return { ...withoutOffers(view, offerIds), counts: { ...view.counts, offersDeclined } };
 }
 
-/** Removes the accepted offers and marks the newly launched tasks as not needing reconciliation. */
+/** Removes the accepted offers from the view. Also records that the launched tasks need no reconciliation. */
 export function withAccepted(
   view: MesosView,
   offerIds: readonly string[],

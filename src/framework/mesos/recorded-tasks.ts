@@ -2,7 +2,7 @@ import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-recor
 import type { TaskEvidence } from '../../reconcile/observation.ts';
 import { isFailedOperation, type KnownAgent, type MesosView } from './mesos-view.ts';
 
-/** Looks up what Mesos has reported about the seats and tasks in the cluster record. Pure. */
+/** Pure functions that look up what Mesos has reported about the seats and tasks in the cluster record. */
 
 /** The agents that were marked gone or were rebuilt at the same address. Their disks are permanently lost. */
 export function agentsGoneOf(view: MesosView, record: ClusterRecord): ReadonlySet<string> {
@@ -22,7 +22,7 @@ export interface RecordedTask {
   readonly agentId: string;
 }
 
-/** Returns the latest member task and the name task of each seat. */
+/** Returns the tasks of all seats. For each seat, these are the member's latest task and its name task. */
 export function tasksOf(record: ClusterRecord): readonly RecordedTask[] {
   return seatsOf(record).flatMap(({ task, nameTask, agentId }) =>
     nameTask === null
@@ -40,8 +40,8 @@ export function unansweredTasks(view: MesosView, record: ClusterRecord): readonl
 }
 
 /**
- * Returns the known state of each task. A task is marked `never-ran` if its seat's RESERVE or CREATE operation failed.
- * Mesos does not always send a task status update in that case.
+ * Returns the known state of each task. If a seat's RESERVE or CREATE operation fails, Mesos does not always send a
+ * status update for the seat's task. This function therefore marks such a task as `never-ran`.
  */
 export function taskEvidenceOf(
   view: MesosView,

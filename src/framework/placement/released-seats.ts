@@ -7,9 +7,9 @@ import type { AgentOffer } from './agent-offers.ts';
 import { labelledFor } from './offered-seats.ts';
 
 /**
- * Pure logic that removes a seat from `record.leaving` when its reservation is gone. A reservation is gone if UNRESERVE
- * succeeded, RESERVE failed, or the agent's offers have omitted it for a while. Removing a seat too early is harmless.
- * If the reservation is offered again, the scheduler releases it because it is not in the cluster record.
+ * The state used to decide when to remove a seat from `record.leaving`. A seat is removed once its reservation is gone.
+ * A reservation is gone if UNRESERVE succeeded, RESERVE failed, or the agent's offers have omitted it for a while.
+ * Removing a seat too early is harmless, because the scheduler still releases the reservation if it is offered again.
  */
 export interface ReleaseState {
   /** Maps each seat ID to the monotonic time at which the seat disappeared from its agent's offers. */
@@ -17,7 +17,7 @@ export interface ReleaseState {
 }
 export const NOTHING_MISSING: ReleaseState = { missingSinceMs: new Map() };
 
-/** A terminated task's reservation is considered gone after it has been missing from offers for this long. */
+/** How long a terminated task's reservation must be missing from offers before it is considered gone. */
 const MISSING_MS = 15_000;
 
 export function settleReleases(
@@ -40,7 +40,7 @@ export function settleReleases(
     const since = before.missingSinceMs.get(seat.id);
     const offer = input.offers.find((one) => one.agent.id === seat.agentId);
     if (offer === undefined || !view.subscribed || !view.answered.has(seat.task)) {
-      // There is no new information about the seat, so keep the previous timestamp.
+      // There is no new information about the seat, so keep the time at which it was first found missing.
       if (since !== undefined && view.subscribed) missingSinceMs.set(seat.id, since);
     } else if (
       view.tasks.get(seat.task)?.kind === 'over' &&

@@ -9,13 +9,13 @@ import type { Observation } from '../../reconcile/observation.ts';
 export interface SchedulerSnapshot {
   readonly uninstalled: boolean;
   readonly atMs: number;
-  /** `null` until the record is read or created. */
+  /** The cluster record, or `null` until it has been read or created. */
   readonly record: ClusterRecord | null;
   /** Why the latest cluster record could not be stored, or `null` if it was stored. */
   readonly storeProblem: string | null;
   readonly observation: Observation | null;
   readonly decision: Decision | null;
-  /** `null` if no archive is configured. */
+  /** The state of the archive, or `null` if no archive is configured. */
   readonly archive: PublishedArchive | null;
   /** The result of the last consistency check between members, or `null` if no check has run yet. */
   readonly comparison: ComparedData | null;

@@ -30,7 +30,6 @@ export interface LocalHostWorld extends RoleWorld {
   readonly random: Random;
   readonly programs: MesosPrograms;
   readonly masters: LocalMasters;
-  /** The cluster directory. */
   readonly directory: string;
   /** Environment variables that identify the cluster's processes. */
   readonly variables: Readonly<Record<string, string>>;
@@ -39,7 +38,7 @@ export interface LocalHostWorld extends RoleWorld {
 /** A simulated host, consisting of an agent and its executors and tasks. */
 export interface LocalHost {
   readonly agent: LocalAgent;
-  /** Returns the agent's most recent ID, even if its work directory was deleted. `null` if it never registered. */
+  /** Returns the agent's latest ID, or `null` if it never registered. Works even if the work directory was deleted. */
   agentId(): string | null;
   /** Starts the agent's process, and waits until the agent is registered. */
   start(): Promise<void>;
@@ -130,7 +129,7 @@ export async function killAll(
   throw new LocalMesosError('processes-left', `processes ${[...left].join(', ')} could not be killed`);
 }
 
-/** Chooses the agent's port range. A restarted agent gets the same range, because some ports may be reserved. */
+/** Chooses the agent's port range. The range survives restarts, because a framework may have reserved ports in it. */
 async function choosePorts(
   hostname: string,
   { directory, random }: Pick<LocalHostWorld, 'directory' | 'random'>,
@@ -156,7 +155,7 @@ function readPorts(path: string): readonly [number, number] | null {
   }
 }
 
-/** A deactivated agent also counts as registered. */
+/** Whether the agent is registered with the master, even if it has been deactivated. */
 async function isRegistered(masters: LocalMasters, agentId: string): Promise<boolean> {
   const response = await masters.ask('GET', '/slaves', null).catch(() => null);
   if (response?.status !== 200) return false;

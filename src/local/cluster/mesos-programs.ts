@@ -49,7 +49,7 @@ export interface MasterAccessFiles {
   readonly credentials: string;
   readonly tokens: string | null;
   readonly acls: string | null;
-  /** The realms that require authentication. */
+  /** The Mesos HTTP realms (groups of endpoints) that require authentication. */
   readonly realms: readonly Realm[];
 }
 

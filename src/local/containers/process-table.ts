@@ -13,7 +13,7 @@ export interface ProcessIdentity {
 
 export type ProcessTable = ReadonlyMap<number, ProcessEntry>;
 
-/** The maximum number of scans while stopping a process tree. Rescans catch newly forked children. */
+/** The maximum number of process table scans when pausing a process tree. Rescans catch newly forked children. */
 const STOP_ROUNDS_MAX = 10;
 /** The maximum number of kill rounds, in case processes keep respawning. */
 const KILL_ROUNDS_MAX = 50;
@@ -65,8 +65,8 @@ export function ownerOf(file: string): ProcessIdentity | null {
 }
 
 /**
- * Returns the PIDs of `roots` and of all processes related to them as children or through a process group or session.
- * This works even if a root process has exited. PID 1 and the processes in the caller's own session are excluded.
+ * Returns the PIDs of `roots`, their descendants, and all processes in the same process groups or sessions. This works
+ * even if a root process has exited. PID 1 and the processes in the caller's own session are excluded.
  */
 export function processTree(table: ProcessTable, roots: Iterable<number>): ReadonlySet<number> {
   const children = groupBy(table, (entry) => entry.parentPid);
@@ -92,8 +92,8 @@ export function processTree(table: ProcessTable, roots: Iterable<number>): Reado
 }
 
 /**
- * Sends a signal to every process in the trees of `roots`. The processes are paused while the signal is sent, so that
- * none of them can fork a child that misses the signal.
+ * Sends a signal to `roots` and their process trees. The processes are paused first, because a child forked during the
+ * signalling would be missed.
  */
 export function signalTree(roots: readonly number[], signal: 'SIGTERM' | 'SIGKILL'): void {
   const stopped = new Set<number>();
@@ -124,7 +124,7 @@ export async function killUntilGone(
     found = find(readProcessTable());
     if (found.size === 0) return found;
     for (const pid of found) sendSignal(pid, 'SIGSTOP');
-    // Scan again to include children that were forked before their parents stopped.
+    // Scan again to catch any children that were forked just before their parents received SIGSTOP.
     for (const pid of find(readProcessTable())) sendSignal(pid, 'SIGKILL');
     await pause();
   }

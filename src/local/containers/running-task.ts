@@ -17,7 +17,7 @@ export interface RunningTask {
 export interface TaskOptions {
   readonly task: PreparedTask;
   readonly clock: Clock;
-  /** `null` if the task belongs to a task group. Events then report the task's PID in place of the executor's. */
+  /** The executor's PID, or `null` for a task in a task group. If `null`, events report the task's PID instead. */
   readonly executorPid: number | null;
   /** The final event is always `exited`, and may be emitted before {@link startTask} returns. */
   readonly onEvent: (event: ContainerEvent, taskPid?: number) => void;

@@ -1,4 +1,4 @@
-/** The limit is generous because an agent's registration message lists all of the agent's tasks. */
+/** The maximum line length. It is large because an agent's registration message lists all of the agent's tasks. */
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
 
 /**

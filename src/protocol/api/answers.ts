@@ -10,8 +10,8 @@ export const commandReceiptSchema = z.object({
   outcome: z.enum(['done', 'already']),
   message: z.string(),
   /**
-   * The ID of the disruption (such as a planned restart) that this command started, or `null` if none was needed. The
-   * command is complete once `/v1/view` no longer shows this ID.
+   * The ID of the disruption that this command started, or `null` if it started none. The command is complete once
+   * `/v1/view` no longer shows this ID.
    */
   disruption: z.string().nullable(),
 });
@@ -34,7 +34,7 @@ export const backupAnswerSchema = z.discriminatedUnion('outcome', [
   z.object({
     outcome: z.literal('taken'),
     name: z.string(),
-    /** The backup's revision as a decimal string. It is only a lower bound if etcd's database schema is unknown. */
+    /** The backup's revision as a decimal string, or a lower bound if etcd-mesos cannot parse the database. */
     revision: z.string(),
     sizeBytes: z.number().min(0),
     /** Unix time in milliseconds. */

@@ -15,7 +15,7 @@ export const ARCHIVE_STATES = ['waiting', 'starting', 'following', 'no-member', 
 export const archiveViewSchema = z.object({
   /** The human-readable archive location, without credentials. */
   place: z.string(),
-  /** `null` until the archive has been opened. */
+  /** The archive's ID, or `null` until the archive has been opened. */
   id: z.string().nullable(),
   state: z.enum(ARCHIVE_STATES),
   /** A human-readable description of the current problem, or `null` if there is none. */
@@ -41,7 +41,7 @@ export const archiveViewSchema = z.object({
     .nullable(),
   /** Why a full backup is needed now; `null` if none is needed. */
   fullWanted: z.string().nullable(),
-  /** `null` if there is no schedule. */
+  /** When the next full backup is due, or `null` if full backups are not scheduled. */
   nextFullAtMs: wallMs.nullable(),
   /** The revision and time of the latest HashKV result received from a member. */
   lastProof: z.object({ revision: z.string(), atMs: wallMs }).nullable(),
@@ -60,7 +60,7 @@ export const archiveViewSchema = z.object({
 });
 export type PublishedArchive = z.infer<typeof archiveViewSchema>;
 
-/** Returns the gaps in the log. Revisions from before archiving started do not count, as a full backup covers them. */
+/** Returns the gaps in the log, except for the gap before archiving started, which a full backup covers. */
 export function gapsAfterFirstBackup({ gaps }: PublishedArchive): PublishedArchive['gaps'] {
   return gaps.filter(({ reason }) => reason !== 'begin');
 }

@@ -6,7 +6,7 @@ const offerRequirementSchema = z.object({
   /** `cpus`, `mem`, `disk`, `ports`, `region`, `maintenance`, or a placement constraint such as `hostname UNIQUE`. */
   requirement: z.string(),
   ok: z.boolean(),
-  /** A number for resource quantities, and a string for all other requirements. */
+  /** The required value. It is a number for resource quantities and a string for all other requirements. */
   needed: z.union([z.number(), z.string()]),
   offered: z.union([z.number(), z.string()]),
   /** The shortfall (0 if the offer has enough), or `null` if the requirement is not a quantity. */
@@ -45,7 +45,7 @@ const offerSummarySchema = z.object({
 });
 export type OfferSummary = z.infer<typeof offerSummarySchema>;
 
-/** The data for {@link debugOffersSchema}. */
+/** The data from which the response to `GET /v1/debug/offers` is built. */
 export interface OfferReport {
   readonly summaries: readonly OfferSummary[];
   /** Oldest first. */

@@ -11,7 +11,7 @@ export interface OptionFile {
 
 /** The maximum nesting depth that is flattened into dotted option names. */
 const DEPTH_MAX = 5;
-/** A sanity limit, well above the number of known option names. */
+/** The maximum number of keys in an options file, which is well above the number of known options. */
 const KEYS_MAX = 1000;
 
 /** Reads options from a parsed file. Nested keys are joined with dots, as in the DC/OS option `node.count`. */
@@ -33,7 +33,7 @@ export function readOptionFile(
   }
   const entries: Entry[] = [];
   for (const [name, value] of leaves) {
-    // Treat an empty string as unset, because templates render missing values that way.
+    // Treat an empty string as unset, because deployment templates render missing values as empty strings.
     if (value === '') continue;
     const where = name === '' ? fileName : `${excerpt(name)} in ${fileName}`;
     const found = findOption('file', name);

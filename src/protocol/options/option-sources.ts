@@ -49,8 +49,8 @@ const OTHER_VARIABLES = [
   'ETCD_MESOS_TOKEN_FILE',
 ];
 /**
- * DC/OS sets this variable after the user confirms `dcos package uninstall`, and then waits for the deploy plan to
- * complete. Because the user has already confirmed, the variable implies --destroy-data by default.
+ * The environment variable that DC/OS sets after the user confirms `dcos package uninstall`. DC/OS then waits for the
+ * deploy plan to complete. Because the user has already confirmed, this variable turns on --destroy-data by default.
  */
 const CONFIRMED_UNINSTALL = 'SDK_UNINSTALL';
 /** The maximum number of problems to list in the error message. Further problems are only counted. */
@@ -91,7 +91,7 @@ export function configFileOf(inputs: Pick<OptionInputs, 'argv' | 'environment'>)
   return fromFlag ?? inputs.environment[`${ENVIRONMENT_PREFIX}CONFIG`] ?? null;
 }
 
-/** Appends the environment variable or config file key that set the option, because messages mention only flags. */
+/** Error messages refer to options by flag. Appends the environment variable or config key that was actually used. */
 function withOrigin(problem: OptionProblem, entries: readonly (Entry | null)[]): OptionProblem {
   const origins = entries.flatMap((entry) => {
     if (entry === null) return [];
@@ -131,7 +131,7 @@ function pick(optionKey: OptionKey, layers: readonly (readonly Entry[])[], findi
   return null;
 }
 
-/** Describes an entry for an error message, without revealing secrets. */
+/** Describes an option's source and value for an error message, without revealing secrets. */
 function describeEntry({ option, where, text }: Entry): string {
   const isSecret = optionSpec(option).kind.isSecret?.(text) === true;
   return isSecret ? `${where} is a secret` : `${where} is "${excerpt(text)}"`;
@@ -141,7 +141,7 @@ function readEnvironment(environment: OptionInputs['environment'], findings: Fin
   const entries: Entry[] = [];
   for (const name of Object.keys(environment).sort()) {
     const text = environment[name];
-    // Treat an empty variable as unset, because templates render missing values that way.
+    // Treat an empty variable as unset, because deployment templates render missing values as empty strings.
     if (text === undefined || text === '') continue;
     if (name === `${ENVIRONMENT_PREFIX}CONFIG` || OTHER_VARIABLES.includes(name)) continue;
     if (!name.startsWith(ENVIRONMENT_PREFIX)) {

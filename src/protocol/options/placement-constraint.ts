@@ -30,7 +30,7 @@ export const PLACEMENT_OPERATORS = Object.keys(PARAMETERS) as readonly Placement
 const CONSTRAINTS_MAX = 16;
 const TEXT_CHARS_MAX = 4096;
 const FIELD_CHARS_MAX = 128;
-/** Limiting the pattern's length is enough to keep matching fast, because RE2 runs in linear time. */
+/** The maximum length of a regular expression. RE2 matches in linear time, so no other limit is needed. */
 const PATTERN_CHARS_MAX = 256;
 const COUNT_MAX = 1000;
 
@@ -68,7 +68,7 @@ export function describeConstraint({ field, operator, parameter }: PlacementCons
   return parameter === null ? `${field} ${operator}` : `${field} ${operator} ${parameter}`;
 }
 
-/** Caught by {@link parsePlacement}. */
+/** Thrown for an invalid constraint, and caught by {@link parsePlacement}. */
 class ConstraintError extends Error {}
 
 function fromJson(text: string): readonly (readonly string[])[] {

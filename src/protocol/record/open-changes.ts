@@ -15,7 +15,7 @@ export const intentSchema = z.strictObject({
   remove: z.strictObject({ memberId: etcdId, seat: z.string().nullable() }).nullable(),
   /** The member to add as a learner and then promote, or `null` if the change only removes a member. */
   add: z.strictObject({ seat: z.string(), peerUrl: z.string(), memberId: etcdId.nullable() }).nullable(),
-  /** Set when the first add or remove order is issued. From then on, the change must run to completion. */
+  /** Whether an order to add or remove a member has been issued. If so, the change can no longer be cancelled. */
   committed: z.boolean(),
 });
 export type Intent = z.infer<typeof intentSchema>;
@@ -36,25 +36,25 @@ export const disruptionSchema = z.strictObject({
   kind: z.enum(['restart', 'update', 'pause', 'defragment', 'move-leader']),
   slot: slotName,
   seat: z.string().min(1),
-  /** The task that was running when the disruption started. `restart` and `update` terminate this task. */
+  /** The member's task when the disruption started. A `restart` or `update` disruption terminates this task. */
   task: z.string().min(1),
   by: operatorName,
   reason: z.string().min(1),
   openedAtMs: wallMs,
   /** Whether the operator chose to proceed even if the remaining members cannot form a quorum. */
   forced: z.boolean(),
-  /** The time spent on the leadership transfer. If the transfer times out, the disruption proceeds anyway. */
+  /** The time spent transferring etcd leadership. If the transfer times out, the disruption proceeds anyway. */
   handoverMs: z.number().min(0),
-  /** The member that `move-leader` makes the leader. Other disruptions store `null` and choose a member later. */
+  /** The target of a `move-leader` disruption. `null` for other kinds, which choose a new leader when needed. */
   heir: etcdId.nullable(),
-  /** Set and stored before the disruption starts. From then on, the member is not counted as healthy. */
+  /** Whether the disruption has started, so the member no longer counts as healthy. Stored before taking action. */
   begun: z.boolean(),
 });
 export type Disruption = z.infer<typeof disruptionSchema>;
 
 /** The software, options and resources that an update applies to the members. */
 const targetSchema = z.strictObject({
-  /** A serialized `ArtifactPin`, as in `Seat.pinned`. */
+  /** The tarball to install, as a serialized `ArtifactPin`. */
   artifact: z.string().min(1),
   etcd: etcdOptions,
   resources: z.strictObject({ cpus: z.number(), memMb: z.number(), diskMb: z.number() }),
@@ -64,15 +64,15 @@ export type Target = z.infer<typeof targetSchema>;
 /** A rolling update that applies new options, resources or software to one member at a time. */
 export const rolloutSchema = z.strictObject({
   id: z.string().min(1),
-  /** Taken from the scheduler's options when the rollout starts. Changing the options starts a new rollout. */
+  /** The configuration to roll out, copied from the scheduler's options. Changing them starts a new rollout. */
   target: targetSchema,
-  /** `options` updates only etcd options and resources. `all` also installs the new tarball. */
+  /** The `options` scope updates only etcd options and resources. The `all` scope also installs the new tarball. */
   scope: z.enum(['options', 'all']),
   by: operatorName,
   openedAtMs: wallMs,
   /**
-   * The canary stage. With `first`, only one member is updated. With `held`, that member is done and the rollout waits
-   * for the operator. With `none`, all members are updated.
+   * The canary stage. `first` means that only the first member may be updated. `held` means that the first member has
+   * been updated and the rollout is waiting for the operator. `none` means that all members may be updated.
    */
   canary: z.enum(['first', 'held', 'none']),
   /** Whether the operator chose to proceed even if restarting a member temporarily breaks the quorum. */
@@ -88,16 +88,16 @@ export const rolloutSchema = z.strictObject({
     .nullable(),
   /** Seats that need more resources than their agents have. Their members are moved to other agents. */
   noRoom: z.array(z.string().min(1)).max(32),
-  /** How long all members have been healthy, capped at the time that the rollout has to wait. */
+  /** How long all members have been healthy. Counting stops once this is long enough for the rollout to continue. */
   steadyMs: z.number().min(0),
-  /** The failure that halted the rollout. The rollout continues if an operator resumes it or changes the target. */
+  /** The failure that halted the rollout. To continue, an operator must resume it or change the tarball or options. */
   failed: z.strictObject({ slot: slotName, message: z.string().min(1), atMs: wallMs }).nullable(),
 });
 export type Rollout = z.infer<typeof rolloutSchema>;
 
 /** Database maintenance operations. Each field is `null` unless that operation is in progress. */
 export const spaceSchema = z.strictObject({
-  /** A defragmentation round, which processes one member at a time and the leader last. */
+  /** A defragmentation round. Members are defragmented one at a time, and the leader goes last. */
   round: z
     .strictObject({
       id: z.string().min(1),
@@ -116,8 +116,8 @@ export const spaceSchema = z.strictObject({
     .strictObject({
       sinceMs: wallMs,
       /**
-       * The last completed step. The order is `found`, `defragmented`, `compacted` and `settled`, which follows a
-       * second defragmentation. `fruitless` means that too little space was freed and an operator must intervene.
+       * The last completed stage of NOSPACE recovery. The stages are `found`, `defragmented`, `compacted` and `settled`
+       * (defragmented again). `fruitless` means that too little space was freed and an operator must intervene.
        */
       stage: z.enum(['found', 'defragmented', 'compacted', 'settled', 'fruitless']),
       /** The revision to compact to, or `null` if it has not been chosen yet. */
@@ -126,11 +126,11 @@ export const spaceSchema = z.strictObject({
       waitedMs: z.number().min(0),
       /** The number of defragmentation rounds so far. */
       rounds: z.number().int().min(0),
-      /** The bytes in use in the largest database when the automatic recovery gave up (stage `fruitless`). */
+      /** The in-use size of the largest member database at the time when NOSPACE recovery gave up. */
       inUseBytes: z.number().min(0),
     })
     .nullable(),
-  /** The consistency check in progress, which compares the hashes of all voters at this revision. */
+  /** The consistency check in progress, which compares the hashes of all voters at `revision`. */
   hashes: z.strictObject({ revision: uint64Text, waitedMs: z.number().min(0) }).nullable(),
   /** An operator's pending request to disarm all alarms of this type. */
   disarm: z

@@ -6,15 +6,15 @@ import type { Objection } from '../quorum.ts';
 import { describeDisruption } from './disruption.ts';
 
 /**
- * Moves members off agents that have maintenance scheduled. The seat is abandoned, but the member remains a voter until
- * its replacement on another agent is ready. Members move one at a time, and only while all members are healthy. A move
+ * Moves members off agents that have maintenance scheduled. A moving member's seat is abandoned, but the member remains
+ * a voter until its replacement is ready. Members move one at a time, and only while all members are healthy. A move
  * can be cancelled until the old member's removal starts.
  */
 export function moveFromMaintenance(pass: Pass, membership: Membership | null): void {
   for (const seat of pass.record.seats) {
     if (seat.lost?.cause === 'maintenance' && mayStay(pass, membership, seat)) reinstateSeat(seat);
   }
-  // Maintenance moves are part of the recovery plan, so pausing that plan also pauses them.
+  // Moving members for maintenance is part of the recovery plan, so do nothing while that plan is paused.
   if (isPaused(pass.record, 'recovery')) return;
   if (membership === null || objectionToMove(pass, membership) !== null) return;
   const next = candidates(pass, membership)[0];
@@ -25,7 +25,7 @@ export function moveFromMaintenance(pass: Pass, membership: Membership | null): 
   abandonSeat(seat, { cause: 'maintenance', message });
 }
 
-/** A move is cancelled if the maintenance was called off, another repair is more urgent, or the task has exited. */
+/** Whether to cancel a move because maintenance was called off, a repair is more urgent, or the task has exited. */
 function mayStay(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { intent, seats } = pass.record;
   if (intent?.committed === true && intent.remove?.seat === seat.id) return false;
@@ -52,10 +52,7 @@ export function objectionToMove(pass: Pass, { set }: Membership): Objection {
   return `all voters must be healthy, but only ${healthy} of ${Math.max(size, set.voters.size)} are`;
 }
 
-/**
- * The members to move, sorted by maintenance start time. For equal times, the leader moves last to avoid extra
- * elections.
- */
+/** Returns the members to move, earliest maintenance first. In a tie, the leader goes last to minimize elections. */
 function candidates(pass: Pass, membership: Membership): { seat: DraftSeat; startMs: number }[] {
   const found = pass.record.seats.flatMap((seat) => {
     const startMs = pass.seen.mesos.maintenance.get(seat.agentId);

@@ -29,8 +29,8 @@ import { isEveryVoterHealthy, type Objection, objectionToRemoval, quorumOf } fro
  */
 
 /**
- * Whether a healthy member's removal must wait until its DNS name is withdrawn. The delay lets clients switch to other
- * members. The timeout can use the wall clock, because a clock jump would only change the length of the delay.
+ * Whether a healthy member's removal must wait until its DNS name is withdrawn. The wait gives clients time to switch
+ * to other members. It is timed with the wall clock, which is safe because the exact duration does not matter.
  */
 export function waitsForName(pass: Pass, membership: Membership, intent: Draft<Intent>): boolean {
   const { memberId, seat: seatId } = intent.remove ?? { memberId: '', seat: null };
@@ -81,7 +81,7 @@ export function scalingFrom(record: ClusterRecord, by: string, atMs: number): Cl
   return { from: Math.max(record.size, record.scaling?.from ?? 1), by, atMs, waitedMs: 0, standInMs: 0 };
 }
 
-/** Applies `--cluster-size`. Seats beyond that size are abandoned immediately unless they host a voter. */
+/** Applies `--cluster-size`. Surplus seats that have no voter are abandoned immediately. */
 export function applySize(pass: Pass, membership: Membership | null): void {
   applySizeOption(pass, membership);
   if (membership === null) return;
@@ -90,17 +90,17 @@ export function applySize(pass: Pass, membership: Membership | null): void {
   closeScaling(pass, membership);
 }
 
-/** Returns the value of `--cluster-size`, or its previous value if the option is omitted. */
+/** Returns the value of `--cluster-size`. If the option is not set, returns the value in the cluster record. */
 export function optionOf({ size, sizeOption }: ClusterRecord, spec: Spec): number {
   return spec.size ?? sizeOption ?? size;
 }
 
-/** Resizes the cluster only when `--cluster-size` changes, so that a restart does not undo a `scale` command. */
+/** Applies `--cluster-size` only if its value has changed. A scheduler restart must not undo a `scale` command. */
 function applySizeOption(pass: Pass, membership: Membership | null): void {
   const { record, spec, seen } = pass;
   const option = optionOf(record, spec);
   if (option === (record.sizeOption ?? record.size)) return;
-  // Skip the safety check while adopting a cluster. The size then only tells the scheduler how many members to find.
+  // Skip the safety check during adoption, when the cluster size only specifies how many members to look for.
   const isFree = option === record.size || record.epoch.phase === 'adopting';
   const objection = isFree ? null : objectionToSize(pass, membership, option);
   if (objection !== null) {
@@ -116,11 +116,11 @@ function applySizeOption(pass: Pass, membership: Membership | null): void {
 interface SurplusVoter {
   readonly member: EtcdMember;
   readonly slot: string;
-  /** `null` if the cluster was adopted and this member's seat was not found. */
+  /** The member's seat, or `null` if the seat was not found when the cluster was adopted. */
   readonly seat: DraftSeat | null;
 }
 
-/** Returns the voters that a scale-down removes, with unhealthy voters first and then by descending slot number. */
+/** Returns the voters to remove in a scale-down. Unhealthy voters come first, then the highest slot numbers. */
 export function surplusVoters(pass: Pass, membership: Membership): SurplusVoter[] {
   const { voters, healthy } = membership.set;
   const placed = pass.record.seats.flatMap((seat) => {
@@ -142,7 +142,7 @@ const SLOT = /^etcd-\d$/;
 
 type Removal = Pick<Draft<Intent>, 'slot' | 'reason' | 'remove' | 'add'>;
 
-/** Chooses the next voter that a scale-down removes, and abandons its seat. */
+/** Chooses the next voter to remove in a scale-down, and abandons that voter's seat. */
 export function removalOfSurplusVoter(
   pass: Pass,
   membership: Membership,
@@ -174,8 +174,9 @@ function reasonOf(pass: Pass, slot: string): string {
 }
 
 /**
- * Returns why a scale-down cannot remove this voter yet. A healthy voter is normally kept while another voter is down.
- * If no agent is available to replace the failed voter, the removal eventually proceeds, because it may free an agent.
+ * Returns why a scale-down cannot remove this voter yet. Normally, no healthy voter is removed while another voter is
+ * down. However, the failed voter's replacement may need the healthy voter's agent. The removal therefore proceeds if
+ * the replacement has found no agent within {@link STAND_IN_MS_MAX}.
  */
 function objectionToDecommission(pass: Pass, membership: Membership, voter: SurplusVoter): Objection {
   const { record } = pass;
@@ -194,7 +195,7 @@ function objectionToDecommission(pass: Pass, membership: Membership, voter: Surp
   return 'another member is still waiting for an agent';
 }
 
-/** How long a scale-down delays removing a healthy voter while a failed voter is waiting for a new seat. */
+/** The longest that a scale-down waits for a failed voter to get a new seat before removing a healthy voter. */
 const STAND_IN_MS_MAX = 60_000;
 
 /** Returns the unhealthy voters. `hasNoSeat` is true if the voter's seat is lost and has no replacement yet. */
@@ -224,7 +225,7 @@ function openRemoval(pass: Pass, membership: Membership): SurplusVoter | undefin
   return isScaleDown ? { member, seat, slot: intent.slot } : undefined;
 }
 
-/** Cancels a removal that has become unnecessary or unsafe. If the order was already sent, waits for it to time out. */
+/** Cancels a member removal that has become unnecessary or unsafe. An order in flight must time out first. */
 function reviewRemoval(pass: Pass, membership: Membership): void {
   const { intent, scaling } = pass.record;
   const open = openRemoval(pass, membership);
@@ -244,10 +245,10 @@ function reviewRemoval(pass: Pass, membership: Membership): void {
   if (open !== undefined && isStuck && scaling.waitedMs >= ORDER_MS_MAX) dropRemoval(pass, open);
 }
 
-/** An order that has not taken effect within this time is assumed to have failed. */
+/** How long to wait for an order to take effect before assuming that it has failed. */
 const ORDER_MS_MAX = 15_000;
 
-/** Whether a scale-down has made a pending member addition unnecessary before etcd has listed the new member. */
+/** Whether a scale-down has made the member being added unnecessary, and etcd does not list that member yet. */
 function isUnwantedAdditionPending(pass: Pass, { members }: Membership, { add }: Draft<Intent>): boolean {
   const seat = add === null ? undefined : seatById(pass, add.seat);
   if (add === null || seat?.lost?.cause !== 'surplus') return false;
@@ -267,7 +268,7 @@ function dropRemoval(pass: Pass, { seat }: SurplusVoter): void {
   if (seat?.lost?.cause === 'surplus') reinstateSeat(seat);
 }
 
-/** Abandons the seats beyond the cluster size, unless they host a voter. Reinstates voters that are needed again. */
+/** Abandons surplus seats that have no voter. If a scale-down was cancelled, reinstates the voters' seats. */
 function giveUpJoiners(pass: Pass, membership: Membership): void {
   for (const seat of pass.record.seats) {
     const member = memberOf(membership, seat);
@@ -307,7 +308,7 @@ export function retireSurplus(pass: Pass, membership: Membership): void {
   }
 }
 
-/** After a scale-down, keeps a member's data until the member is removed and all voters are healthy (invariant S8). */
+/** In a scale-down, returns `false` until the member has been removed and all voters are healthy (invariant S8). */
 export function mayDestroyVolume(membership: Membership | null, seat: DraftSeat): boolean {
   if (seat.lost?.cause !== 'surplus' || seat.data?.started !== true) return true;
   if (membership === null || memberOf(membership, seat) !== undefined) return false;

@@ -7,13 +7,13 @@ import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
  * full disk or an outdated glibc.
  */
 
-/** A task that terminates within this time after launch counts as a failed launch. */
+/** The minimum lifetime of a task. If the task terminates sooner, its launch counts as failed. */
 export const QUICK_END_MS = 30_000;
 /** Number of failed launches before a seat without data is replaced (about 10 s, including backoff). */
 const WITHOUT_DATA_MAX = 3;
-/** Failed launches allowed for a member with data (about 80 s). The limit is high because replacement is costly. */
+/** The limit on failed launches for a member with data, which is costly to replace. Allows about 80 s of retries. */
 const WITH_DATA_MAX = 8;
-/** Number of failed launches allowed for a port conflict (about 20 s). Such conflicts rarely resolve themselves. */
+/** The limit on failed launches if a port is taken (about 20 s of retries). Port conflicts rarely go away. */
 const PORT_TAKEN_MAX = 5;
 /** How long to wait for a port conflict to clear before replacing a member that has data. */
 const PORT_TIMEOUT_MS = 60_000;
@@ -44,7 +44,7 @@ function hasFailedTooOften(seat: DraftSeat): boolean {
   return seat.quickEnds >= maxFailedLaunches(seat);
 }
 
-/** Describes for operators what will happen if launches keep failing. */
+/** Returns a message that tells the operator what will happen if launches keep failing. */
 export function outlookOf(pass: Pass, seat: DraftSeat, hasQuorum: boolean): string {
   if (seat.lost !== null) return 'retries continue until another host has capacity for the member';
   if (!wouldRunElsewhere(pass, seat))
@@ -56,7 +56,7 @@ export function outlookOf(pass: Pass, seat: DraftSeat, hasQuorum: boolean): stri
 /** Whether the supervisor is running but cannot run etcd. */
 export function isDisabled({ phase, differs, portsTaken = [] }: MemberStatus): boolean {
   if (phase === 'running') return false;
-  // If etcd crashes because its data differs from its peers', a peer may be the corrupt one. Ignore such crashes.
+  // Ignore crashes caused by a data mismatch between members, because the corrupt data may be on another member.
   const isFailing = phase === 'backing-off' && !differs;
   return portsTaken.length > 0 || phase === 'failed' || isFailing;
 }

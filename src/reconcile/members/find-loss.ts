@@ -40,14 +40,14 @@ function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
   if (problem !== null) {
     const cause = problem === 'data-foreign' ? 'foreign-data' : 'data';
     const message = status.problem ?? `volume problem: ${problem}`;
-    // If etcd is running, then etcd itself has confirmed that entries are missing from the end of its log.
+    // If the rollback was detected while etcd was running, entries are definitely missing from the end of its log.
     const isTruncated = problem === 'data-rolled-back' && status.phase === 'running';
     return { cause, message: isTruncated ? `${PROVEN.cut}: ${message}` : message };
   }
   if (status.phase === 'removed') {
     return { cause: 'data', message: PROVEN.removed };
   }
-  // Once etcd has run on a volume, the volume is never reinitialized, even if it is empty (invariant S5).
+  // An empty volume on which etcd once ran has lost its data. It must not be reinitialized (invariant S5).
   if (seat.data.started && status.phase === 'idle' && status.identity === null) {
     return { cause: 'data', message: 'the volume is empty although etcd has run on it before' };
   }
@@ -86,9 +86,9 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
 }
 
 /**
- * How long to wait for Mesos to offer an empty seat again after its task has terminated. The timeout is shorter if the
- * task never ran, because the reservation may never have been created. If the offer arrives too late, the scheduler
- * releases the reservation.
+ * Returns how long to wait for Mesos to offer a seat without data again after the seat's task has terminated. The
+ * timeout is shorter if the task never ran, because the reservation may not exist. If the seat is offered after the
+ * timeout, the scheduler releases it.
  */
 function offerTimeoutMs({ standing }: TaskEnd): number {
   return standing === 'ended' ? 10_000 : 3_000;

@@ -6,7 +6,7 @@ import type { UpgradeFull } from '../../protocol/record/cluster-record.ts';
  * once every member runs the new version. After that, a downgrade must be enabled before any member is rolled back.
  */
 
-/** For each target minor version, the oldest patch release of the previous minor version that can be upgraded. */
+/** The minimum patch release to upgrade from, keyed by target minor version. For example, 3.6 requires 3.5.26. */
 const OLDEST_PATCH_BELOW: Readonly<Record<number, { readonly patch: number; readonly why: string }>> = {
   6: { patch: 26, why: 'removed members may reappear' },
 };
@@ -20,7 +20,7 @@ function canDowngrade(cluster: EtcdVersion, to: EtcdVersion): boolean {
   return cluster.minor > 5 || (cluster.minor === 5 && to.patch >= MIN_3_4_DOWNGRADE_PATCH);
 }
 
-/** `false` if one of the versions is unknown. */
+/** Whether `to` has a higher minor version than `from`. Returns `false` if either version is unknown. */
 export function isMinorUpgrade(from: string | null, to: string | null): boolean {
   const [old, next] = [readEtcdVersion(from), readEtcdVersion(to)];
   return old !== null && next !== null && old.major === next.major && old.minor < next.minor;
@@ -51,7 +51,7 @@ export function objectionToVersion(step: EtcdStep): string | null {
     return 'the etcd version in the tarball is unknown; specify it with --artifact-etcd-version';
   }
   const refusal = refusalOf(step.to);
-  // A member may keep an etcd version with a known bug. Otherwise, etcd-mesos could not be updated on its own.
+  // Allow a buggy etcd version if the member already runs it, so that etcd-mesos can be updated without etcd.
   if (refusal !== null && step.to !== step.from) return refusal;
   if (from === null) return null;
   const cluster = readEtcdVersion(step.cluster) ?? from;

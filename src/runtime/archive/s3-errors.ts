@@ -15,7 +15,7 @@ const CODES: Readonly<Record<string, Code>> = {
   InvalidRange: 'not-found',
   PreconditionFailed: 'exists',
   NoSuchBucket: 'unsuitable',
-  // The client corrects its clock offset from this response, so a retry will succeed.
+  // The S3 client uses this error response to correct its clock offset, so a retry will succeed.
   RequestTimeTooSkewed: 'unavailable',
   // Requests for a new bucket can reach the wrong region until its DNS record has propagated.
   TemporaryRedirect: 'unavailable',
@@ -102,7 +102,7 @@ function hintFor(error: unknown): string | null {
   return codeOf(error) === 'unavailable' && statusOf(error) === null ? NOT_REACHED : null;
 }
 
-/** Errors caused by expired or rotated credentials. `Unknown` covers HEAD responses, which have no error body. */
+/** Errors that suggest expired or rotated credentials. A failed HEAD has no body, so its error is `Unknown`. */
 const CREDENTIALS_ERRORS: ReadonlySet<string> = new Set([
   'ExpiredToken',
   'InvalidToken',
@@ -142,7 +142,7 @@ function describeResponse(error: unknown): string {
 }
 
 function messageOf(error: S3ServiceException): string {
-  // The client substitutes "UnknownError" if the server (Ceph, for example) sent no message.
+  // The S3 client sets the message to "UnknownError" if the server sent none, which happens with Ceph.
   const message = error.message === 'UnknownError' ? '' : `: ${error.message}`;
   const { Endpoint } = error as { readonly Endpoint?: unknown };
   return `${error.name}${message}${typeof Endpoint === 'string' ? ` (${Endpoint})` : ''}`;

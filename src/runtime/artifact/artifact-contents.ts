@@ -15,7 +15,7 @@ export class ArtifactError extends CodedError<
   | 'code-missing'
   /** node, etcd or etcdctl is missing or not executable. */
   | 'program-missing'
-  /** node, etcd or etcdctl fails on this machine or would fail on an agent. */
+  /** The node, etcd or etcdctl binary does not work on this machine, or would not work on an agent. */
   | 'program-unsuitable'
   /** A file changed while it was being packed. */
   | 'changed'
@@ -27,9 +27,9 @@ export class ArtifactError extends CodedError<
 export interface ArtifactParts {
   /** A statically linked Node.js binary. Defaults to the binary that runs this process. */
   readonly node?: string | undefined;
-  /** A path, or a name in PATH. Default: `etcd`. */
+  /** The path of the etcd binary, or a command name to look up in PATH. Defaults to `etcd`. */
   readonly etcd?: string | undefined;
-  /** A path, or a name in PATH. Default: `etcdctl`. */
+  /** The path of the etcdctl binary, or a command name to look up in PATH. Defaults to `etcdctl`. */
   readonly etcdctl?: string | undefined;
   /** The directory that `npm run build` creates. Defaults to the dist/ directory of this installation. */
   readonly code?: string | undefined;
@@ -48,9 +48,9 @@ export interface ArtifactManifest {
   readonly version: string;
   /** The etcd-mesos build ID. */
   readonly build: string;
-  /** For example, `v24.21.0`. */
+  /** The Node.js version, for example `v24.21.0`. */
   readonly node: string;
-  /** For example, `3.6.12`. */
+  /** The etcd version, for example `3.6.12`. */
   readonly etcd: string;
   /** All files except the manifest itself, sorted by path. */
   readonly files: readonly ArtifactFile[];
@@ -139,7 +139,7 @@ async function locate(name: string, given: string): Promise<string> {
   });
 }
 
-/** Rejects old or dynamically linked Node.js builds. Debian's build needs libnode, which agents may not have. */
+/** Rejects a Node.js binary that is too old or needs a shared libnode, which agents may not have. */
 async function checkNode(node: string): Promise<string> {
   const script = 'JSON.stringify([process.version, Boolean(process.config.variables.node_shared)])';
   const [version, isShared] = JSON.parse(await run(node, ['-p', script])) as [string, boolean];
@@ -166,7 +166,7 @@ async function checkEtcd(etcd: string): Promise<string> {
 
 async function run(program: string, args: readonly string[]): Promise<string> {
   try {
-    // Run the program with an empty environment, because it will not have this process's variables on an agent.
+    // Use an empty environment, because the program must also work on an agent, which lacks the local variables.
     const options = { env: {}, timeout: PROGRAM_TIMEOUT_MS, maxBuffer: 64 * 1024 };
     return (await promisify(execFile)(program, args, options)).stdout;
   } catch (cause) {

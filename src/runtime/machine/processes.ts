@@ -9,11 +9,11 @@ import {
   type RunningProcess,
 } from '../../base/ports.ts';
 
-/** Longer lines are truncated. etcd's normal log lines are much shorter, but crash output can be very long. */
+/** The length at which output lines are truncated. Only etcd's crash output is likely to reach this limit. */
 const LINE_CHARACTERS_MAX = 64 * 1024;
 
 /**
- * Starts child processes in this process's own process group, so that signals sent to the task also reach the children.
+ * Starts child processes in the parent's process group, so that signals sent to the Mesos task also reach the children.
  * The children do not inherit the environment.
  */
 export function createProcesses(): Processes {

@@ -27,7 +27,7 @@ export async function findOwner(text: string): Promise<FileOwner> {
   return { uid, gid };
 }
 
-/** The largest valid ID. chown(2) interprets 2^32 - 1 as "no change". */
+/** The largest valid user or group ID. The next value, 2^32 - 1, means "no change" to chown(2). */
 const ID_MAX = 2 ** 32 - 2;
 
 function parseId(text: string): number | null {
@@ -51,9 +51,9 @@ async function findEntry(database: 'passwd' | 'group', key: string): Promise<rea
 }
 
 /**
- * Chooses the owner of the restored files. `--owner` takes precedence. Otherwise, an existing output path keeps its
- * owner. A new data directory gets the owner of its parent directory, since etcd usually runs as that user. Changing
- * ownership can fail, so the function first tries it on a file in `scratch`.
+ * Chooses the owner of the restored files. If `--owner` is not given, an existing output path keeps its owner. A new
+ * data directory gets the owner of its parent directory, since etcd usually runs as that user. To detect missing
+ * permissions early, the function first changes the owner of a test file in `scratch`.
  * @returns `owner: null` if the files remain owned by the current user
  */
 export async function chooseOwner(

@@ -36,7 +36,7 @@ const RETRIES_MAX = 5;
 /** The delay before the first retry. The delay doubles with each retry. */
 const RETRY_FIRST_MS = 50;
 const RETRY_MAX_MS = 10_000;
-/** The record node has one child, named with this prefix and a UUID. The UUID changes if the node is recreated. */
+/** The name prefix of the record node's only child. Its UUID suffix reveals whether the record was recreated. */
 const LIFE_PREFIX = 'life-';
 
 /**
@@ -101,8 +101,8 @@ async function loadRecord(
   path: string,
 ): Promise<{ bytes: Uint8Array; version: string } | null> {
   try {
-    // Read the `life-*` child before the data. If the node is recreated in between, the returned version names the old
-    // child, so the next save fails.
+    // Read the `life-*` marker before the data. If the record is recreated between the two reads, the returned version
+    // contains the old marker. The next save then fails instead of overwriting the new record.
     const [life, ...others] = await livesOf(session, path);
     const { data, stat } = await session.get(path);
     if (life === undefined || others.length > 0)
@@ -189,7 +189,7 @@ async function appendEntry(
   const names = await entryNames(session, folder).catch(() => []);
   if (names.length <= LOG_ENTRIES_MAX + LOG_SLACK_ENTRIES) return;
   for (const name of names.slice(0, -LOG_ENTRIES_MAX)) {
-    // Ignore failures, because the new entry is already stored and the next append retries the cleanup.
+    // A failed deletion is harmless. The new entry is already stored, and the next append retries the cleanup.
     await session.remove(childPath(folder, name), null).catch(() => undefined);
   }
 }

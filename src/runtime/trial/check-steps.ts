@@ -20,7 +20,7 @@ export interface Step {
   readonly slot: string;
   /** Injects the fault and returns a description of it. */
   readonly injectFault: (checked: CheckedCluster, target: Target) => Promise<string>;
-  /** Called when the cluster is healthy again. */
+  /** Undoes the injected fault once the cluster is healthy again. */
   readonly endFault?: (checked: CheckedCluster, target: Target, signal: AbortSignal) => Promise<void>;
   readonly expect: 'same-task' | 'same-member' | 'new-member';
 }
@@ -28,7 +28,7 @@ export interface Step {
 /** The state of the targeted member before the fault is injected. */
 export interface Target {
   readonly member: PublishedMember;
-  /** The index of the member's agent. */
+  /** The index of the member's agent in the local Mesos cluster. */
   readonly agent: number;
   readonly supervisor: ProcessIdentity;
   readonly etcd: ProcessIdentity;

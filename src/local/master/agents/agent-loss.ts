@@ -56,8 +56,8 @@ export function markUnreachable(master: Master, agent: Agent): void {
 }
 
 /**
- * Marks agents as unreachable if they do not re-register in time after a failover. No task updates are sent, because
- * the new master does not know which tasks those agents ran.
+ * Marks agents as unreachable if they miss the re-registration deadline after a master failover. No task updates are
+ * sent, because the new master does not know which tasks those agents ran.
  */
 export function dropRecoveredAgents(master: Master): void {
   if (master.recoveredDueMs === null || master.now.monotonicMs < master.recoveredDueMs) return;

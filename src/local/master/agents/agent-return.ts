@@ -6,7 +6,7 @@ import { type Agent, createFramework, executorKey, type Master, type Task } from
 import { sendOperationStatus, sendTaskUpdate, sendToAgent } from '../state/sending.ts';
 import { tasksOn } from '../state/usage.ts';
 
-/** Adds a framework that an agent reports after a master restart, and starts the framework's failover timeout. */
+/** Recovers a framework from an agent's report after a master restart. Starts the framework's failover timeout. */
 export function recoverFramework(master: Master, info: FrameworkInfo): void {
   const id = info.id?.value ?? '';
   if (master.frameworks.has(id) || master.completedFrameworks.has(id)) return;
@@ -73,7 +73,7 @@ function toTask(agentId: string, { frameworkId, role, task, executorId, status, 
   };
 }
 
-/** @param mayBeInFlight if true, keeps executors that the agent omitted, as their launch may still be in transit */
+/** @param mayBeInFlight whether to keep unreported executors, whose launch may not have reached the agent yet */
 export function restoreExecutors(
   agent: Agent,
   reported: readonly AgentExecutor[],
@@ -107,7 +107,7 @@ export function restoreOperations(
       if ('resources' in result) agent.total = result.resources;
       continue;
     }
-    // No rollback is needed, because `agent.total` now holds the resources that the agent actually reported.
+    // The dropped operation need not be undone, because `agent.total` was reset to what the agent reported.
     master.operations.delete(record.uuid);
     const framework = master.frameworks.get(record.frameworkId);
     if (record.outcome !== null || record.operation.id === undefined || framework === undefined) continue;
@@ -120,7 +120,7 @@ export function restoreOperations(
   }
 }
 
-/** Sends status updates for the tasks of an unreachable agent that has re-registered. */
+/** Sends status updates for an agent's tasks when the agent re-registers after being unreachable. */
 export function sendReturnUpdates(master: Master, agent: Agent): void {
   for (const task of tasksOn(master, agent.id)) {
     const framework = master.frameworks.get(task.frameworkId);
