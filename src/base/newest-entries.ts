@@ -1,4 +1,3 @@
-/** Removes the oldest entries until `max` are left. */
 export function keepNewest<Key>(entries: Map<Key, unknown> | Set<Key>, max: number): void {
   for (const key of entries.keys()) {
     if (entries.size <= max) return;

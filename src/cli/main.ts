@@ -32,13 +32,15 @@ async function main(argv: readonly string[], entries: readonly CommandEntry[]): 
   try {
     await program.parseAsync(normalizeBooleanFlags(argv, program));
   } catch (error) {
-    // Commander has already printed the message. It also throws after printing help, with exit code 0.
+    // Commander has already printed its error message or help text. After help, the error's exit code is 0.
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
     else await fail(error);
   }
 }
 
-/** Keeps a command running if stdout is unwritable. Unless `isService` is set, the command fails at the end. */
+/**
+ * Lets a command finish even if stdout is unwritable. The command then exits with an error unless `isService` is set.
+ */
 function surviveLostOutput(isService: boolean): void {
   process.stderr.on('error', () => undefined);
   process.stdout.on('error', (cause: NodeJS.ErrnoException) => {

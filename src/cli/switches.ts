@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 
 /**
- * Lets users write boolean flags as `--wait=true` or `--wait=false`, as etcdctl and kubectl do. A flag is not rewritten
- * if another command has an option with the same name that takes a value.
+ * Rewrites `argv` so that boolean flags accept `=true` and `=false`, as in etcdctl and kubectl. A flag is left
+ * unchanged if it takes a value in any command.
  */
 export function normalizeBooleanFlags(argv: readonly string[], program: Command): readonly string[] {
   const options = commandsIn(program).flatMap((command) => command.options);

@@ -10,11 +10,11 @@ export interface Ledger {
   /** Writes entries sequentially until `signal` aborts. Never rejects. */
   run(signal: AbortSignal): Promise<void>;
   acknowledged(): number;
-  /** Returns the monotonic time of the last acknowledged write, or the creation time if there is none yet. */
+  /** Returns the monotonic time of the last acknowledged write. Initially, this is when the ledger was created. */
   lastAckAtMs(): number;
   /**
-   * Returns the longest time without an acknowledged write, including the time since the last one. Ignores pauses that
-   * ended before the monotonic time `sinceMs`.
+   * Returns the longest gap between acknowledged writes. The time since the last write also counts as a gap. Ignores
+   * gaps that ended before the monotonic time `sinceMs`.
    */
   longestGapMs(sinceMs: number): number;
   /** Reads back all acknowledged entries from one member, and returns the keys that are missing or altered. */
@@ -33,7 +33,7 @@ export interface LedgerOptions {
 
 /** The write timeout. After a timeout the write's outcome is unknown, and the next write uses another member. */
 const WRITE_MS_MAX = 1_000;
-/** How many recent pauses between acknowledged writes to keep. Pauses under {@link GAP_RECORDED_MS_MIN} are ignored. */
+/** The maximum number of recorded gaps between writes. Gaps under {@link GAP_RECORDED_MS_MIN} are not recorded. */
 const GAPS_MAX = 10_000;
 const GAP_RECORDED_MS_MIN = 20;
 const PAGE_KEYS = 1_000;

@@ -23,8 +23,8 @@ export interface EtcdStart {
   readonly peerUrl: string;
   readonly clientUrl: string;
   /**
-   * The value of `--initial-cluster-state`. It is `new` only for a member's first start in a new cluster. Otherwise it
-   * is `existing`, so that a member that has lost its data cannot form a separate cluster.
+   * The value of `--initial-cluster-state`, which is `new` only for a member's first start in a new cluster. All other
+   * starts use `existing`, which prevents a member that has lost its data from forming a separate cluster.
    */
   readonly state: 'new' | 'existing';
   readonly token: string;

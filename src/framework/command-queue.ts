@@ -9,8 +9,8 @@ export interface CommandQueue {
   /** Resolves once the updated cluster record is stored. Rejects with `command-not-stored` otherwise. */
   submit(command: OperatorCommand): Promise<CommandAnswer>;
   /**
-   * Applies the queued commands to the cluster record. If the new record is then stored, call `stored()` on the result.
-   * To put the commands back in the queue instead, call `lost()`.
+   * Applies the queued commands to the cluster record. After storing the new record, call `stored()` on the result. If
+   * the record was not stored, call `lost()` to put the commands back in the queue.
    */
   take(record: ClusterRecord, context: CommandContext): TakenCommands;
   /** Rejects all queued and future commands. Only the first call has an effect. */
@@ -25,7 +25,7 @@ export interface TakenCommands {
 }
 
 const QUEUE_LENGTH_MAX = 32;
-/** The command timeout. It is slightly shorter than the API client's timeout, so that the client sees this error. */
+/** How long a command may wait. API clients wait slightly longer, so that they receive the scheduler's error. */
 const TIMEOUT_MS = 6_000;
 
 interface Waiting {
@@ -41,7 +41,7 @@ export function createCommandQueue(options: {
   readonly obstacle: () => string | null;
 }): CommandQueue {
   let waiting: readonly Waiting[] = [];
-  /** Why the queue is closed; `null` while it is open. */
+  /** The reason why the queue was closed, or `null` if the queue is open. */
   let closed: string | null = null;
 
   return {

@@ -7,16 +7,17 @@ import type { Monitor } from './view/monitor.ts';
 /** Blocks decisions that violate an invariant. Such a decision indicates a bug, so it is safer to do nothing. */
 export interface DecisionGuard {
   /**
-   * Resolves with `false` if the decision is safe to store and execute. Otherwise, logs the violated invariant and
-   * rejects the operator commands of this pass. It then resolves with `true` after a backoff delay.
+   * Resolves with `false` if the decision of this pass is safe to store and execute. If the decision violates an
+   * invariant, this method logs the violation and rejects `commands`. It then waits for a backoff delay and resolves
+   * with `true`.
    */
   refuses(proposal: Proposal, commands: TakenCommands, signal: AbortSignal): Promise<boolean>;
 }
 
-/** Bounds of the exponential backoff after a rejected decision. */
+/** The first and the maximum backoff delay after a pass is rejected for violating an invariant. */
 const REFUSED_FIRST_MS = 1_000;
 const REFUSED_MAX_MS = 60_000;
-/** The cluster record and the observation are each truncated to this length in the log. */
+/** The maximum length of each input (cluster record or observed state) that is logged with a rejected decision. */
 const INPUT_CHARS_MAX = 200_000;
 
 export function createDecisionGuard(options: {

@@ -6,7 +6,7 @@ export type ClusterOrder = OrderBody & {
   readonly kind: 'member-add' | 'member-remove' | 'member-promote' | 'move-leader' | 'downgrade';
 };
 
-/** Slightly longer than etcd's own request timeout, which is 5 s plus two election timeouts. */
+/** The timeout for a cluster change. It slightly exceeds etcd's request timeout (5 s plus two election timeouts). */
 export const CLUSTER_ORDER_MS_MAX = 8_000;
 
 /**
@@ -66,7 +66,7 @@ export class VotersError extends Error {
   override readonly name = 'VotersError';
 }
 
-/** Checks that the member exists first. On a follower, a request to promote an unknown member would time out. */
+/** Promotes a learner. Checks the member list first, because promoting an unknown ID times out on a follower. */
 async function promote(
   client: EtcdClient,
   { memberId, voters }: { readonly memberId: string; readonly voters: readonly string[] },

@@ -13,7 +13,7 @@ import {
 } from './volume.ts';
 import { locateVolume, type VolumeLocation } from './volume-location.ts';
 
-/** Our metadata files are only a few hundred bytes long, so a file above this limit is treated as corrupt. */
+/** The size above which a volume's metadata file counts as corrupt. Valid files have a few hundred bytes. */
 const FILE_BYTES_MAX = 16 * 1024;
 
 const ownerSchema = z.strictObject({
@@ -117,9 +117,9 @@ async function isLogOf(walRoot: string, epoch: number, identity: StoredIdentity 
 }
 
 /**
- * Uses the same rule as etcd: a WAL exists if the directory contains a `.wal` file. Other files do not indicate
- * corruption. etcd ignores unknown files, and a crash can leave temporary files behind (`.touch`, `wal.tmp`,
- * `wal.broken.…`, `db.tmp.…`). Validating the WAL's contents is left to etcd.
+ * Whether the directory contains a `.wal` file, which is how etcd itself detects a WAL. Other files are ignored,
+ * because a crash can leave harmless temporary files behind (`.touch`, `wal.tmp`, `wal.broken.…`, `db.tmp.…`).
+ * Validating the WAL's contents is left to etcd.
  */
 async function holdsLog(directory: string): Promise<boolean> {
   try {
@@ -157,8 +157,8 @@ async function claim(root: string, owner: StoredOwner): Promise<void> {
 }
 
 /**
- * Whether a volume still counts as empty if it contains this file. Entries that the file system creates, such as
- * `lost+found`, are allowed. So are temporary files left behind by a supervisor that crashed.
+ * Whether to ignore this file when checking that a volume is empty. The check ignores file system entries such as
+ * `lost+found`, and temporary files left behind by a crashed supervisor.
  */
 function isAllowedOnBlank(name: string): boolean {
   return FILE_SYSTEM_NAMES.test(name) || name.endsWith(DRAFT_SUFFIX);
@@ -217,7 +217,6 @@ async function exists(path: string): Promise<boolean> {
   }
 }
 
-/** Converts file system errors to a {@link VolumeError}. */
 async function io<T>(path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -6,12 +6,12 @@ import type { Session } from './session.ts';
 
 /** Timeout for looking up the master addresses. */
 const SOURCE_DEADLINE_MS = 30_000;
-/** How long to pause if `MasterSource` reports a change but the leading master is still the same. */
+/** The delay after a false alarm, when `MasterSource` reports a change but the same master still leads. */
 const READ_AGAIN_MS = 200;
 
 /**
- * Yields the masters to try, normally starting with `lastLeader`. If `masters` implements {@link MasterSource.changed},
- * it knows the current leader, so `lastLeader` is only a fallback.
+ * Yields the masters to try, normally starting with `lastLeader`. If `masters` tracks elections through
+ * {@link MasterSource.changed}, the elected master comes first and `lastLeader` is only a fallback.
  * @throws MesosError if looking up the masters fails or times out
  */
 export async function* candidateMasters(

@@ -20,7 +20,7 @@ import type { Call, FrameworkInfo, MasterInfo, SchedulerEvent } from './wire.ts'
 /** Maximum delay before the first retry. It is short because most outages are brief. */
 export const RETRY_FIRST_MS = 200;
 export const RETRY_MAX_MS = 10_000;
-/** The backoff is reset once a subscription has lasted this long. */
+/** How long a subscription must last before the reconnect backoff is reset. */
 export const STEADY_MS = 30_000;
 /**
  * How long to keep retrying when previously accepted credentials are rejected. A newly elected master may not know the
@@ -34,7 +34,7 @@ export interface SchedulerConnectionOptions {
   readonly random: Random;
   readonly log: Logger;
   readonly masters: MasterSource;
-  /** Called before every subscription. The connection overwrites `id` with the current framework ID. */
+  /** Provides the FrameworkInfo for each SUBSCRIBE call. The `id` field is replaced with the current framework ID. */
   readonly frameworkInfo: () => FrameworkInfo;
   /** The ID from an earlier subscription, or `null` to register a new framework. */
   readonly frameworkId: string | null;
@@ -215,7 +215,7 @@ export class SchedulerConnection {
     if (event.type === 'ERROR') throw errorOfEvent(event.error.message, this.#subscription !== null);
   }
 
-  /** Whether to stop retrying. If previously valid credentials are rejected, retries last {@link REFUSED_MS_MAX}. */
+  /** Whether to stop retrying. Credentials that used to work are retried for up to {@link REFUSED_MS_MAX}. */
   #shouldGiveUp({ error, heldMs }: SubscriptionEnd): boolean {
     if (heldMs !== null) {
       this.#wasAccepted = true;

@@ -65,7 +65,7 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
   };
 }
 
-/** Returns why this version is rejected for new clusters and updates, or `null` if it is acceptable or unknown. */
+/** Returns why new clusters and updates must not use this version. Returns `null` for allowed or unknown versions. */
 export function refusalOf(version: string | null): string | null {
   const parsed = readEtcdVersion(version);
   return parsed === null ? null : judgeVersion(parsed).refusal;

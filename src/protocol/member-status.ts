@@ -3,9 +3,9 @@ import { etcdId, logPosition, slotName, uint64Text } from './identifiers.ts';
 import { PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './launch.ts';
 
 /*
- * Defines the response to `GET /v1/status?protocol=<n>`. The response describes a supervisor and its etcd process, in
- * the highest protocol version that both sides support. New versions may only add fields, because older readers ignore
- * unknown fields. If you add an enum value, {@link toProtocolVersion} must translate it for older readers.
+ * Defines the response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. The
+ * supervisor uses the highest protocol version that the scheduler also supports. New versions may only add fields,
+ * which older schedulers ignore. {@link toProtocolVersion} must translate any new enum value for older schedulers.
  */
 
 const position = z.object(logPosition.shape);
@@ -58,7 +58,7 @@ export type Probe = z.infer<typeof probeSchema>;
 export const SUPERVISOR_PHASES = [
   /** No data directory exists for the current epoch. The supervisor is waiting for orders. */
   'idle',
-  /** An empty data directory is ready. */
+  /** The supervisor has prepared an empty data directory for etcd. */
   'prepared',
   /** Data exists, but etcd is not running. The supervisor is waiting for an order. */
   'stopped',
@@ -71,7 +71,7 @@ export const SUPERVISOR_PHASES = [
   'failed',
 ] as const;
 
-/** A HashKV result. Two hashes are comparable only if both their revisions and compact revisions match. */
+/** A HashKV result. Two hashes are comparable only if they have the same `revision` and `compactRevision`. */
 export const kvHashSchema = z.object({
   revision: uint64Text,
   hash: z.number().int().min(0),
@@ -88,7 +88,7 @@ const spaceSchema = z.object({
   hash: kvHashSchema.nullable(),
 });
 export type MaintenanceResults = z.infer<typeof spaceSchema>;
-/** The initial value, before any maintenance order has run. */
+/** The initial value, before the supervisor has run any defragmentation, compaction or HashKV call. */
 export const NO_MAINTENANCE_RESULTS: MaintenanceResults = { defragmented: null, compacted: null, hash: null };
 
 export const memberStatusSchema = z.object({
@@ -103,7 +103,7 @@ export const memberStatusSchema = z.object({
   sequence: z.number().int().min(0),
   phase: z.enum(SUPERVISOR_PHASES),
   problem: z.string().nullable(),
-  /** Why the volume's data is unusable, or `null` if there is no such problem. If set, the member must be replaced. */
+  /** Set if the volume's data is unusable, in which case the member must be replaced. */
   dataProblem: z
     .enum(['data-missing', 'data-foreign', 'data-rolled-back', 'volume-missing', 'corrupt'])
     .nullable(),
@@ -135,7 +135,7 @@ export const memberStatusSchema = z.object({
         .nullable(),
     })
     .nullable(),
-  /** `null` if etcd does not respond or rejects the request. */
+  /** The status that etcd reports, or `null` if etcd does not respond or rejects the status request. */
   probe: probeSchema.nullable(),
   /** Human-readable descriptions of known defects in the running etcd version. */
   warnings: z.array(z.string()),
@@ -144,8 +144,8 @@ export const memberStatusSchema = z.object({
   /** Set while etcd is defragmenting and may therefore not respond. Added in protocol version 2. */
   busy: z.enum(['defragmenting']).nullable().default(null),
   /**
-   * Set if etcd is running but requires authentication. etcd then rejects the supervisor's changes, and some versions
-   * also reject its status requests. Added in protocol version 2.
+   * Set if etcd is running but requires authentication. The supervisor has no credentials, so it cannot change the
+   * cluster. Some etcd versions also reject status requests. Added in protocol version 2.
    */
   needsUser: z
     .object({
@@ -158,7 +158,7 @@ export const memberStatusSchema = z.object({
   differs: z.boolean().default(false),
   /** The member's ports that another process is already listening on. Absent if there are none. */
   portsTaken: z.array(z.number().int()).readonly().optional(),
-  /** Added in protocol version 2. */
+  /** The results of the latest defragmentation, compaction and HashKV call. Added in protocol version 2. */
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
 });
 export type MemberStatus = z.infer<typeof memberStatusSchema>;
@@ -166,8 +166,8 @@ export type SupervisorPhase = MemberStatus['phase'];
 export type LogPosition = z.infer<typeof position>;
 
 /**
- * Converts a status to a protocol version that the reader supports. Schedulers from the previous release reject newer
- * formats, so they could not manage this supervisor without the conversion.
+ * Converts a status to a protocol version that the requesting scheduler supports. The conversion is needed because
+ * schedulers from the previous release reject newer formats.
  */
 export function toProtocolVersion(status: MemberStatus, readerVersion: number): unknown {
   if (readerVersion >= PROTOCOL_VERSION) return status;

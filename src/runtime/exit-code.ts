@@ -37,7 +37,6 @@ const EXIT = {
 } as const;
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/** Returns the exit code for the error that a command failed with. */
 export function exitCodeOf(error: unknown): ExitCode {
   if (error instanceof OptionsError) return EXIT.badOptions;
   if (error instanceof StartError) return START_CODES[error.code];
@@ -58,7 +57,7 @@ export function exitCodeOf(error: unknown): ExitCode {
 
 const isBadInput = ({ code }: RestoreError): boolean => code === 'bad-target' || code === 'bad-output';
 
-/** If the scheduler of a local cluster has exited, its exit code is passed through. */
+/** Returns the exit code for a local cluster that failed. If the scheduler failed, its exit code is reused. */
 function trialCode({ code, exitCode }: LocalTrialError): ExitCode {
   if (code === 'directory-unusable') return EXIT.badOptions;
   if (code === 'directory-in-use') return EXIT.state;

@@ -2,8 +2,8 @@ import type { WatchResponse } from '../../etcd/port.ts';
 import { type RevisionEvents, readEvent } from '../format/events.ts';
 
 /**
- * Groups the events from a watch on all keys by revision. Every revision has at least one event, so a skipped revision
- * number means that events were lost.
+ * Groups watch events by revision. The watch covers all keys, so every revision has at least one event. A skipped
+ * revision number therefore means that events were lost.
  */
 export interface WatchAssembly {
   /** Processes the next watch response. Must not be called again once a result has `ending` set. */
@@ -15,7 +15,7 @@ export interface WatchAssembly {
 }
 
 export interface WatchStep {
-  /** The revisions whose last event arrived in this response, in order and without gaps. */
+  /** The revisions that this response completes, in order and without gaps. */
   readonly revisions: readonly RevisionEvents[];
   /** The IDs of all leases used by the events in the response. */
   readonly leases: readonly bigint[];
@@ -33,7 +33,7 @@ export type WatchEnding =
 
 /**
  * @param start the first revision to return
- * @param before the events already received for revision `start - 1`, to compare with if the watch sends it again
+ * @param before the known events of revision `start - 1`, which are used to recognize duplicates
  */
 export function createWatchAssembly(
   clusterId: string,
@@ -62,9 +62,8 @@ export function createWatchAssembly(
     for (const event of response.events) {
       const { modRevision, lease } = readEvent(event);
       if (modRevision < next) {
-        // Old etcd versions can send an event twice (etcd issue 20221), so duplicates are ignored. A previously unseen
-        // event for the last completed revision is reported as a loss. Either it arrived late, or the member's history
-        // differs.
+        // Ignore duplicate events, which old etcd versions can send (etcd issue 20221). However, a new event for the
+        // previous revision means that the archived copy of that revision is unreliable. Report the revision as lost.
         if (modRevision === next - 1n && lastEvents.length > 0 && !includesEvent(lastEvents, event)) {
           return endedBy({ kind: 'lost', from: modRevision, to: modRevision });
         }

@@ -39,7 +39,7 @@ export function checkRevisionKey(key: Buffer): void {
     throw new BackendError('malformed', `${nameText(key)} in the "key" bucket is not a valid revision`);
 }
 
-/** The key must have passed {@link checkRevisionKey}. */
+/** Reads the revision from a key that {@link checkRevisionKey} has already validated. */
 export const revisionOf = (key: Buffer): bigint => key.readBigUInt64BE(0);
 
 /** Whether a validated revision key marks a deletion. */

@@ -2,13 +2,13 @@ import { BoltError } from './bolt-error.ts';
 import type { ReadableFile } from './file-port.ts';
 import { corrupt, type Meta, PAGE_FLAG, type PageHeader, readPageHeader } from './format.ts';
 
-/** Pages are read in blocks to speed up sequential scans. The block size is a multiple of every page size. */
+/** The number of bytes read at a time, a multiple of every page size. Large reads speed up sequential scans. */
 const BLOCK_BYTES = 64 * 1024;
-/** Limits the cache to 8 MiB. */
+/** The maximum number of cached blocks, which amounts to 8 MiB. */
 const BLOCKS_MAX = 128;
 /**
- * The size limit for a page, including overflow. It is generous because a page can hold two values that are each as
- * large as etcd's request limit (1.5 MiB by default).
+ * The size limit for a page, including its overflow pages. The limit is generous because one page can hold two values.
+ * Each value can be as large as etcd's request limit (1.5 MiB by default).
  */
 export const PAGE_BYTES_MAX = 128 * 1024 * 1024;
 
@@ -18,7 +18,6 @@ export interface TreePage {
   readonly bytes: Buffer;
 }
 
-/** Reads database pages and caches the most recently loaded blocks. */
 export class PageCache {
   readonly #file: ReadableFile;
   readonly #meta: Meta;

@@ -11,12 +11,12 @@ export interface Batch {
   readonly revisions: readonly ArchivedRevision[];
 }
 export interface ArchivedRevision extends RevisionEvents {
-  /** When the revision was received, which is never before the batch's `atMs`. Defaults to the batch's `atMs`. */
+  /** When the revision was received. The batch's `atMs` is both the default and the minimum. */
   readonly atMs?: number;
 }
 export interface LeaseGrant {
   readonly id: bigint;
-  /** `null` if the lease expired before its TTL was fetched. etcd will then delete the keys attached to the lease. */
+  /** The lease's TTL, or `null` if the lease had already expired when the archiver asked etcd for the TTL. */
   readonly ttlSeconds: bigint | null;
 }
 

@@ -6,7 +6,7 @@ import { ArchiveError } from '../errors.ts';
 import { keyIdIn } from '../store/sealing.ts';
 import { type ArchiveStore, ArchiveStoreError, readWhole } from '../store/store-port.ts';
 
-/** Every JSON document in an archive declares its format version. Documents with a higher version are rejected. */
+/** The format version of the archive's JSON documents. Documents that declare a higher version are rejected. */
 const FORMAT_VERSION = 1;
 
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hex');
@@ -26,9 +26,9 @@ export const archiveDocumentSchema = z.strictObject({
 });
 export type ArchiveDocument = z.infer<typeof archiveDocumentSchema>;
 
-/** A position in the log, given as a segment number and the hash and revision of that segment's last valid frame. */
+/** A position in the log. `sequence` identifies a segment, and the other fields describe its last valid frame. */
 const logPositionSchema = z.strictObject({
-  /** The segment number, or 0 for the start of the log. At the start, `hash` is the hash of `epoch.json`. */
+  /** The segment number. 0 means the start of the log, in which case `hash` is the hash of `epoch.json`. */
   sequence: z.number().int().min(0),
   hash: sha256,
   lastRevision: uint64Text,
@@ -90,21 +90,23 @@ export const segmentHeaderSchema = z.strictObject({
   epoch: ordinal,
   clusterId: etcdId,
   sequence: ordinal,
-  /** The generation of the scheduler that wrote the segment. It is never lower than in the previous segment. */
+  /** The generation of the scheduler that wrote the segment. Generations never decrease along the log. */
   generation: z.number().int().min(0),
-  /** A UUID that a scheduler generates when it becomes active. Each generation has only one writer. */
+  /** Identifies the scheduler that wrote the segment. A scheduler picks a new UUID each time it becomes active. */
   writer: z.string().min(1).max(100),
   /**
    * The position in the previous segment from which this segment continues. Readers ignore any frames that the previous
    * segment has after that position.
    */
   previous: logPositionSchema,
-  /** Normally `previous.lastRevision + 1`. If `gap` is set, this is the first revision after the gap. */
+  /** The segment's first revision. It equals `previous.lastRevision + 1` unless `gap` is set. */
   firstRevision: uint64Text,
   gap: gapSchema.nullable(),
-  /** The log has no gaps after this revision. A restore needs a full backup at or after this revision. */
+  /**
+   * The revision after which the log has no gaps. To use this segment, a restore needs a full backup at least this new.
+   */
   base: uint64Text,
-  /** `null` in spool files and in segments written by older releases. */
+  /** A copy of the archive's and the epoch's metadata. `null` in spool files and in segments from older releases. */
   lineage: lineageSchema.nullable().default(null),
   createdAtMs: wallMs,
 });
@@ -122,9 +124,9 @@ export type SegmentEnd = z.infer<typeof segmentEndSchema>;
 /** A member's HashKV result, which the restored data must match. */
 export const proofSchema = z.strictObject({
   revision: uint64Text,
-  /** A CRC-32C. */
+  /** The CRC-32C checksum that HashKV returned. */
   hash: z.number().int().min(0),
-  /** Two hashes are comparable only if their compact revisions are equal. */
+  /** The revision of the member's last compaction. Two hashes are comparable only if this revision is the same. */
   compactRevision: uint64Text,
   etcdVersion: z.string(),
   memberId: etcdId,
@@ -144,7 +146,6 @@ export const fullDocumentSchema = z.strictObject({
   etcdVersion: z.string(),
   /** The snapshot size, including the SHA-256 that etcd appends. */
   sizeBytes: z.number().int().min(32),
-  /** The hash of the entire snapshot. */
   sha256,
   /** The snapshot's latest revision, or `null` if this release cannot read the snapshot's database format. */
   revision: uint64Text.nullable(),
@@ -163,7 +164,7 @@ export const fullDocumentSchema = z.strictObject({
    * case, `memberId` and `etcdVersion` are copied from the older backup.
    */
   madeFrom: z.string().max(100).nullable().default(null),
-  /** `null` in backups written by older releases. */
+  /** A copy of the archive's and the epoch's metadata. `null` in backups written by older releases. */
   lineage: lineageSchema.nullable().default(null),
 });
 export type FullDocument = z.infer<typeof fullDocumentSchema>;
@@ -177,7 +178,7 @@ export function encodeDocument(document: object): Buffer {
   return Buffer.from(`${head}${sha256Of(Buffer.from(head))}${HASH_END}`);
 }
 
-/** Encodes a document as a frame payload. No hash is added because the frame has its own hash. */
+/** Encodes a document for a frame in a log segment. No hash is added because each frame has its own hash. */
 export function encodeRecord(record: object): Buffer {
   return Buffer.from(`${JSON.stringify(record, null, 2)}\n`);
 }

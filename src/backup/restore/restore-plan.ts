@@ -11,11 +11,10 @@ import { type RestoreTarget, timeText } from './restore-target.ts';
 /** The inputs for a restore. Planning does not verify the backups, so the restore may still find corrupt data. */
 export interface RestorePlan {
   readonly ancestry: Ancestry;
-  /** The revision to restore to. */
   readonly revision: bigint;
-  /** When the revision was archived, or `null` if unknown. */
+  /** When the target revision was archived, or `null` if unknown. */
   readonly atMs: number | null;
-  /** The full backups from which the target revision can be reached, newest first. Never empty. */
+  /** The full backups that can be used to restore the target revision, newest first. Never empty. */
   readonly fulls: readonly Full[];
   readonly skipped: readonly SkippedFull[];
 }
@@ -71,7 +70,7 @@ export async function planRestore(
 }
 
 /**
- * Removes the full backups that come from a newer etcd minor version than `program`, because it cannot read them. If no
+ * Returns the plan without the full backups that `program` is too old to read, based on etcd minor versions. If no
  * backup remains, throws an {@link EtcdBinaryError} (`refused`) that states the required version.
  */
 export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): RestorePlan {
@@ -150,14 +149,17 @@ function fullsFor({ runs, fulls }: Ancestry, revision: bigint): readonly Full[] 
 }
 
 /**
- * etcd keeps no history of users and roles, so they cannot be rolled back to a time before the backup started. A
- * point-in-time restore therefore never uses a backup that started after the target time.
+ * Whether the backup's users and roles are old enough for a restore to `target`. etcd keeps no history of users and
+ * roles, so a point-in-time restore cannot use a backup that started after the target time.
  */
 function hasUsersOf(full: Full, target: RestoreTarget): boolean {
   return target.kind !== 'time' || usersReadAtMs(full) <= target.atMs;
 }
 
-/** If a full backup was built from an older backup and the log, its users and roles come from the older backup. */
+/**
+ * Returns the time at which the backup's users and roles were read from etcd. If the backup was built from an older
+ * backup, the result is the older backup's start time.
+ */
 function usersReadAtMs({ document }: Full): number {
   return document.madeFrom === null ? document.startedAtMs : startOfFull(document.madeFrom);
 }

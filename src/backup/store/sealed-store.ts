@@ -9,7 +9,8 @@ import { type ArchiveStore, ArchiveStoreError, type ObjectContent } from './stor
  * - `corrupt` if the object was modified, truncated or renamed
  * - `wrong-key` if the object was encrypted with another key
  * - `not-encrypted` if the object is plaintext
- * A truncated appendable object is not an error, because a crash can leave its last frame incomplete.
+ *
+ * Truncation is tolerated in objects that are written by appending, because a crash can interrupt an append.
  */
 export function sealedStore(store: ArchiveStore, key: ArchiveKey): ArchiveStore {
   const { growing } = store;

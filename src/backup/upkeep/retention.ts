@@ -30,14 +30,14 @@ export interface RemovalPlan {
   readonly fulls: readonly RemovedFull[];
   /** The ranges of log segments to delete, oldest first. */
   readonly logs: readonly RemovedSegments[];
-  /** Epochs that are removed completely. */
+  /** The epochs to delete entirely. */
   readonly epochs: readonly number[];
-  /** The data of full backups that were never completed. */
+  /** The snapshot files left behind by full backups that were never completed. */
   readonly leftovers: readonly string[];
   readonly fullsKept: number;
   /** The full backup that is kept only to allow rolling back an etcd upgrade, or `null` if none is needed. */
   readonly wayBack: string | null;
-  /** The reason why no backups or segments can be deleted, or `null`. `leftovers` are deleted in either case. */
+  /** Why deleting backups and segments is suspended, or `null` if it is not. `leftovers` are always deleted. */
   readonly held: string | null;
 }
 export interface RemovedFull {
@@ -53,12 +53,12 @@ export interface RemovedSegments {
   readonly last: number;
 }
 
-/** If a snapshot still has no `full.json` after this long, the backup is assumed to have failed. */
+/** The age at which a snapshot without a `full.json` is treated as a failed backup. */
 const LEFTOVER_AGE_MS = 24 * 60 * 60 * 1000;
-/** The newest segments are always kept, because a new archiver reads them to find the end of the log. */
+/** How many of the newest segments are always kept. The archiver reads them on startup to find the log's end. */
 const NEWEST_SEGMENTS_KEPT = SEGMENTS_LOOKED_BACK + 1;
 
-/** Determines which objects the retention policy would delete, without deleting them or reading the entire log. */
+/** Determines which objects the retention policy would delete. Deletes nothing, and reads only part of the log. */
 export async function planRemovals(
   archive: Archive,
   policy: RetentionPolicy,
@@ -147,9 +147,9 @@ async function segmentsToRemove(
   if (from === undefined) return bounds;
   const holding = await segmentOf(archive, epoch, bounds, from, signal);
   const header = await headerOf(archive, epoch, holding, signal);
-  // An unreadable header can mislead the binary search. Delete nothing unless the segment's header confirms the result.
+  // Unreadable headers can make `segmentOf` pick the wrong segment. Delete nothing if it may start after `from`.
   if (header === null || BigInt(header.firstRevision) > from) return null;
-  // If a later epoch was restored from this one, keep the segment that its `parent.logEnd` refers to.
+  // Keep each segment at which a restored epoch branches off from this epoch's log.
   const forks = epochs.flatMap(({ document: { parent } }) =>
     parent?.epoch === number && parent.logEnd !== null ? [parent.logEnd.sequence] : [],
   );
@@ -189,8 +189,8 @@ export async function removePlanned(
 }
 
 /**
- * Returns a clock for {@link retain} that reports a forward jump in time only from the second reading on. This leaves
- * time to correct a wrong system clock before backups are deleted too early.
+ * Returns a clock for {@link retain}. If the system clock jumps forward, the next `wallMs()` call ignores the jump, but
+ * later calls do not. The delay gives operators a chance to fix the clock before backups expire too early.
  */
 export function cautiousClock(clock: Clock): Clock {
   const read = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });

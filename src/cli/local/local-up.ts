@@ -91,7 +91,7 @@ function sizeIn(schedulerArgs: readonly string[]): number | null {
   return size === undefined ? null : Number(size);
 }
 
-/** Shortens the timeout, because `--check` waits for a member on an unreachable agent to be replaced. */
+/** Scheduler arguments for `--check`. The short timeout speeds up replacing a member on an unreachable agent. */
 const CHECK_ARGUMENTS = ['--unreachable-timeout', '5s'] as const;
 
 async function show(trial: LocalTrial, flags: UpFlags, signal: AbortSignal): Promise<void> {

@@ -38,8 +38,8 @@ Exit code: 0 if all selected members were defragmented, 1 if not.`,
 }
 
 /**
- * The operation is finished when no members remain to be defragmented. Success is checked against the activity log. If
- * another scheduler has taken over, the log is incomplete and this check is skipped.
+ * Returns a function that reports whether defragmentation has finished. The function confirms each member's success in
+ * the scheduler's activity log. It skips the confirmation after a scheduler failover, because log entries are lost.
  */
 function resultSince(
   before: PublishedView,

@@ -2,10 +2,10 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 
 type Obstacle = PublishedView['blocked'][number];
 
-/** A blocked step is reported only after this delay, because short waits are normal during startup. */
+/** How long a step must be blocked before the CLI reports it. Shorter waits are normal during startup. */
 const AGE_MS_MIN = 3_000;
 
-/** Returns a function that picks the entries of `view.blocked` that have lasted `AGE_MS_MIN`. None is picked twice. */
+/** Creates a filter that returns each entry of `view.blocked` once, after the entry has lasted `AGE_MS_MIN`. */
 export function createObstacleWatch(): (view: PublishedView) => readonly Obstacle[] {
   let known = new Map<string, { readonly sinceMs: number; isReported: boolean }>();
   return ({ blocked, atMs }) => {
@@ -25,5 +25,5 @@ export function createObstacleWatch(): (view: PublishedView) => readonly Obstacl
   };
 }
 
-/** The message is not part of the key, because numbers in the message can change while the cause stays the same. */
+/** Identifies an obstacle. Ignores the message, whose numbers can change while the cause stays the same. */
 const keyOf = ({ slot, code }: Obstacle): string => `${slot ?? ''} ${code}`;

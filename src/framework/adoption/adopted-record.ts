@@ -84,8 +84,8 @@ function rejectHiddenSeats(findings: Findings, statuses: Statuses): void {
 }
 
 /**
- * Returns the configured cluster size, increased if necessary to cover all slots found in Mesos. An operator may have
- * scaled the cluster up, in which case the configured size would cause members to be removed.
+ * Returns the configured cluster size, increased if necessary to cover all slots found in Mesos. Without the increase,
+ * the scheduler would remove any members that an operator added by scaling up.
  */
 function sizeOf(option: number, seats: readonly Seat[]): Pick<ClusterRecord, 'size' | 'sizeOption'> {
   const slots = Math.max(0, ...seats.map(({ slot }) => slotIndexOf(slot) + 1));
@@ -115,7 +115,7 @@ export function adoptingEpoch(found: readonly FoundSeat[], wallMs: number): Clus
   };
 }
 
-/** Handles the case in which no member was ever started. The next bootstrap attempt reuses the same seats. */
+/** Rebuilds the record of a cluster whose members never started. Bootstrap is then retried on the same seats. */
 function unstartedParts(
   { findings, seats, wallMs, freshId }: AdoptionInput,
   identities: readonly Identity[],
@@ -166,8 +166,8 @@ function formedParts(
     ...(stored.length > 0 ? stored : probes.map((probe) => probe.clusterId)),
   ]);
   const members = confirmed?.confirmedMembers ?? probes[0]?.localMembers ?? null;
-  // Mark a seat as lost only if a linearizable read shows that its member has left the cluster. Even then, the data is
-  // kept until the replacement member is a voter (invariant S8).
+  // Abandon a seat only if a linearizable read shows that its member has left the cluster. An abandoned seat keeps its
+  // data until the replacement member is a voter (invariant S8).
   const notListed = { cause: 'data', message: PROVEN.notAdopted } as const;
   const withLoss = (seat: Seat): Seat =>
     confirmed === undefined || seat.data?.memberId != null ? seat : { ...seat, lost: notListed };

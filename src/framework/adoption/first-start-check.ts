@@ -10,16 +10,16 @@ import { type FirstStartInput, MASTER_RETRY_MS } from './first-start.ts';
 import { isUnconfirmed } from './seats-found-in-offers.ts';
 
 /**
- * Prevents a scheduler from creating a new cluster if one with the same framework name already exists. The master's
- * framework list is trusted only if it includes this scheduler's own framework. If it does not, an operator must
- * confirm the first start with `--bootstrap=new`.
+ * Prevents a scheduler from creating a cluster if another cluster already uses the framework name. The check relies on
+ * the master's framework list. If that list omits this scheduler's own framework, it may be hiding others too. An
+ * operator must then confirm the first start with `--bootstrap=new`.
  */
 export interface FirstStartCheck {
   readonly isConfirmed: boolean;
   begin(record: ClusterRecord): void;
   /**
-   * Returns the time in milliseconds until the check finishes. Throws a {@link SchedulerError} if a cluster with this
-   * name exists, or if the scheduler cannot determine whether one exists.
+   * Advances the check and returns the milliseconds until the next call is due. Throws a {@link SchedulerError} if
+   * another cluster uses the framework name, or if the scheduler cannot rule that out.
    */
   check(evidence: FirstStartEvidence): number;
 }
@@ -31,7 +31,7 @@ export interface FirstStartEvidence {
   readonly signal: AbortSignal;
 }
 
-/** If the master hides its frameworks, wait this long for an offer that reveals an existing cluster. */
+/** How long to watch offers for signs of an existing cluster if the master's framework list is hidden. */
 const OFFER_WAIT_MS = 3_000;
 
 export function createFirstStartCheck(input: FirstStartInput, onChange: () => void): FirstStartCheck {
@@ -107,7 +107,7 @@ async function canSeeOwnFramework(
   }
 }
 
-/** Creates the error for when the scheduler cannot determine whether a cluster already exists. */
+/** Creates an error reporting that the scheduler cannot determine whether a cluster already exists. */
 function hiddenFrameworksError({ bootstrap, framework }: SchedulerConfig): SchedulerError {
   const code = bootstrap === 'adopt' ? 'nothing-to-adopt' : 'not-a-first-start';
   return new SchedulerError(

@@ -20,7 +20,7 @@ import { type AdoptionPorts, adoptCluster } from './adopt-cluster.ts';
 import { frameworkIdOf, notFirstStart } from './adopted-record.ts';
 import { type Findings, findOurs, type MasterFacts } from './found-seats.ts';
 
-/** The cluster record to start with if none is stored. It describes either a new cluster or an adopted one. */
+/** The initial cluster record for a scheduler with no stored state. The cluster is either new or adopted. */
 export interface FirstStart {
   readonly record: ClusterRecord;
   readonly text: string;

@@ -12,7 +12,7 @@ import { evidenceOf } from '../mesos/task-evidence.ts';
 import { rounded, sumOf } from '../placement/resources.ts';
 import { walVolumeId } from '../placement/seat-reservation.ts';
 
-/** Pure functions that find our framework's seats in Mesos when no cluster record is stored. */
+/** Pure functions that find this framework's seats in Mesos when no cluster record is stored. */
 
 /** All frameworks, agents and tasks that the master reports. */
 export interface MasterFacts {
@@ -38,7 +38,7 @@ export interface FoundSeat {
   readonly agentId: string;
   readonly agentAddress: string | undefined;
   readonly hostname: string;
-  /** Empty if the master cannot reach the agent. */
+  /** The host in the member's URLs. Empty if the master cannot reach the agent. */
   readonly host: string;
   readonly zone: string | null;
   readonly region: string | null;
@@ -92,7 +92,7 @@ function ownTasks(all: OperatorTasks, name: string): readonly OwnTask[] {
 const isLiveMember = ({ kind, isOver }: OwnTask): boolean => kind === 'member' && !isOver;
 const isSandbox = ({ labels }: OperatorTask): boolean => readLayout(labels).storage === 'sandbox';
 
-/** Determines how a task terminated. A task that was lost with its agent may lack a terminal status update. */
+/** Determines how a task terminated. Falls back to `task.state` if a lost agent never sent a final status update. */
 function endOf(task: OperatorTask): Seat['taskEnd'] {
   const newest = task.statuses?.at(-1);
   const status = newest?.state === task.state ? newest : { task_id: task.task_id, state: task.state };
@@ -139,7 +139,7 @@ function liveNameTask(onSeat: readonly OwnTask[]): OperatorTask | null {
   return onSeat.find(({ kind, isOver }) => kind === 'name' && !isOver)?.task ?? null;
 }
 
-/** Builds a seat from a task alone. Used if the task has sandbox storage or its agent is unreachable. */
+/** Builds a seat from a task that has no known reservation, because of sandbox storage or an unreachable agent. */
 function unreservedSeat(
   { task, owner }: OwnTask,
   { agents }: OperatorAgents,
@@ -202,7 +202,7 @@ export function recordedSeat(found: FoundSeat, { pinned, wallMs }: SeatOptions):
     hostname: found.hostname,
     zone: found.zone,
     region: found.region,
-    // The attributes are filled in later from offers.
+    // The agent's attributes are filled in later from its offers.
     attributes: {},
     host: found.host,
     ports,
@@ -251,7 +251,7 @@ function portsOf(found: FoundSeat): Seat['ports'] | null {
   return { peer, client, supervisor };
 }
 
-/** Reads the ports, storage type and name task resources from the labels of the reservation, or else the task. */
+/** Reads the seat's layout from its reservation's labels, falling back to its task's labels. */
 function layoutOf({ resources, live }: FoundSeat): ReturnType<typeof readLayout> {
   const reserved = resources.find((resource) => ownerOf(resource) !== null);
   return readLayout(reserved === undefined ? live?.labels : reserved.reservations?.at(-1)?.labels);

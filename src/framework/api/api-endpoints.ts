@@ -10,7 +10,10 @@ import {
   withView,
 } from './api-routes.ts';
 
-/** The names under `/v1/endpoints`. `etcd-servers` returns plain text for kube-apiserver's `--etcd-servers`. */
+/**
+ * The endpoints under `/v1/endpoints`. The `etcd-servers` endpoint returns a value for kube-apiserver's flag of the
+ * same name.
+ */
 const ENDPOINT_NAMES = ['client', 'etcd-servers', 'peer'] as const;
 
 export function endpointRoutes(view: () => PublishedView | null): readonly ApiRoute[] {

@@ -6,7 +6,7 @@ import { type ApiRoute, json, status } from './api-routes.ts';
 export interface ServiceHealth {
   /** Whether the cluster is serving clients. The HTTP status is 200 if true and 503 if false. */
   readonly serving: boolean;
-  /** The SDK's codes: 318 initializing, 202 deploying, 203 recovering, 200 running, 500 error. */
+  /** The DC/OS SDK's health code: 318 initializing, 202 deploying, 203 recovering, 200 running, 500 error. */
   readonly value: number;
   readonly reasons: readonly string[];
 }
@@ -56,7 +56,7 @@ function healthOf(view: PublishedView | null): ServiceHealth {
     case 'quorum-lost':
       return { serving: false, value: 500, reasons: [`the quorum is lost: ${count}`, ...reasons] };
     case 'needs-user':
-      // Authenticated clients are still being served if at least one voter is healthy.
+      // etcd authentication is enabled. The cluster counts as serving if at least one voter is healthy.
       return {
         serving: healthyVoters > 0,
         value: healthyVoters > 0 ? 203 : 500,
@@ -79,7 +79,7 @@ function reasonsOf(view: PublishedView): readonly string[] {
   ];
 }
 
-/** Lists the members in the format of the 2015 release. `httpPort` is the supervisor's port. */
+/** Lists the members in the format of the 2015 etcd-mesos release. `httpPort` is the supervisor's port. */
 function membersOf(view: PublishedView | null): readonly unknown[] {
   return (view?.members ?? [])
     .filter((member) => member.mesosState === 'TASK_RUNNING' && member.ports !== null)
@@ -94,7 +94,7 @@ function membersOf(view: PublishedView | null): readonly unknown[] {
     }));
 }
 
-/** Returns the counters in the 2015 release's format. Its reseed counter is the number of epochs minus one. */
+/** Returns counters in the format of the 2015 etcd-mesos release. Each epoch after the first counts as a reseed. */
 function statsOf(view: PublishedView | null): unknown {
   return {
     running_servers: membersOf(view).length,

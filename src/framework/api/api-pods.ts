@@ -154,7 +154,7 @@ function tasksOf(view: PublishedView, slot: string): readonly PodTask[] {
     });
 }
 
-/** The Mesos state alone is misleading, because a paused member's task keeps running while etcd is stopped. */
+/** Returns the state to show instead of TASK_RUNNING while a member is starting, pausing or paused. */
 function overrideOf({ disruption }: PublishedView, member: PublishedMember): string | null {
   const { slot, paused, phase, mesosState } = member;
   if (mesosState !== 'TASK_RUNNING') return null;

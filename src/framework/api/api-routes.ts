@@ -27,7 +27,7 @@ export interface ApiRoute {
   readonly handler: Handler<ApiEnvironment>;
 }
 
-/** Defines a public GET route. */
+/** Defines a GET route that needs no authentication. */
 export function status(path: string, about: string, handler: ApiRoute['handler']): ApiRoute {
   return { method: 'get', path, access: 'status', about, handler };
 }

@@ -18,7 +18,7 @@ export function spaceRoutes(source: SpaceSource): readonly ApiRoute[] {
     {
       method: 'get',
       path: '/v1/space',
-      // The response contains key names, so this route is not public.
+      // This route is not public, because the response reveals the names of etcd keys.
       access: 'data',
       about:
         'the size of each member’s database, how much of its quota is used, and the largest key prefixes',

@@ -22,14 +22,14 @@ export interface WatchTarget {
   readonly url: string;
 }
 
-/** The maximum number of seats in a cluster record, including seats that are being released. */
+/** The maximum number of supervisors to poll. It equals the number of seats that a cluster record can hold. */
 const WATCHES_MAX = 288;
 /** The long-poll duration. After this time a supervisor responds even if its status is unchanged. */
 const WAIT_MS = 1_000;
 /** Extra time allowed for the response to arrive, on top of the long-poll duration. */
 const RESPONSE_MS = 2_000;
 const RETRY_FIRST_MS = 100;
-/** Failed polls are retried without backoff for this long, because the supervisor may still be starting. */
+/** How long failed polls are retried without backoff, in case the supervisor is still starting. */
 const EAGER_MS = 10_000;
 /** The maximum retry delay for a supervisor that has never responded. Other supervisors use `RETRY_MAX_MS`. */
 const RETRY_AWAITED_MS = 1_000;
@@ -155,7 +155,7 @@ function viewOf(watch: Watch, nowMs: number): MemberView {
     status: watch.status,
     ageMs: watch.status === null ? Number.POSITIVE_INFINITY : nowMs - watch.answeredAtMs,
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
-    // Stop counting at the last response. If the supervisor has been unreachable since, etcd may have recovered.
+    // Count only up to the supervisor's last response, because etcd may have recovered since then.
     notServingMs: watch.notServingSinceMs === null ? 0 : watch.answeredAtMs - watch.notServingSinceMs,
   };
 }

@@ -8,7 +8,7 @@ const LABEL = {
   slot: 'etcd_mesos_slot',
   epoch: 'etcd_mesos_epoch',
   seat: 'etcd_mesos_seat',
-  /** This reservation label contains the seat ID. Other Mesos frameworks also use the key `resource_id`. */
+  /** The seat ID, stored under the key that other Mesos frameworks also use to identify their reservations. */
   resource: 'resource_id',
   /** The seat's ports, in the order `peer,client,supervisor`. */
   ports: 'etcd_mesos_ports',
@@ -57,7 +57,7 @@ function layoutLabels({ ports, nameShare, storage }: SeatLayout): readonly Label
   ];
 }
 
-/** Parses the layout labels. `ports` and `nameShare` may be `null`, because older releases did not set them. */
+/** Parses a `SeatLayout` from labels. `ports` and `nameShare` may be `null`, because older releases omitted them. */
 export function readLayout(labels: Labels | undefined): {
   readonly ports: Seat['ports'] | null;
   readonly nameShare: Seat['nameShare'];

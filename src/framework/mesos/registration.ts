@@ -53,14 +53,14 @@ export interface Removal {
   readonly pauseMs: number;
 }
 
-/** Gives the agents time to kill the old tasks, which are still using the volumes. */
+/** The delay before a removed framework registers again. It lets the agents kill the tasks that use the volumes. */
 const PAUSE_FIRST_MS = 1_000;
-/** If the framework is removed repeatedly, an operator probably intends it, so the scheduler backs off further. */
+/** The delay before registering after a second removal. It is longer because repeated removals look deliberate. */
 const PAUSE_AGAIN_MS = 10_000;
 const PAUSE_MAX_MS = 600_000;
 const REMOVAL_WINDOW_MS = 3_600_000;
 
-/** Appends `nowMs` to the times of past framework removals, and drops the times that are over an hour old. */
+/** Returns the times at which the framework was removed during the last hour, with `nowMs` appended. */
 export function recentRemovals(removedAtMs: readonly number[], nowMs: number): readonly number[] {
   return [...removedAtMs.filter((atMs) => nowMs - atMs < REMOVAL_WINDOW_MS), nowMs];
 }

@@ -60,7 +60,7 @@ export class OfferMatcher {
     return match;
   }
 
-  /** Polls role quotas while a slot has no seat. Returns the delay in milliseconds until the next call is due. */
+  /** Polls the Mesos role quotas while any slot lacks a seat. Returns the milliseconds to wait before calling again. */
   followQuotas(match: Match, signal: AbortSignal): number {
     return this.#quotaWatch.follow({ isPlacing: isPlacing(match), signal });
   }

@@ -1,8 +1,6 @@
 import type { OfferRequirement } from '../../protocol/api/offer-report.ts';
 import { atLeast } from './resources.ts';
 
-/** Compares a required amount with the offered amount and computes the shortfall. */
-
 export function amountRequirement(
   requirement: string,
   {
@@ -28,7 +26,7 @@ export function isMet(requirements: readonly OfferRequirement[]): boolean {
   return requirements.every(({ ok }) => ok);
 }
 
-/** Describes the failed requirements, or the offered amounts if all requirements are met. */
+/** Describes the requirements that an offer fails. If the offer meets them all, describes the offered amounts. */
 export function describeRequirements(requirements: readonly OfferRequirement[]): string {
   const failed = requirements.filter(({ ok }) => !ok);
   if (failed.length > 0) return failed.map(describe).join('; ');

@@ -12,7 +12,7 @@ import { atLeast, rounded } from './resources.ts';
  * error but sends smaller offers or none at all.
  *
  * Up to Mesos 1.11, only top-level roles can have quotas. Resources used by child roles count towards the parent's
- * limit, but the limit is enforced only for frameworks in the parent role.
+ * limit. However, Mesos does not enforce that limit on frameworks in the child roles.
  */
 
 /** `hidden` means that the master denies the scheduler access to quotas. */
@@ -38,7 +38,7 @@ export function withQuotas(byOffers: Blocked, quotas: QuotaView, member: NewMemb
   return hint === null ? byOffers : { code, slot, message: `${message}; ${hint}` };
 }
 
-/** Describes the quota limits that a new member would exceed. Returns `null` if there are no known violations. */
+/** Describes the quota limits that a new member would exceed. Returns `null` if it fits or the quota is unknown. */
 function describeReachedLimit(view: QuotaView, { role, need }: NewMember): string | null {
   const quota = view.kind === 'shown' ? view.roles.find(({ name }) => name === role)?.quota : undefined;
   const { cpus, memMb } = reservedShare(need);
@@ -57,7 +57,7 @@ function describeReachedLimit(view: QuotaView, { role, need }: NewMember): strin
   );
 }
 
-/** Returns a hint if the role's quota cannot be read or other roles have quota guarantees. Otherwise returns `null`. */
+/** Returns a hint about how quotas may be preventing Mesos from sending offers, or `null` if no hint applies. */
 function describePossibleCause(view: QuotaView, { role }: NewMember): string | null {
   if (view.kind === 'unknown') return null;
   const isShown = view.kind === 'shown' && view.roles.some(({ name }) => name === role);

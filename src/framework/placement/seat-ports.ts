@@ -67,7 +67,10 @@ function findPorts(
   return { source: any === null ? null : { fixed, any }, problems };
 }
 
-/** Finds a pool with `count` free ports. `avoided` holds lists of ports to exclude, which are tried in order. */
+/**
+ * Finds a resource pool with `count` free ports that are not in `avoided[0]`. If no pool has enough, the search is
+ * repeated with the next list in `avoided`.
+ */
 function freePorts(
   pools: readonly Pool[],
   count: number,
@@ -137,7 +140,7 @@ export function choosePorts(free: readonly Range[], request: PortRequest): reado
   return singles.map(({ begin }) => begin).sort((a, b) => a - b);
 }
 
-/** A block of consecutive ports with the requested length. */
+/** A block of `PortRequest.count` consecutive ports. */
 interface Run {
   readonly begin: number;
   /** The last time that another service used a port in this block. */
@@ -168,7 +171,7 @@ function lastUse(begin: number, { count, usedAt }: PortRequest): number {
   return last;
 }
 
-/** Sorts the least recently used block first, and breaks ties by rank. */
+/** Sorts blocks of ports, least recently used first. The pseudo-random `rank` breaks ties. */
 function compareRuns(a: Run, b: Run): number {
   return a.usedAt === b.usedAt ? b.rank - a.rank : a.usedAt < b.usedAt ? -1 : 1;
 }

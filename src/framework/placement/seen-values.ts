@@ -5,14 +5,14 @@ import { fieldValue } from './agent-traits.ts';
 import type { EvaluatedOffer } from './choose-agent.ts';
 import { isOpenGroup, type SeenValues } from './placement-rules.ts';
 
-/** Tracks the groups, such as racks, in recent offers. A GROUP_BY constraint uses them if it has no group count. */
+/** Tracks the groups (such as racks) seen in recent offers, for GROUP_BY constraints that omit the group count. */
 
-/** Maps each constraint field (such as `rack`) and each of its values to the time of the last matching offer. */
+/** When each group last appeared in a suitable offer, keyed by constraint field (such as `rack`) and then value. */
 export type ValueSightings = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
 /**
- * How long to remember a value, such as a rack name, after it last appeared in an offer. During placement, Mesos offers
- * free resources every few seconds. A value therefore expires only if all its agents are full or gone.
+ * How long to remember a group, such as a rack, after it last appeared in an offer. During placement, Mesos offers free
+ * resources every few seconds. A group is therefore forgotten only if all its agents are full or gone.
  */
 export const SEEN_MS = 120_000;
 
@@ -20,7 +20,10 @@ export function seenValuesOf(sightings: ValueSightings, nowMs: number): SeenValu
   return new Map([...sightings].map(([field, values]) => [field, new Set(recent(values, nowMs).keys())]));
 }
 
-/** Records the group of each offering agent that could host a member if GROUP_BY did not have to balance the groups. */
+/**
+ * Records the group (such as the rack) of each offer that could host a member. An offer also counts if it fails only
+ * the GROUP_BY constraint.
+ */
 export function withSightings(
   before: ValueSightings,
   judged: readonly EvaluatedOffer[],

@@ -8,7 +8,7 @@ import type { Match } from './match-offers.ts';
 
 /** Pure functions that decide when the scheduler needs offers, and which offers it keeps instead of declining. */
 
-/** Returns one key for each reason why the scheduler needs offers. A new key triggers a REVIVE. */
+/** Returns a key for each reason why offers are needed. When a new key appears, the scheduler sends REVIVE. */
 export function wantedKeys(
   match: Match,
   seen: Observation,
@@ -16,7 +16,9 @@ export function wantedKeys(
     isConfirmed,
     ageMs,
   }: {
-    /** False during a first start, until the scheduler has confirmed that no cluster with this name already exists. */
+    /**
+     * `false` while a scheduler that starts for the first time is checking for an existing cluster with the same name.
+     */
     readonly isConfirmed: boolean;
     /** The scheduler's uptime, measured with the monotonic clock. */
     readonly ageMs: number;
@@ -42,9 +44,9 @@ const RESCAN_INTERVAL_MS = 3_600_000;
 const RESCAN_DURATION_MS = 60_000;
 
 /**
- * Whether to request offers for a seat that is waiting to be released. The seat's agent may never return, so after the
- * first ten minutes, offers are requested for only one minute per hour. The requests never stop entirely, because only
- * an offer can show that the agent was rebuilt. A wall-clock jump merely shifts this schedule.
+ * Whether to request offers for a seat that is waiting to be released. After ten minutes, offers are requested for only
+ * one minute per hour, because the agent may never return. The requests never stop entirely, because only an offer can
+ * show that the agent has returned without the reservation. A wall-clock jump merely shifts this schedule.
  */
 function needsOffers({ seat, sinceMs }: Leaving, seen: Observation): boolean {
   if (consequencesOf(seat)?.keepsVolume === true) return false;
@@ -72,9 +74,9 @@ function isRescanDue(ageMs: number): boolean {
 }
 
 /**
- * Returns the offers to keep instead of declining, because Mesos would take too long to offer the resources again.
- * Keeping the offer for a member's seat allows an immediate relaunch. An offer is also kept if its seat is missing from
- * the cluster record. That seat can then be released as soon as its data proves unnecessary.
+ * Returns the offers to hold, because Mesos is slow to repeat a declined offer. Holding the offer for a member's seat
+ * allows an immediate relaunch. Offers for seats that are missing from the cluster record are held too. The scheduler
+ * can then release such a seat as soon as it knows that the data is not needed.
  */
 export function keptOffers(
   seen: Observation,

@@ -1,6 +1,6 @@
-/** Builds a framework's DNS names. Mesos-DNS and DC/OS use the same naming rules but different domains. Pure. */
+/** Builds a framework's DNS names. Mesos-DNS and DC/OS use the same naming rules but different domains. */
 
-/** The discovery names of tasks. etcd looks up `_etcd-server._tcp` and `_etcd-client._tcp` in a domain. */
+/** The tasks' names in Mesos-DNS. They match etcd's SRV lookups for `_etcd-server._tcp` and `_etcd-client._tcp`. */
 export const DISCOVERY = { server: 'etcd-server', client: 'etcd-client' } as const;
 
 /** The virtual IP (VIP) that DC/OS load-balances across the members. Its port is independent of the member ports. */

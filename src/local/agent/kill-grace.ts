@@ -4,7 +4,10 @@ import type { AgentDrain } from './agent-checkpoint.ts';
 /** Mesos's default grace period between SIGTERM and SIGKILL. */
 const GRACE_MS_DEFAULT = 3000;
 
-/** Returns the grace period before SIGKILL. `policy` overrides the task's policy, and `drain` may set a maximum. */
+/**
+ * Returns the grace period before SIGKILL. A KILL call's `policy` overrides the task's own kill policy. If the agent is
+ * being drained, the drain's maximum grace period caps the result.
+ */
 export function killGraceMs(
   { kill_policy: own }: TaskInfo,
   policy: KillPolicy | null = null,

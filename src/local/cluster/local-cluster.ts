@@ -76,7 +76,7 @@ export interface LocalCluster {
   killHost(index: number): Promise<void>;
   /** Deletes the agent's work directory, including its volumes. Call {@link killHost} first. */
   wipe(index: number): void;
-  /** Kills the host, and starts an agent at the same address with an empty directory. */
+  /** Kills the agent and its tasks, then starts a new agent at the same address with an empty work directory. */
   rebuildAgent(index: number): Promise<void>;
   /** Shuts down the agent and its tasks by sending SIGUSR1, as an operator would. */
   shutDownAgent(index: number): Promise<void>;
@@ -110,8 +110,8 @@ export interface LocalCluster {
 }
 
 /**
- * Starts the masters and agents, and waits until all agents have registered. A reaper process kills the cluster when
- * the calling process exits. If startup fails, kills all started processes and rejects with a {@link LocalMesosError}.
+ * Starts the masters and agents, and waits until all agents have registered. The cluster is killed when the calling
+ * process exits. If startup fails, this function kills the cluster and rejects with a {@link LocalMesosError}.
  */
 export async function startLocalCluster(
   options: LocalClusterOptions,

@@ -28,11 +28,11 @@ export interface LocalMastersOptions {
   readonly zookeeperSessionMs?: number;
   /** The port of the first master. Defaults to a free port. Additional masters always use free ports. */
   readonly masterPort?: number;
-  /** Default 1000. */
+  /** How long a master waits for an agent to respond to a ping. Defaults to 1000 ms. */
   readonly agentPingTimeoutMs?: number;
-  /** Default 3. */
+  /** The number of consecutive missed pings after which an agent is unreachable. Defaults to 3. */
   readonly agentPingTimeoutsMax?: number;
-  /** Default 200. */
+  /** The interval between rounds of resource offers. Defaults to 200 ms. */
   readonly allocationIntervalMs?: number;
   /** By default, all requests are allowed without credentials. */
   readonly access?: LocalAccess;
@@ -42,7 +42,7 @@ export interface LocalMastersOptions {
 export interface LocalAccess {
   /** Secrets, keyed by principal. The local cluster uses the first principal for its own operator API calls. */
   readonly credentials: Readonly<Record<string, string>>;
-  /** A file with one token and its principal per line. The master re-reads the file for every request. */
+  /** A file in which each line holds a token and its principal. The master re-reads the file for every request. */
   readonly tokensFile?: string;
   /** The realms that require authentication. Defaults to all realms. */
   readonly realms?: readonly Realm[];
@@ -82,7 +82,7 @@ export async function createLocalMasters(
   const { zookeeper, masters: count = 1 } = options;
   assertMasters(count, zookeeper);
   const masters = await createMasters(options, count, world);
-  /** The index of the last known leader. */
+  /** The index of the master that was last known to be the leader. */
   let leader = 0;
 
   const masterAt = (index: number): LocalMaster => {
@@ -160,7 +160,6 @@ async function createMasters(
   return masters;
 }
 
-/** Writes the credentials and ACLs to files for the masters to read. */
 function writeAccess(directory: string, access: LocalAccess): MasterAccessFiles {
   const write = (name: string, content: object): string => {
     const path = join(directory, name);

@@ -8,7 +8,7 @@ import { CodedError } from '../../base/errors.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
 import type { CommandUri } from '../../mesos/wire.ts';
 
-/** The size limit for a single URI. */
+/** The default size limit for a fetched file. */
 const FETCH_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 const FETCH_DEADLINE_MS = 300_000;
 const REDIRECTS_MAX = 5;
@@ -29,9 +29,9 @@ export interface FetchOptions {
   readonly clock: Clock;
   /** Cancels the fetch, which then rejects with the abort reason. */
   readonly signal: AbortSignal;
-  /** Defaults to {@link FETCH_BYTES_MAX}. */
+  /** The maximum size of the fetched file. Defaults to {@link FETCH_BYTES_MAX}. */
   readonly bytesMax?: number;
-  /** Defaults to {@link FETCH_DEADLINE_MS}. */
+  /** The timeout for the fetch. Defaults to {@link FETCH_DEADLINE_MS}. */
   readonly deadlineMs?: number;
 }
 

@@ -22,7 +22,7 @@ export function linkVolumes(volumes: ContainerSpec['volumes'], sandbox: string):
   for (const { containerPath, hostPath } of volumes) link(hostPath, join(sandbox, containerPath));
 }
 
-/** Links directories from the executor's sandbox into the task's. As in Mesos, missing directories are created. */
+/** Links directories from the executor's sandbox into the task's sandbox. Creates missing ones, as Mesos does. */
 export function linkParentPaths(
   paths: NonNullable<ContainerSpec['parentPaths']>,
   parentSandbox: string,
@@ -40,7 +40,7 @@ function link(target: string, path: string): void {
   symlinkSync(target, path);
 }
 
-/** @param running the containers that are still running. Their sandboxes are kept. */
+/** Deletes the oldest sandboxes, except those of the `running` containers. */
 export async function removeOldSandboxes(workDirectory: string, running: readonly string[]): Promise<void> {
   const sandboxes = join(workDirectory, 'sandboxes');
   const ended: { path: string; changedMs: number }[] = [];

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/ports.ts';
 
 /** Sends SIGTERM immediately, and SIGKILL after the grace period. */
 export interface TaskKill {
-  /** A second call can only shorten the grace period. */
+  /** Sends SIGTERM and schedules SIGKILL. Calling this again can shorten the grace period but never extends it. */
   start(graceMs: number): void;
   /** Cancels the pending SIGKILL. Call this when the task has exited. */
   stop(): void;

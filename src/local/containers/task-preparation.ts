@@ -12,7 +12,7 @@ const URIS_MAX = 64;
 const PATH_DEFAULT = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 /** The environment variables that a task inherits from the agent. */
 const INHERITED = ['PATH', 'HOME', 'LANG', 'LC_ALL', 'TZ', 'TMPDIR'];
-/** Tasks also inherit variables with this prefix. The variables identify a process's cluster and host. */
+/** The prefix of the environment variables that identify a process's cluster and host. Tasks inherit them. */
 const MARK_PREFIX = 'ETCD_MESOS_LOCAL_';
 
 export interface TaskPreparationOptions {

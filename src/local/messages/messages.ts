@@ -16,7 +16,7 @@ export type AgentToMaster =
   | {
       readonly kind: 'register';
       readonly agent: AgentDescription;
-      /** Includes any reservations and volumes left by a previous agent in the same work directory. */
+      /** The agent's resources, including reservations and volumes that a previous agent left in the work directory. */
       readonly totalResources: readonly Resource[];
     }
   /** Sent by a previously registered agent after it reconnects or restarts. */
@@ -28,9 +28,7 @@ export type AgentToMaster =
       readonly totalResources: readonly Resource[];
       /** The agent's tasks. A task is included until its terminal update has been acknowledged. */
       readonly tasks: readonly AgentTask[];
-      /**
-       * The frameworks that own the tasks, with `id` set. A restarted master rebuilds its framework list from these.
-       */
+      /** The frameworks of the agent's tasks, including their IDs. A restarted master learns of frameworks this way. */
       readonly frameworks: readonly FrameworkInfo[];
       readonly executors: readonly AgentExecutor[];
       /** The operations whose outcome has not been acknowledged yet. */
@@ -44,7 +42,7 @@ export type AgentToMaster =
       readonly kind: 'update';
       readonly frameworkId: string;
       readonly status: TaskStatus;
-      /** A terminal state frees the task's resources, even if earlier updates are still unacknowledged. */
+      /** The task's current state, which may be newer than `status`. A terminal state frees the task's resources. */
       readonly latestState: TaskStatus['state'];
     }
   /** A task group's executor exited. `status` is its wait(2) status, which is 0 for a normal exit. */
@@ -61,7 +59,7 @@ export type MasterToAgent =
   | {
       readonly kind: 'registered';
       readonly agentId: string;
-      /** The agent re-registers if it receives no ping for this long. */
+      /** How long the agent waits for a ping from the master before it re-registers. */
       readonly pingTimeoutMs: number;
     }
   | {

@@ -8,7 +8,7 @@ import { LINK_PATH, LINK_PROTOCOL } from './agent-link.ts';
 import { LocalMesosError } from './local-error.ts';
 
 const BODY_BYTES_MAX = 64 * 1024 * 1024;
-/** A slow client is disconnected once this many unsent bytes are buffered for its stream. */
+/** The maximum number of unsent bytes per stream. A client that falls further behind is disconnected. */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface MasterServerOptions {
@@ -21,9 +21,8 @@ export interface MasterServerOptions {
 export interface MasterServer {
   /** Resolves with the bound port. Rejects with code `port-in-use` if the port is taken. */
   listen(ip: string, port: number): Promise<number>;
-  /** Drops the output if its recipient has disconnected. */
+  /** Sends the master's output to an HTTP client or an agent. Does nothing if the recipient has disconnected. */
   send(output: Extract<MasterOutput, { exchange: string } | { link: string }>): void;
-  /** Closes all connections. */
   disconnect(): void;
   close(): Promise<void>;
 }

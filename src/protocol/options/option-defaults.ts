@@ -10,7 +10,7 @@ export function withDefaults(given: GivenOptions): SchedulerOptions {
     ...(given as SchedulerOptions),
     masterUrls: given.masterUrls ?? [],
     role: roleOf(given, folded),
-    // With a service account, the principal is read from the account's credentials instead.
+    // A service account needs no default principal, because its credentials specify the principal.
     principal: given.principal ?? (given.serviceAccount === null ? `${folded}-principal` : null),
     stateDir,
     orderKeyFile: given.orderKeyFile ?? (given.zkState === null ? orderKeyFileIn(stateDir) : null),
@@ -41,10 +41,10 @@ function roleOf(given: GivenOptions, folded: string): string {
   return parent === null || role.startsWith(`${parent}/`) ? role : `${parent}/${role}`;
 }
 
-/** Roles that do not indicate a Marathon group. `slave_public` is the role of public agents in DC/OS. */
+/** Generic roles that belong to no Marathon group. `slave_public` is the role of public agents in DC/OS. */
 const NO_GROUP: ReadonlySet<string> = new Set(['*', 'slave_public']);
 
-/** Returns the Marathon group's role as passed by DC/OS, or `null` if reservations should not use that role. */
+/** Returns the role of the scheduler's Marathon group on DC/OS, or `null` if reservations should not use that role. */
 export function groupRoleOf({
   groupRole,
   enforceGroupRole,

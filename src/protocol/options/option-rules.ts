@@ -6,7 +6,6 @@ import { groupRoleOf, isS3 } from './option-defaults.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
 
-/** Checks for missing and conflicting options. */
 export function validateOptions(given: GivenOptions, options: SchedulerOptions): readonly OptionProblem[] {
   return [
     ...masterProblems(given),

@@ -1,6 +1,6 @@
 import { type OptionAlias, VARIABLE_OF_2019 } from './option-spec.ts';
 
-/** An option from an older package that no longer has any effect. Setting it logs a warning that explains why. */
+/** An obsolete option from an older DC/OS package. The scheduler ignores the option and logs `why` as a warning. */
 export interface RetiredName extends Pick<OptionAlias, 'in' | 'name' | 'beside'> {
   readonly why: string;
   /** Values that are rejected because they enable a feature that this release does not support. */
@@ -29,7 +29,7 @@ const FLAGS: readonly (readonly [name: string, why: string])[] = [
   ['single-instance-per-slave', ONE_PER_HOST],
 ];
 
-/** The retired keys in the options file of the 2015 package. */
+/** Options of the 2015 DC/OS package that no longer have any effect. */
 const KEYS_OF_2015: readonly (readonly [key: string, why: string])[] = [
   ['etcd.docker-image', OWN_TASK],
   ['etcd.dns-suffix', 'the scheduler does not build DNS names from a suffix'],
@@ -37,7 +37,7 @@ const KEYS_OF_2015: readonly (readonly [key: string, why: string])[] = [
   ['etcd.mem', OWN_TASK],
 ];
 
-/** The retired options of the 2019 package. Each has a key in the options file, an environment variable, or both. */
+/** Obsolete options of the 2019 DC/OS package. Each has an options file key, an environment variable, or both. */
 const OF_2019: readonly {
   readonly key?: string;
   readonly variable?: string;

@@ -2,7 +2,6 @@ import * as z from 'zod';
 import { etcdId, logPosition, operatorName, slotName, wallMs } from '../identifiers.ts';
 import { etcdOptions, storedScheme } from '../launch.ts';
 
-/** Records how a task terminated. */
 const taskEndSchema = z.strictObject({
   /**
    * How certain it is that etcd has stopped:
@@ -81,8 +80,8 @@ export const seatSchema = z.strictObject({
   /** How long the task has been observed to be unreachable, measured with the monotonic clock. */
   absentMs: z.number().min(0),
   /**
-   * Why the seat is considered lost. Unless the seat recovers in time, a replacement member is started on a new seat.
-   * See src/reconcile/losses.ts for details on each cause.
+   * Why the seat was abandoned. Unless its member recovers first, a replacement member is started on a new seat. See
+   * src/reconcile/losses.ts for details on each cause.
    */
   lost: z
     .strictObject({

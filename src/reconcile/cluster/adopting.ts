@@ -16,8 +16,8 @@ import { tokenOf } from './formation.ts';
 
 /**
  * Rebuilds a cluster record that was lost while no member was running. The scheduler finds the seats by their
- * reservation labels and launches supervisors to read the volumes. Meanwhile, it adds no seats and initializes no
- * volumes. etcd is started on a volume only once the scheduler knows which cluster the data belongs to.
+ * reservation labels and launches supervisors to read the volumes. During adoption, no seats are added and no volumes
+ * are initialized. The scheduler starts a member only after identifying the cluster that its data belongs to.
  */
 export function adopt(pass: Pass): void {
   wakeWithin(pass, BUSY_WAKE_MS);
@@ -133,10 +133,10 @@ function commonOriginOf(held: readonly Held[]): ClusterOrigin | string {
 
 /**
  * Whether enough volumes have been read to rebuild the cluster record. Normally, a majority of the slots must have
- * data. If a volume has not been read after a grace period, its member counts as down.
+ * data. The scheduler waits up to `bootstrapWindowMs` for the remaining volumes.
  *
- * A minority can be enough if all other slots are empty, for example after a resize. The members are then started, and
- * must prove that they form a quorum by completing a linearizable read.
+ * A minority of the slots can be enough if all other slots are empty, for example after scaling. The members that have
+ * data are then started, and must prove that they form a quorum by completing a linearizable read.
  */
 function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigin): boolean {
   const { epoch, seats, size, sizeOption } = pass.record;
@@ -243,7 +243,7 @@ function dataOf({ number, attempt }: ClusterOrigin): NonNullable<DraftSeat['data
   return { epoch: number, attempt, started: true, memberId: null, floor: null };
 }
 
-/** Raises the scheduler's generation above those stored on the volumes. Otherwise, supervisors would reject orders. */
+/** Raises the scheduler's generation above any that a supervisor has seen, so that its orders are accepted. */
 function raiseGeneration(pass: Pass): void {
   const { record } = pass;
   const seen = record.seats.map((seat) => freshStatus(pass, seat)?.fence.generation ?? 0);

@@ -33,7 +33,8 @@ function prepareSuccessors(pass: Pass, membership: Membership): void {
     if (member === undefined && !isPrepared(pass, seat)) {
       orderPrepare(pass, seat, 'a new member');
     } else if (member !== undefined && status.phase === 'idle' && status.identity === null) {
-      // The seat has lost its data. A cluster record that was rebuilt during adoption does not show the earlier data.
+      // etcd lists this member, so its volume must have lost its data. A rebuilt cluster record may not know that the
+      // data existed, so record that now.
       const { number: epoch, attempt } = pass.record.epoch;
       seat.data = { epoch, attempt, started: true, memberId: member.id, floor: null };
       abandonSeat(seat, {
@@ -64,8 +65,8 @@ function resolveDuplicateSeats(pass: Pass, membership: Membership): void {
 }
 
 /**
- * Picks the seat to keep. A seat without a member never wins. A learner wins over a voter, because the learner is the
- * replacement. Otherwise, a healthy member wins.
+ * Picks which of a slot's two seats to keep, and never picks a seat without a member. Prefers a learner to a voter,
+ * because the learner is replacing the voter. Otherwise, prefers a healthy member.
  */
 function preferredOf(membership: Membership, one: DraftSeat, other: DraftSeat): DraftSeat | undefined {
   const [oneMember, otherMember] = [memberOf(membership, one), memberOf(membership, other)];
@@ -110,8 +111,8 @@ function retireReplaced(pass: Pass, membership: Membership): void {
 }
 
 /**
- * Releases abandoned or unneeded seats on which etcd never started. This function runs even without a quorum.
- * Otherwise, failed launches would fill the cluster record with unused seats.
+ * Releases abandoned or unneeded seats on which etcd never started. This function runs even without a quorum, so that
+ * failed launches cannot fill the cluster record with unused seats.
  */
 export function releaseUnusedSeats(pass: Pass, membership: Membership | null): void {
   const isMember = (seat: DraftSeat): boolean =>

@@ -70,12 +70,12 @@ function withSubstitute(reason: string, { instead }: Launchable): string {
 }
 
 /**
- * Whether a member should keep running although its seat is abandoned. If the quorum is lost, the cluster may need the
- * member's vote and data. Otherwise, the member gets a chance to recover until a seat is found for its replacement.
+ * Whether a member should keep running although its seat is abandoned. A cluster without a quorum may need the member's
+ * vote and data. In a cluster with a quorum, the member may try to recover until its replacement has a seat.
  */
 function isStillNeeded(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const isFormed = pass.record.epoch.phase === 'formed';
-  // Do not keep a learner that a scale-down has made unnecessary. It has no vote and may already have been removed.
+  // A scale-down has made this learner unnecessary. The learner has no vote and may already have been removed.
   if (seat.lost?.cause === 'surplus' && pass.record.intent?.add?.seat === seat.id) return false;
   if (!isFormed || seat.data?.started !== true || consequencesOf(seat)?.mayStartAgain !== true) return false;
   return membership === null || isWithoutSuccessor(pass, membership, seat);
@@ -192,7 +192,7 @@ function keepStopped(pass: Pass, membership: Membership | null, seat: DraftSeat)
   order(pass, seat, body, `paused by ${by}`);
 }
 
-/** Starts one of a new cluster's initial members, once all of them have prepared their data directories. */
+/** Starts a member of a new cluster once all initial members have prepared their data directories. */
 function startFounder(pass: Pass, seat: DraftSeat): void {
   const { epoch } = pass.record;
   if (epoch.phase === 'preparing' || !epoch.members.some((member) => member.seat === seat.id)) return;
@@ -230,7 +230,7 @@ function mayFounderStart(pass: Pass, seat: DraftSeat): boolean {
   return status.phase === 'running' ? status.etcd?.servesPeers === true : status.phase !== 'prepared';
 }
 
-/** When bootstrapping, the maximum time to wait for the first member to start before starting the other members. */
+/** The maximum time that the other members of a new cluster wait for the first member to start. */
 const FIRST_FOUNDER_MS_MAX = 3_000;
 
 /** Kills the tasks on seats that are queued for release. Releases each seat once Mesos offers its resources. */

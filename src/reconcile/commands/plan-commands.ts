@@ -29,7 +29,7 @@ export interface PlanCommand {
   readonly verb: PlanVerb;
   /** The step name, or `null` for the entire plan. */
   readonly step: string | null;
-  /** Whether to proceed even if restarting a member costs the cluster its quorum. This overrides invariant S9. */
+  /** Whether to restart members even if the cluster briefly loses its quorum, which invariant S9 normally forbids. */
   readonly force: boolean;
   readonly by: string;
 }
@@ -108,7 +108,7 @@ function resumePlan(pass: Pass, { plan }: PlanCommand): CommandAnswer {
   return done(`"${plan}" plan has been resumed`);
 }
 
-/** Starts a rollout. Rollouts wait for this command if the tarball has changed or the strategy is `canary`. */
+/** Handles `update start`. Operators must run this command to roll out a new tarball or to start a canary update. */
 function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
   const { record, spec } = pass;
   const target = targetOf(spec);
@@ -137,7 +137,7 @@ function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
   return done(message + full + held);
 }
 
-/** Requires `--force` if the cluster is too small to keep its quorum while a member restarts. */
+/** Returns an error message if restarting a member would break the quorum of a small cluster, unless `force` is set. */
 function riskOf(pass: Pass, force: boolean): { readonly message: string; readonly hint: string } | null {
   if (force) return null;
   const membership = membershipOf(pass);
@@ -150,7 +150,7 @@ function riskOf(pass: Pass, force: boolean): { readonly message: string; readonl
   return { message: `cannot update the members: ${message}`, hint };
 }
 
-/** Continues an update that has paused after updating the first (canary) member, or after a failed step. */
+/** Resumes an update that paused after the first (canary) member or after a failure. */
 function continueUpdate(pass: Pass, command: PlanCommand): CommandAnswer {
   const { rollout } = pass.record;
   if (rollout === null) return already('the update plan is not paused');

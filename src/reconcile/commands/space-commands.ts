@@ -22,7 +22,7 @@ export interface DefragmentCommand {
   readonly slot: string | null;
   /** The user who issued the command. */
   readonly by: string;
-  /** Defragment even if the cluster temporarily loses quorum. This overrides invariant S9 but no other check. */
+  /** Defragment even if doing so briefly costs the cluster its quorum (invariant S9). All other checks still apply. */
   readonly force: boolean;
 }
 

@@ -40,8 +40,8 @@ function seatsNeedingUser(pass: Pass): readonly SeatStatus[] {
     const status = freshStatus(pass, seat);
     return status === null ? [] : [{ seat, status }];
   });
-  // If one member can complete a linearizable read without credentials, authentication is off for the cluster. Any
-  // member that still requires credentials has not received that change yet.
+  // Authentication has been disabled if any member can complete a linearizable read without credentials. Members that
+  // still require credentials are just lagging behind.
   const isOff = reporters.some(
     ({ status: { probe, needsUser } }) =>
       needsUser === null && probe !== null && probe.confirmedMembers !== null,

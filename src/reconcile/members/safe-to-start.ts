@@ -7,12 +7,12 @@ import { type Membership, memberOf, witnessesOf } from './membership.ts';
 import { isAwaited } from './timeouts.ts';
 
 /**
- * Whether a member may be restarted with its existing data (invariant S4). With a quorum, the member must be in the
- * member list. Without a quorum, a member that may have been removed is started last. This gives its peers time to
+ * Whether a member may be restarted with its existing data (invariant S4). If the cluster has a quorum, the member must
+ * be in the member list. Otherwise, a member that may have been removed is started last, so that its peers have time to
  * report the member list.
  *
- * Starting the member at that point is safe, because Raft cannot elect a removed member. If its log contains the
- * removal, it does not campaign. Otherwise, the voters have longer logs and refuse to vote for it.
+ * Starting a removed member is safe because it cannot become the leader. If its log contains the removal, it does not
+ * campaign. If its log lacks the removal, the voters have longer logs and refuse to vote for it.
  */
 export function mayResume(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   if (membership !== null) return memberOf(membership, seat) !== undefined;
@@ -53,8 +53,8 @@ function isBeingRemoved({ record: { intent } }: Pass, seat: DraftSeat): boolean 
 }
 
 /**
- * Returns the slot's second seat if either seat could hold the current member. This can happen after the scheduler
- * adopts an existing cluster, or while a moved member's old seat has not been released.
+ * Returns the slot's other seat if it is unclear which of the two seats holds the current member. This can happen after
+ * a cluster is adopted, or before a moved member's old seat is released.
  */
 function rivalOf(pass: Pass, seat: DraftSeat): DraftSeat | undefined {
   const { intent } = pass.record;
@@ -108,7 +108,7 @@ function isUnlisted(pass: Pass, seat: DraftSeat): boolean {
  * - `waiting`: etcd has not been started yet.
  * - `starting`: etcd is looking for a leader.
  * - `silent`: the supervisor is not responding.
- * - `leaderless`: etcd did not find a leader in time.
+ * - `leaderless`: etcd found no leader within `LEADERLESS_MS`, or within `START_MS_MAX` if it is still loading data.
  * - `none`: the member cannot run.
  */
 type Prospect = 'waiting' | 'starting' | 'silent' | 'leaderless' | 'none';
@@ -131,7 +131,7 @@ function prospectOf(pass: Pass, seat: DraftSeat): Prospect {
   }
 }
 
-/** A quorum of running members is expected to elect a leader within this time. */
+/** Maximum time to wait for a quorum of running members to elect a leader. */
 const LEADERLESS_MS = 10_000;
 /** Maximum time to wait for a member that is still loading its data. */
 const START_MS_MAX = 60_000;
@@ -146,9 +146,8 @@ function isAhead(one: DraftSeat, other: DraftSeat): boolean {
 }
 
 /**
- * Whether the members that may have been removed are numerous enough to elect their own leader. They would need a
- * majority of the former voters. One member alone is never enough, because a sole voter is removed only after its
- * replacement is promoted.
+ * Whether so many members may have been removed that they could form a quorum of their own. This takes at least two
+ * members. Even a single-member cluster grows to two voters before its old member is removed.
  */
 function isTooMany(pass: Pass): boolean {
   const slots = new Set(

@@ -49,7 +49,7 @@ import {
  * etcd rejects membership changes for that long after a member reconnects.
  */
 const STEADY_MS = 6_000;
-/** A member's update fails after this many failed launches. */
+/** The number of failed launches after which a member's update counts as failed. */
 const QUICK_ENDS_MAX = 5;
 
 export function newRollout(
@@ -89,7 +89,7 @@ export function rollOut(pass: Pass, membership: Membership | null): void {
   if (cancelling === null) closeRollout(pass, rollout);
 }
 
-/** Returns the etcd version in the new tarball. Returns `null` if the version is unknown or only options change. */
+/** Returns the etcd version being rolled out, or `null` if it is unknown or the rollout changes only options. */
 function etcdIn({ scope, target }: Draft<Rollout>): string | null {
   return scope === 'all' ? readPin(target.artifact).etcd : null;
 }
@@ -115,7 +115,8 @@ function followOptions(pass: Pass): void {
 
 /**
  * Handles a configuration change during a rollout. Switching to a different tarball normally requires another `update
- * start`. Rolling back to a configuration that some member still runs does not, so a failed update is easy to undo.
+ * start`. To make a failed update easy to undo, no command is needed if a member still runs the requested
+ * configuration.
  */
 function replaceRollout(pass: Pass, before: Draft<Rollout>): void {
   const { record, spec } = pass;
@@ -186,7 +187,7 @@ function awaitMember(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat | unde
   const disruption = step === null ? null : ownDisruption(pass, step.seat);
   if (step === null || disruption === null || !disruption.begun || rollout.failed !== null) return;
   const status = seat === undefined ? null : freshStatus(pass, seat);
-  // With etcd authentication enabled, the member's progress cannot be checked, so the timeout is suspended.
+  // Suspend the update timeout while etcd authentication prevents the supervisor from reading the member's status.
   if (status !== null && hidesStatus(status)) return;
   step.waitedMs += pass.seen.elapsedMs;
   const message = failureOf(pass, step.waitedMs, seat, disruption.task);
@@ -213,7 +214,7 @@ function failureOf(
 /** Applies the latest configuration to a member that has not recovered from its previous update. */
 function retryStep(pass: Pass, rollout: Draft<Rollout>): void {
   const { disruption } = pass.record;
-  // If a member is being updated but `rollout.step` is `null`, the previous rollout started that update.
+  // Continue only if a previous rollout left a member's update unfinished. In that case, `rollout.step` is `null`.
   if (disruption?.kind !== 'update' || !disruption.begun || rollout.step !== null) return;
   const seat = seatById(pass, disruption.seat);
   if (seat === undefined || isPaused(pass.record, 'update')) return;
@@ -301,9 +302,8 @@ function seatsLeft(pass: Pass, { target, scope }: Draft<Rollout>): DraftSeat[] {
 }
 
 /**
- * Finds a crash-looping member that still needs the new tarball. Such a member is updated first, because the rollout
- * would otherwise wait forever for a healthy cluster. A member is skipped if the update would change its etcd minor
- * version.
+ * Finds a crash-looping member that needs the new tarball and would keep its etcd minor version. Such a member is
+ * updated first, because the rollout would otherwise wait forever for a healthy cluster.
  */
 function nextUnstartable(
   pass: Pass,
@@ -312,7 +312,7 @@ function nextUnstartable(
 ): DraftSeat | undefined {
   const { intent, disruption } = pass.record;
   const { scope, target } = rollout;
-  // Let a pending membership change finish first. Without a quorum it can never finish, so do not wait in that case.
+  // Wait for a pending membership change only if the cluster has the quorum that is needed to finish it.
   if (scope !== 'all' || (membership !== null && intent !== null)) return undefined;
   return seatsLeft(pass, rollout).find(
     (seat) =>

@@ -17,9 +17,9 @@ export function targetOf({ artifact, etcd, resources }: Spec): Target {
 export interface Difference {
   readonly artifact: boolean;
   readonly options: boolean;
-  /** Whether the CPU or memory amount differs. The seat can be resized in place if its agent has capacity. */
+  /** Whether the seat's CPUs or memory differ from the target. The seat can be resized if its agent has room. */
   readonly share: boolean;
-  /** Whether the volume is too small, so that the member needs a new seat. Volumes are never shrunk. */
+  /** Whether the volume is too small, in which case the member needs a new seat. Oversized volumes are kept. */
   readonly disk: boolean;
 }
 

@@ -7,8 +7,8 @@ import { S3Uploads } from './s3-uploads.ts';
 
 export interface S3ArchiveStore extends ArchiveStore {
   /**
-   * Whether the server supports `If-None-Match`, which makes exclusive creation atomic. Otherwise the store checks that
-   * a key is absent before writing it, so two concurrent writers may both succeed.
+   * Whether the server supports `If-None-Match`, which atomically prevents overwriting an object. Without this support,
+   * the store checks for the key in a separate request, so two concurrent writers may both succeed.
    */
   readonly isConditional: boolean;
   close(): void;

@@ -7,7 +7,6 @@ export interface LocalFile extends ReadableFile, WritableFile {
   close(): Promise<void>;
 }
 
-/** Opens a file for reading. Rejects with ENOENT if the file does not exist. */
 export async function openLocalFile(path: string): Promise<LocalFile> {
   const handle = await open(path, 'r');
   return wrapHandle(handle, (await handle.stat()).size);

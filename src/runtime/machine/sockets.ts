@@ -24,7 +24,7 @@ export function createSockets(): Sockets {
 }
 
 function wrap(socket: NodeSocket): Socket {
-  // An unhandled `error` event would crash the process. Readers receive the error from the iterator.
+  // An unhandled `error` event would crash the process. The caller still gets the error when it reads `incoming`.
   socket.on('error', () => undefined);
   return {
     incoming: socket as AsyncIterable<Uint8Array>,

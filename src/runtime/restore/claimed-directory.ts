@@ -12,10 +12,10 @@ export interface ClaimedDirectory {
   close(): Promise<void>;
 }
 
-/** The process that owns the directory updates this file periodically. */
+/** The name of the heartbeat file, which the process that owns the directory updates periodically. */
 const HEARTBEAT = 'in-use';
 const BEAT_MS = 500;
-/** The process that owns the directory is considered dead if the heartbeat file is unchanged for this long. */
+/** How long the heartbeat file may stay unchanged before the process that owns the directory is considered dead. */
 const SILENCE_MS_MAX = 5_000;
 
 /**

@@ -7,7 +7,6 @@ import type { OpenOutput } from './restore-output.ts';
 /** The size of etcd's first WAL file. */
 const WAL_BYTES = 64 * 1024 * 1024;
 
-/** The space that a restore may need in a directory. */
 interface RoomNeed {
   readonly directory: string;
   readonly bytes: number;

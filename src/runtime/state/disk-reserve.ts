@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { open, rm, stat, truncate } from 'node:fs/promises';
 import { hasCode } from '../../base/errors.ts';
 
-/** A placeholder file that reserves disk space. When the disk is full, it shrinks to make room for small writes. */
+/** A placeholder file that reserves disk space. The file shrinks to make room for small writes on a full disk. */
 export interface DiskReserve {
   /**
    * Calls `write`. If the disk is full, frees part of the reserve and retries until `write` succeeds or the reserve is
@@ -12,7 +12,7 @@ export interface DiskReserve {
   remove(): Promise<void>;
 }
 
-/** The reserve file shrinks by only this much at a time, so that other processes cannot take all of its space. */
+/** How much of the reserve file is freed at a time. Small steps keep other processes from taking all the space. */
 const PART_BYTES = 64 * 1024;
 
 /** @param path the reserve file, which is created after the first successful write */

@@ -33,7 +33,7 @@ export interface LocalMasterOptions {
   readonly several: {
     readonly zookeeper: ZooKeeperUrl;
     readonly sessionTimeoutMs: number;
-    /** Shared by all masters. */
+    /** The directory in which all masters share the state that must survive a failover. */
     readonly registryDirectory: string;
   } | null;
   readonly access: LocalMasterAccess;

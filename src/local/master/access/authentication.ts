@@ -10,7 +10,6 @@ export interface MasterAuthentication {
   readonly realms: ReadonlySet<Realm>;
 }
 
-/** @param secrets the secret for each principal */
 export function createBasicAuthenticator(secrets: ReadonlyMap<string, string>): Authenticator {
   return (authorization) => {
     const encoded = /^Basic +(\S+)$/i.exec(authorization)?.[1];
@@ -33,7 +32,6 @@ export function createTokenAuthenticator(principalOf: (token: string) => string 
   };
 }
 
-/** Tries each authenticator in turn until one accepts the credentials. */
 export function anyAuthenticator(authenticators: readonly Authenticator[]): Authenticator {
   return (authorization) => {
     for (const authenticate of authenticators) {
