@@ -208,8 +208,8 @@ describe('during startup, the scheduler', () => {
     for (const [version, message] of [
       ['2.3.8', 'is not supported'],
       ['3.3.27', 'is not supported'],
-      ['3.5.1', 'silently differ'],
-      ['3.5.2', 'silently differ'],
+      ['3.5.1', 'silently diverge'],
+      ['3.5.2', 'silently diverge'],
     ] as const) {
       const old = await program(`etcd-${version}`, `etcd Version: ${version}`);
       const refused = await runCli([...base(), '--etcd-binary', old]);

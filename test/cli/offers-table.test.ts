@@ -49,7 +49,7 @@ test('prints only the newest offers, and the number of older ones', () => {
   const text = renderOffers(answer(30), plain);
   expect(text).not.toContain('agent-9 ');
   expect(text).toContain('agent-29 ');
-  expect(text).toContain('… and 10 older ones: use --json');
+  expect(text).toContain('… and 10 older offers (use --json to see them)');
 });
 
 test('reports that no member has needed an offer', () => {

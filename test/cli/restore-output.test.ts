@@ -166,7 +166,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     }
     for (const [owner, problem] of [
       ['nobody-of-this-name', 'there is no user "nobody-of-this-name"'],
-      [':root', 'the user is missing'],
+      [':root', 'no user is specified'],
     ] as const) {
       const { code, stderr } = await restore(path.join(directory, 'other'), '--owner', owner);
       expect([code, stderr]).toEqual([2, expect.stringContaining(problem)]);

@@ -96,7 +96,7 @@ test('a misconfigured second scheduler exits with an error and does not affect t
   });
   expect(await awaitExit(start('second'))).toMatchObject({
     code: 6,
-    ...stderrWith("'etcd' is connected", 'Stop it'),
+    ...stderrWith("'etcd' is connected", 'Stop that scheduler'),
   });
   expect(await first.stop()).toBe(0);
 

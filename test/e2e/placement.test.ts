@@ -81,7 +81,7 @@ describe.skipIf(lacks('etcd'))('placement constraints', () => {
     expect(view.warnings).toEqual([
       {
         code: 'zone-holds-majority',
-        message: 'zone z1 has 2 of 3 members: if it fails, the quorum is lost',
+        message: 'zone z1 has 2 of 3 members, so its failure would break the quorum',
       },
       { code: 'no-archive', message: expect.stringContaining('--archive') },
     ]);

@@ -250,7 +250,7 @@ describe('a first start', () => {
       await clock.advance(1_000);
       expect(run.error).toMatchObject({
         code: 'not-a-first-start',
-        message: expect.stringContaining('not even our own') as string,
+        message: expect.stringContaining('the master hides all frameworks named') as string,
       });
       expect(operationsOf(master)).toEqual([]);
     },
@@ -270,8 +270,8 @@ describe('a first start', () => {
       expect(run.error).toMatchObject({
         code: 'not-a-first-start',
         message:
-          'no record is stored, but /mnt/archive holds archive a1 of cluster cluster-0: ' +
-          'it goes up to revision 0 of epoch 2',
+          'no cluster record is stored, but /mnt/archive holds archive a1 of cluster cluster-0: ' +
+          'the archive ends at revision 0 of epoch 2',
         hint: expect.stringContaining('etcd-mesos restore') as string,
       });
       expect(store.history).toEqual([]);
@@ -290,7 +290,7 @@ describe('a first start', () => {
     expect(store.history).toEqual([]);
     expect(scheduler.snapshot().archive).toMatchObject({
       state: 'away',
-      problem: 'cannot determine whether this is a first start: no route',
+      problem: 'cannot check the archive for an earlier cluster: no route',
     });
     isThere = true;
     await clock.runUntil(isSubscribed(scheduler), 60_000);

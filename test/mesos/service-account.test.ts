@@ -47,7 +47,7 @@ describe('the credentials of a service account', () => {
     [
       'a broken key',
       JSON.stringify({ ...CREDENTIALS, private_key: KEY.slice(0, 300) }),
-      'not an unencrypted private key',
+      'must be an unencrypted private key',
     ],
     ['a short key', JSON.stringify({ ...CREDENTIALS, private_key: weak }), 'at least 2048 bits'],
     ['a key of another kind', JSON.stringify({ ...CREDENTIALS, private_key: other }), 'not an RSA key'],

@@ -16,7 +16,7 @@ afterEach(async ({ task }) => await trial?.end(task.result?.state === 'fail'));
 
 test('no data is destroyed without a confirmation, and an uninstall can be cancelled until then', async () => {
   const { initial } = trial;
-  expect(await trial.command('uninstall')).toContain('nothing is stopped, and no command is blocked');
+  expect(await trial.command('uninstall')).toContain('members keep running and all commands still work');
   const resumed = await trial.cli('plan', 'resume', 'deploy');
   expect([resumed.code, resumed.stderr]).toEqual([1, expect.stringContaining('uninstall --destroy-data')]);
   expect(await trial.command('uninstall', '--cancel')).toContain('nothing was stopped');

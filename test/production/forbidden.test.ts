@@ -46,7 +46,7 @@ test('the first start fails if the master hides existing frameworks, unless --bo
   const withoutOption = trial.start(...access);
   const { code, stderr } = await withoutOption.ended;
   expect(code).toBe(EXIT_NOT_FIRST_START);
-  expect(stderr).toContain('the master does not show us the frameworks named');
+  expect(stderr).toContain('the master hides all frameworks named');
   expect(stderr).toContain('Allow the principal to view frameworks, tasks and roles');
   expect(stderr).toContain('--bootstrap=new');
 

@@ -162,7 +162,7 @@ describe('pod replace', () => {
     for (const slot of ['etcd-0', 'etcd-2']) world.member(slot).up = false;
     expect(pod(world, 'replace', 'etcd-0', true)).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining('its disk may contain data that the other members lack') as string,
+      message: expect.stringContaining('this member may hold data that the others lack') as string,
     });
   });
 

@@ -32,7 +32,7 @@ describe('uninstall without --destroy-data', () => {
   it('stops nothing and blocks no command, and explains how to confirm or cancel', () => {
     const world = wholeWorld();
     const answer = world.tell(REQUEST);
-    expect(answer.message).toContain('nothing is stopped, and no command is blocked');
+    expect(answer.message).toContain('members keep running and all commands still work');
     expect(answer.hint).toMatch(/uninstall --destroy-data`.*uninstall --cancel`/);
     expect(world.tell(REQUEST)).toEqual({ ...answer, outcome: 'already' });
     world.step();

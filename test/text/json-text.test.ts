@@ -30,7 +30,7 @@ describe('hand-written JSON', () => {
     ['{"a": \u201cb\u201d}', 'line 1 column 7 has \u201c, but JSON requires straight double quotes (")'],
     ['{"a": "b\nc"}', 'line 1 column 9 has a control character'],
     ['{"a\nb": 1}', 'line 1 column 4 has a control character'],
-    ['{"a": 1', 'it ends in line 1, but'],
+    ['{"a": 1', 'the text ends on line 1 with an unclosed'],
     ['\n', 'it is empty'],
   ])('is rejected with the position of the mistake: %j', (text, message) => {
     expect(() => parseLenientJson(text)).toThrow(`it is not JSON: ${message}`);

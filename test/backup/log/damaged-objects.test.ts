@@ -246,12 +246,12 @@ describe('a verification reports missing objects', () => {
 
   test('but not those of an incomplete full backup', async () => {
     forgetAllBut((key) => [ARCHIVE_KEY, fullDataKey(1, nameOf(0))].includes(key));
-    expect(await problems()).toEqual([{ object: store.place, problem: 'nothing was archived yet' }]);
+    expect(await problems()).toEqual([{ object: store.place, problem: 'nothing has been archived yet' }]);
   });
 
   test('and an archive without any epoch', async () => {
     forgetAllBut((key) => key === ARCHIVE_KEY);
     archive = await openArchive(store, { archiveId: null, owner: null }, never);
-    expect(await problems()).toEqual([{ object: store.place, problem: 'nothing was archived yet' }]);
+    expect(await problems()).toEqual([{ object: store.place, problem: 'nothing has been archived yet' }]);
   });
 });

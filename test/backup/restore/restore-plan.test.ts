@@ -163,11 +163,11 @@ describe.for([
     expect(await planned(place, revision(25))).toMatchObject({ fulls: [25n] });
     expect(await planned(place, HEAD)).toMatchObject({ revision: 50n, fulls: [40n] });
     for (const [at, why] of [
-      [9, 'in a log gap and matches no full backup'],
-      [21, 'in a log gap'],
-      [32, 'no full backup is followed by a gap-free log up to that revision'],
-      [35, 'in a log gap'],
-      [39, 'no full backup is followed by a gap-free log up to that revision'],
+      [9, 'the log is missing that revision, and no full backup was taken at that revision'],
+      [21, 'the log is missing that revision'],
+      [32, 'no full backup has a complete log leading up to that revision'],
+      [35, 'the log is missing that revision'],
+      [39, 'no full backup has a complete log leading up to that revision'],
       [51, 'the archive ends at revision 50'],
     ] as const) {
       await expect(planned(place, revision(at)), `${at}`).rejects.toMatchObject({

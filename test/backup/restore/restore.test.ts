@@ -193,7 +193,7 @@ test('a hash mismatch fails the restore and lists known etcd bugs, unless mismat
   ]);
   await expect(restored(place)).rejects.toMatchObject({
     code: 'disproved',
-    message: expect.stringMatching(/etcd 3\.4\.23 reported the hash 1 .* may lose a delete event .*#18089/),
+    message: expect.stringMatching(/etcd 3\.4\.23 reported the hash 1 .* may miss a delete event .*#18089/),
     hint: expect.stringContaining(`Restore to revision ${BASE + 10n}, the latest verified revision`),
   });
   await restored(place, { kind: 'revision', revision: BASE + 19n });

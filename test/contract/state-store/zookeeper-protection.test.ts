@@ -135,7 +135,7 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
     const { lines, log } = warnings();
     await keyWith(null, log);
     expect(lines).toMatchObject([
-      { event: expect.stringContaining('everybody can read the order key') as string },
+      { event: expect.stringContaining('anyone can read the order key') as string },
     ]);
     await rm(join(directory, 'copy.pem'));
     await (await connect(null).session()).set(nodes.orderKey, bytes('garbage'), null);

@@ -98,6 +98,6 @@ describe.skipIf(lacksZooKeeper())('masters in a real ZooKeeper', () => {
     const source = await setUp();
     await session.create(path, new Uint8Array());
     await session.create(`${path}/info_`, Buffer.from([10, 3, 1, 2, 3]), { sequential: true });
-    await expect(source.next(never())).rejects.toThrow('the node format of Mesos before 0.24');
+    await expect(source.next(never())).rejects.toThrow('a Mesos version older than 0.24');
   });
 });

@@ -112,9 +112,9 @@ describe('POST /v1/backup', () => {
     [
       'refused',
       sampleArchive({ state: 'refused', problem: 'of web' }),
-      'nothing is written to the archive /mnt/archive: of web',
+      'the scheduler refuses to write to the archive /mnt/archive: of web',
     ],
-    ['away', sampleArchive({ state: 'away', problem: 'no route' }), 'accepts no writes: no route'],
+    ['away', sampleArchive({ state: 'away', problem: 'no route' }), 'is not accepting writes: no route'],
     ['not open yet', sampleArchive({ state: 'starting' }), 'is not open yet'],
   ])('is rejected if the archive is: %s', async ([, archive, error]) => {
     const { post, reasons } = apiOf(archive);

@@ -139,7 +139,7 @@ describe('a standby', () => {
     const response = await ask('/v1/x', { method: 'POST' });
     expect(response.status).toBe(status);
     expect(await response.json()).toMatchObject({
-      hint: `${advice}, or send the request on the machine of the active scheduler (${LEADER}), to http://127.0.0.1:23400.`,
+      hint: `${advice}, or send the request to http://127.0.0.1:23400 from the active scheduler’s host (${LEADER}).`,
     });
   });
 

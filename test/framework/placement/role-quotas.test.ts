@@ -15,7 +15,7 @@ describe('the reason why a slot has no seat', () => {
       code: 'quota-reached',
       slot: 'etcd-0',
       message:
-        "role 'etcd-role' has too little quota left for a new member: it needs 0.51 cpus, but 1.8 of 2 are " +
+        "role 'etcd-role' has too little quota left for a new member: the member needs 0.51 cpus, but 1.8 of 2 are " +
         'used. Raise the limit in Mesos (UPDATE_QUOTA), or free up resources in that role',
     });
   });

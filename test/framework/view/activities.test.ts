@@ -38,7 +38,7 @@ describe('the activity log', () => {
 
   test('reports when a member is paused and resumed', () => {
     const down = { ...rests, seats: [seat({ paused })] };
-    expect(linesOf(rests, down)).toEqual(['etcd-0: its etcd is being stopped (paused by alice)']);
-    expect(linesOf(down, rests)).toEqual(['etcd-0: its etcd is being started (it is no longer paused)']);
+    expect(linesOf(rests, down)).toEqual(['etcd-0: etcd is being stopped (paused by alice)']);
+    expect(linesOf(down, rests)).toEqual(['etcd-0: etcd is being started (the member is no longer paused)']);
   });
 });

@@ -25,7 +25,7 @@ test('a healthy archive causes no warning', () => {
 test('a missing archive causes a warning', () => {
   expect(warningsFor(null)).toMatchInlineSnapshot(`
     [
-      "no-archive: no archive is configured (--archive): you cannot recover from losing all disks, or restore an earlier state",
+      "no-archive: no archive is configured (--archive): there are no backups to restore if data is lost or deleted",
     ]
   `);
 });

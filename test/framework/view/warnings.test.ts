@@ -36,7 +36,7 @@ describe('the warning about a majority in one zone or host', () => {
     expect(concentrationsOf(inZones(3, [null, null], { hostname: 'agent-1' }))).toEqual([
       {
         code: 'host-holds-majority',
-        message: 'host agent-1 has 2 of 3 members: if it fails, the quorum is lost',
+        message: 'host agent-1 has 2 of 3 members, so its failure would break the quorum',
       },
     ]);
   });
@@ -53,7 +53,7 @@ describe('the warning about a majority in one zone or host', () => {
       {
         slot: null,
         text: 'one zone or host has a majority of the members',
-        reason: 'zone z1 has 2 of 3 members: if it fails, the quorum is lost',
+        reason: 'zone z1 has 2 of 3 members, so its failure would break the quorum',
       },
     ]);
     expect(recordChanges(crowded, crowded)).toEqual([]);
@@ -84,7 +84,7 @@ describe('the warning about the quota', () => {
 
   it('is always raised at 80 %', () => {
     const text =
-      'nearly-full: etcd-0 uses 80 % of its quota; at 100 % etcd rejects writes: see etcd-mesos space';
+      'nearly-full: etcd-0 uses 80 % of its quota (etcd rejects writes at 100 %; see etcd-mesos space)';
     expect(warningsAt(79, 0)).toEqual([]);
     expect(warningsAt(80, 0)).toEqual([text]);
     expect(warningsAt(80, 30)).toEqual([

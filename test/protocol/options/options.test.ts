@@ -664,7 +664,7 @@ describe('the role', () => {
     expect(roleOf(['--role=dev'], inGroup('dev', true))).toBe('dev');
     const [problem] = problemsOf(() => resolve([...MASTER, '--role=ops'], inGroup('dev', true)));
     expect(problem).toMatchObject({ code: 'contradiction', where: '--role' });
-    expect(problem?.message).toContain('the Marathon group enforces its own role, "dev"');
+    expect(problem?.message).toContain('the Marathon group requires the role "dev"');
   });
 
   test('in the options file overrides a group role that is not enforced', () => {
@@ -718,7 +718,7 @@ describe('rules between options', () => {
     ['--disk', [...MASTER, '--disk=100'], 'needs 3 times its size'],
     ['--wal-disk', [...MASTER, '--wal-disk=100'], 'log needs 512MiB'],
     ['--mem', [...MASTER, '--mem=256', '--quota-backend-bytes=2GiB'], 'needs at least 448MiB'],
-    ['--disk-type', [...MASTER, '--storage=sandbox', '--disk-type=mount'], 'agent’s own disk'],
+    ['--disk-type', [...MASTER, '--storage=sandbox', '--disk-type=mount'], 'cannot use MOUNT disks'],
     ['--wal-disk', [...MASTER, '--storage=sandbox', '--wal-disk=512'], 'there are no volumes'],
     ['--client-port', [...MASTER, '--peer-port=2380', '--client-port=2380'], 'and --peer-port are both 2380'],
     ['--reseed-timeout', [...MASTER, '--reseed-timeout=5s'], 'at least 10s'],

@@ -149,10 +149,10 @@ describe('the options of the 2015 package', () => {
     const { options, warnings } = fromFile(OPTIONS_OF_2015, { PORT0: '15294' });
     expect(options).toMatchObject(EXPECTED_OF_2015);
     expect(warnings).toEqual([
-      'etcd.docker-image in options.json has no effect: it describes the scheduler’s own task, which Marathon runs',
+      'etcd.docker-image in options.json has no effect: the scheduler’s image and resources are set in its Marathon app definition',
       'etcd.dns-suffix in options.json has no effect: the scheduler does not build DNS names from a suffix',
-      'etcd.cpus in options.json has no effect: it describes the scheduler’s own task, which Marathon runs',
-      'etcd.mem in options.json has no effect: it describes the scheduler’s own task, which Marathon runs',
+      'etcd.cpus in options.json has no effect: the scheduler’s image and resources are set in its Marathon app definition',
+      'etcd.mem in options.json has no effect: the scheduler’s image and resources are set in its Marathon app definition',
       expect.stringContaining('etcd.auto-reseed in options.json=true is treated as "terminal"'),
     ]);
   });
@@ -177,7 +177,7 @@ describe('the options of the 2019 package', () => {
     const { options, warnings } = fromFile({ ...OPTIONS_OF_2019, ...MASTER });
     expect(options).toMatchObject(EXPECTED_OF_2019);
     expect(warnings).toContain(
-      'node.disk in options.json is 100, the default of an old package, which is too small for a member: ' +
+      'node.disk in options.json is 100, an outdated default that is too small for a member; ' +
         'the current default is used instead',
     );
   });
