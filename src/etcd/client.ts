@@ -38,7 +38,7 @@ export interface EtcdEndpoint {
 const ETCD_CALL_MS_MAX = 15_000;
 /** The deadline for calls that process the entire database. Callers set a tighter limit with their signal. */
 const LONG_CALL_MS_MAX = 3_600_000;
-/** This limit is much larger than the member list or status of a seven-member cluster. */
+/** The maximum size of a gRPC message. The member list and status of even a seven-member cluster are far smaller. */
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -62,7 +62,8 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 
 /**
  * Creates a client for a single member. The client connects on the first call.
- * @param transport fetches the cluster version, which etcd reports only over HTTP. If `null`, the version is unknown.
+ * @param transport the HTTP client for reading the cluster version, which etcd does not report over gRPC. Pass `null`
+ * if the cluster version is not needed.
  */
 export function createEtcdClient(
   endpoint: EtcdEndpoint,
@@ -121,7 +122,7 @@ export async function requestHashKv(call: Call, revision: string, signal: AbortS
     return hashOf(await hashAt(revision));
   } catch (error) {
     if (!(error instanceof EtcdError && error.code === 'compacted')) throw error;
-    // HashKV rejects a compacted revision, even if it is the current revision. Passing 0 (current) still works.
+    // HashKV rejects the current revision once it has been compacted. Retry with 0, which also means "current".
     const current = await hashAt('0');
     if (current.presentRevision !== revision) throw error;
     return hashOf(current);
@@ -132,7 +133,7 @@ function hashOf({ hash, compactRevision }: KvHash): KvHash {
   return { hash, compactRevision };
 }
 
-/** A normal `/version` response is about 50 bytes. */
+/** The maximum size of a `/version` response. A normal response is about 50 bytes. */
 const VERSION_BYTES_MAX = 4096;
 
 async function fetchClusterVersion(

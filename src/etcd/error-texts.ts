@@ -44,7 +44,7 @@ const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [
 export function etcdErrorOf(call: string, code: number, detail: string, cause: unknown): EtcdError {
   const known = TEXTS.find(([text]) => detail.includes(text));
   const reason = detail === '' ? `gRPC status ${code}` : detail;
-  // etcd's own message, "user name is empty", does not explain the cause.
+  // Add an explanation, because etcd's own message ("user name is empty") does not state the cause.
   const why =
     known?.[1] === 'needs-user' ? 'etcd authentication is enabled, but etcd-mesos has no etcd user: ' : '';
   const message = `${call}: ${why}${reason}`;

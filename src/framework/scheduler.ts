@@ -200,10 +200,7 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
   }
 }
 
-/**
- * Whether an uninstall has released all seats. If Mesos then reports that the framework was removed, the uninstall is
- * complete. This also applies after a scheduler restart.
- */
+/** Whether an uninstall has released all seats. From then on, the scheduler must not register a new framework. */
 function hasReleasedAll(record: ClusterRecord): boolean {
   return isUninstalling(record) && record.seats.length + record.leaving.length === 0;
 }

@@ -16,7 +16,7 @@ export interface MemberServer {
 /** The supervisor could not listen on its port. */
 export class MemberServerError extends CodedError<'port-in-use' | 'not-listening'> {}
 
-/** A signed order is smaller than 64 KiB, but JSON escaping can double its size. */
+/** The maximum request body size. A signed order is under 64 KiB, but JSON escaping can double its size. */
 export const BODY_BYTES_MAX = 128 * 1024;
 /** The maximum number of concurrent long polls. Additional status requests get an immediate response. */
 export const WAITING_MAX = 64;

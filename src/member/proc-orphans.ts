@@ -77,7 +77,7 @@ function kindOf(pid: number, words: readonly string[], options: ProcOrphansOptio
   return looksLikeEtcd(words) && holdsLog(pid, options.volumePath) ? 'etcd' : 'other';
 }
 
-/** A cheap filter that avoids listing the open files of every process on the machine. */
+/** Whether a command line looks like etcd's. This cheap check avoids listing the open files of every process. */
 function looksLikeEtcd(words: readonly string[]): boolean {
   return words[0]?.includes('etcd') === true || words.some((word) => /^--?data-dir\b/.test(word));
 }
@@ -88,8 +88,8 @@ function isLaunchOf(text: string | undefined, options: ProcOrphansOptions): bool
 }
 
 /**
- * Whether a process has opened the etcd database or WAL on this member's volume. Compares device and inode numbers,
- * because the process may see the volume at a different path. Other uses of the volume do not count.
+ * Whether a process has the etcd database or WAL on this member's volume open. The volume is identified by its device
+ * and inode numbers, because the process may see it at a different path.
  */
 function holdsLog(pid: number, volumePath: string): boolean {
   const volume = attempt(() => statSync(volumePath));
@@ -142,7 +142,7 @@ function portHolders(options: ProcOrphansOptions): readonly PortHolder[] {
 }
 
 function killProcess(process: ProcessInfo, options: ProcOrphansOptions): void {
-  // The PID may have been reused since the scan.
+  // Skip the process if its PID has been reused since `/proc` was scanned.
   if (attempt(() => statOf(process.pid))?.startTicks !== process.startTicks) return;
   try {
     options.kill(process.pid, 'SIGKILL');
@@ -175,8 +175,8 @@ async function waitForExit(
 }
 
 /**
- * A zombie process counts as dead, because it holds no resources and may never be reaped. The exception is a process
- * whose main thread has exited while other threads are still running, because it still holds its resources.
+ * A zombie process counts as dead, because it holds no resources and may never be reaped. However, Linux also reports a
+ * process as a zombie if only its main thread has exited. Such a process counts as alive.
  */
 function isAlive(process: ProcessInfo): boolean {
   const now = attempt(() => statOf(process.pid));
@@ -211,7 +211,7 @@ function pids(): readonly number[] {
   }
 }
 
-/** Returns `null` if a read fails, because the process may have exited or may belong to another user. */
+/** Returns `null` if `read` throws. Reading `/proc` can fail if the process has exited or belongs to another user. */
 function attempt<T>(read: () => T): T | null {
   try {
     return read();

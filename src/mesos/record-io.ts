@@ -32,7 +32,7 @@ export interface RecordDecoder<T> {
 /** Consumes a single record chunk by chunk. */
 export interface RecordSink<T> {
   /**
-   * Consumes the next chunk of the record. Calls `emit` when the record is complete, and may also call it earlier.
+   * Consumes the next chunk of the record and passes any decoded values to `emit`. One record may yield several values.
    * @throws MesosError if the record is invalid
    */
   take(part: Uint8Array, emit: (value: T) => void): void;

@@ -2,8 +2,8 @@ import * as z from 'zod';
 import { jsonOf } from '../base/body.ts';
 
 /**
- * Identifies the software that a member runs. It is stored in the cluster record as `<id> <JSON>`. The JSON part holds
- * the details needed to relaunch the member, and is missing in records written by earlier releases.
+ * Identifies the software that a member runs. The cluster record stores this value as `<id> <JSON>`. The JSON part
+ * holds the details needed to relaunch the member. Earlier releases stored only the ID.
  */
 export interface ArtifactPin {
   /** `sha256:<hex>` of a tarball, or `checkout:<version>-<build>`. */
@@ -51,7 +51,7 @@ export function sha256Of({ id }: ArtifactPin): string | null {
   return /^sha256:([0-9a-f]{64})$/.exec(id)?.[1] ?? null;
 }
 
-/** Whether two strings identify the same software. Tarballs must match in checksum, and checkouts in every field. */
+/** Whether two serialized `ArtifactPin` values identify the same software. For tarballs, only the checksum counts. */
 export function isSameArtifact(leftText: string, rightText: string): boolean {
   const [left, right] = [readPin(leftText), readPin(rightText)];
   if (left.id !== right.id) return false;

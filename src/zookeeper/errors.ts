@@ -56,7 +56,7 @@ const CODES: ReadonlyMap<number, ZooKeeperError['code']> = new Map([
   [-115, 'auth-failed'],
   // The session has moved to another server, so the request was not applied.
   [-118, 'not-connected'],
-  // The request was throttled, or the leader is not ready.
+  // The request was throttled, or the ZooKeeper leader is not ready.
   [-127, 'too-much'],
 ]);
 

@@ -18,7 +18,7 @@ import {
 /** Serializes a request and parses its response. */
 export interface Request<T> {
   readonly type: number;
-  /** Used in error messages. */
+  /** The node path to show in error messages. */
   readonly path: string;
   write(writer: JuteWriter): void;
   read(reader: JuteReader): T;
@@ -58,7 +58,7 @@ export const NO_TICKET: SessionTicket = { id: 0n, password: new Uint8Array(16) }
 
 export function connectFrame(ticket: SessionTicket, timeoutMs: number): Uint8Array {
   // Always send 0 as `lastZxidSeen`. With a higher value, a server that lost its data would reject this client forever.
-  // The field exists to prevent stale reads, but this client already syncs before every read.
+  // Sending 0 cannot cause stale reads, because this client syncs before every read.
   return createJuteWriter()
     .int(0)
     .long(0n)

@@ -49,13 +49,13 @@ export interface FullTakerStatus {
 /** The initial retry delay. Retries back off exponentially because each one may transfer the entire database. */
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5 * 60_000;
-/** The wall clock can jump, so it is re-read at least this often. */
+/** The maximum time between checks of the backup schedule, so that a wall-clock jump is noticed quickly. */
 const CLOCK_CHECK_MS_MAX = 60_000;
 const REASON_CHARACTERS_MAX = 300;
 
 /** A condition that requires a full backup. Backups are retried until the condition is satisfied. */
 interface Need extends FullRequest {
-  /** @param isLater whether the backup started after the condition arose. Clock jumps do not affect this flag. */
+  /** Whether `full` satisfies this condition. `isLater` is true if `full` started after the condition arose. */
   readonly isMet: (full: Full, isLater: boolean) => boolean;
 }
 /** An explicit backup request, which is not retried on failure. */
@@ -63,18 +63,18 @@ interface PendingRequest extends FullRequest {
   readonly settle: (result: Full | Error) => void;
 }
 
-/** Takes required, scheduled and requested full backups, one at a time. */
+/** Takes full backups one at a time, whether on a schedule, on request, or because the archive is incomplete. */
 export class FullTaker {
   readonly #options: FullTakerOptions;
   #lastFull: KnownFull | null = null;
   #needs: readonly Need[] = [];
   #requests: PendingRequest[] = [];
   #problem: string | null = null;
-  /** Aborted to wake up the run loop. */
+  /** Aborting this controller wakes up the loop in `run`. */
   #wake = new AbortController();
   /** The number of log bytes that this archiver has written since the last full backup started. */
   #logBytes = 0;
-  /** The next scheduled backup is computed from this time. It is never in the future, even after a clock jump. */
+  /** The start of the current backup interval. If the clock jumps backwards, this value is capped at the new time. */
   #countedFromMs = Number.POSITIVE_INFINITY;
 
   constructor(options: FullTakerOptions) {
@@ -86,7 +86,7 @@ export class FullTaker {
     return { lastFull: this.#lastFull, wanted, nextAtMs: this.#nextAtMs(), problem: this.#problem };
   }
 
-  /** Loads the existing full backups. Schedules a new backup if none reaches revision `base`, where the log starts. */
+  /** Loads the list of full backups. Schedules a new backup if all are older than `base`, the start of the log. */
   async load(base: bigint, signal: AbortSignal): Promise<void> {
     const { archive, epoch } = this.#options;
     const { sound: fulls } = await scanFulls(archive, epoch, signal);
@@ -144,7 +144,7 @@ export class FullTaker {
     });
   }
 
-  /** Runs until `signal` aborts. A rejection indicates a bug. */
+  /** Takes full backups until `signal` aborts. Failed backups are retried, so the promise rejects only on a bug. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, onTaken } = this.#options;
     for (let failures = 0; !signal.aborted; ) {
@@ -158,7 +158,7 @@ export class FullTaker {
         await this.#takeOne(reason, signal);
         onTaken(signal);
         if (this.#needs.length === 0) failures = 0;
-        // The backup came from a lagging member, or a newer backup is already required. Retry after a delay.
+        // Another backup is still needed, for example because the member was lagging. Throw to retry after a delay.
         else throw new ArchiveError('missing', 'the full backup does not contain all required revisions');
       } catch (error) {
         if (signal.aborted) return;

@@ -5,7 +5,7 @@ import type { LeaseGrant } from '../format/batch.ts';
 const REQUESTS_MAX = 16;
 /** The maximum number of cached leases. After eviction, a lease's TTL is fetched and archived again. */
 const KNOWN_MAX = 100_000;
-/** How long a lease is cached. The limit is needed because a lease can expire and its ID can be reused. */
+/** How long a lease's TTL is cached. Entries must expire because a lease ID can be reused with a different TTL. */
 const KNOWN_MS = 60_000;
 
 /** Fetches lease TTLs from a member, because watch events do not include TTLs. */
@@ -30,7 +30,7 @@ export class LeaseGrants {
       const some = unknown.slice(at, at + REQUESTS_MAX);
       grants.push(...(await Promise.all(some.map(async (id) => ({ id, ttlSeconds: await readTtl(id) })))));
     }
-    // An expired lease has no TTL. Skip the lease if its TTL is already archived, so that the TTL is not overwritten.
+    // The TTL of an expired lease is `null`. Do not let `null` overwrite a TTL that is already in the archive.
     return grants.filter(({ id, ttlSeconds }) => ttlSeconds !== null || !this.#known.has(id));
   }
 

@@ -19,11 +19,11 @@ export interface ProofTakerOptions {
 
 /** How often to check whether a HashKV request is due. */
 const CHECK_MS = 1_000;
-/** The interval between HashKV requests can shrink by at most this factor. */
+/** The maximum factor by which the interval between HashKV requests is shortened when etcd compacts often. */
 const SPEEDUP_MAX = 16;
-/** The interval between HashKV requests grows by this factor as long as hashing keeps ahead of compaction. */
+/** The factor by which the interval between HashKV requests grows if no unhashed revisions were compacted. */
 const SLOWDOWN = 1.125;
-/** The pause after a HashKV request is at least its duration times this factor, to limit the load on etcd. */
+/** The minimum pause after a HashKV request, as a multiple of the request's duration. Limits the load on etcd. */
 const REST_FACTOR = 10;
 
 /**
@@ -36,7 +36,7 @@ export class ProofTaker {
   #last: Proof | null = null;
   #intervalMs: number;
   #dueMs = Number.NEGATIVE_INFINITY;
-  /** The URL of the last watched member, kept so that a final hash can be requested after the watch closes. */
+  /** The URL of the most recently watched member. It is used to request one final hash after the watch closes. */
   #url: string | null = null;
 
   constructor(options: ProofTakerOptions) {
@@ -65,7 +65,7 @@ export class ProofTaker {
     }
   }
 
-  /** Returns `null` if there are no new revisions or the request fails. */
+  /** Requests a hash from the watched member. Returns `null` if there are no new revisions or the request fails. */
   async take(signal: AbortSignal): Promise<Proof | null> {
     const { clock, logger, connect, member, seenRevision } = this.#options;
     this.#url = member() ?? this.#url;

@@ -22,7 +22,7 @@ export class Pruner {
     return this.#problem;
   }
 
-  /** Schedules pruning to start after any pruning in progress. Nothing is pruned if `signal` has aborted by then. */
+  /** Queues a pruning job behind any job in progress. The job is skipped if `signal` aborts before it starts. */
   soon(signal: AbortSignal): void {
     if (this.#isDue) return;
     this.#isDue = true;

@@ -20,7 +20,7 @@ export interface RevisionWatcherOptions {
   readonly clusterId: string;
   /** The first revision to read. Use 0 to start at the member's next revision. */
   readonly start: bigint;
-  /** Lists the members in order of preference. */
+  /** Lists the members that can be watched, in order of preference. */
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
   readonly connect: (url: string) => StreamClient;
   readonly queue: Pick<LogQueue, 'room' | 'addRevisions' | 'addGap'>;
@@ -125,7 +125,7 @@ export class RevisionWatcher {
         }
         [this.#next, this.#lastEvents] = [assembly.next, assembly.lastEvents];
         if (ending?.kind === 'compacted' && start < this.#next && ending.compactRevision <= this.#next) {
-          // Only the last revision received was compacted, so nothing is missing. Watch again without re-reading it.
+          // etcd compacted only revisions that were already received. Restart the watch at the first new revision.
           this.#lastEvents = [];
           return;
         }
@@ -143,8 +143,8 @@ export class RevisionWatcher {
   }
 
   /**
-   * Throws if the member is behind the archive. etcd would accept a watch on a future revision without an error, and
-   * could later send events that belong to a different history.
+   * Throws if the member is behind the archive. Such a member would accept the watch without an error, but its later
+   * events might not continue the archived history.
    */
   async #assertNotBehind(client: StreamClient, signal: AbortSignal): Promise<void> {
     const status = await this.#request(signal, async (within) => await client.status(within));

@@ -64,8 +64,8 @@ export class StoreRetry {
 }
 
 /**
- * Calls `onProblem` if the store has not responded within `silenceMsMax`. Waiting for an error is not enough, because a
- * request can hang for minutes, or forever on a mounted file system.
+ * Calls `onProblem` if the archive store has not responded within `silenceMsMax`. This timer is needed because a
+ * request can hang for minutes without failing. On a mounted file system, it can hang forever.
  */
 export async function reportIfUnresponsive(
   clock: Clock,

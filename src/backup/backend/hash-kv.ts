@@ -16,8 +16,8 @@ export interface HashKv {
  * Computes the HashKV result that etcd 3.4 to 3.6 would return after compacting at `compactRevision`. The compaction is
  * only simulated. Throws a {@link BackendError} with code `compacted`, `future-revision` or `malformed`.
  * @param at.revision the revision to hash. Defaults to the latest revision.
- * @param at.compactRevision the revision of the simulated compaction. Pass 0 or -1 for no compaction. The backend's own
- * compaction revision is both the default and the minimum.
+ * @param at.compactRevision the revision of the simulated compaction, or 0 or -1 for none. Defaults to the revision at
+ * which the database was last compacted, and must not be lower than that revision.
  */
 export async function hashKv(
   backend: EtcdBackend,
@@ -59,8 +59,8 @@ export async function hashKv(
 }
 
 /**
- * Decides which records at or below the compaction revision are left out of the hash. Normally, etcd skips a record
- * whose key was overwritten or deleted by `revision`. If the store has no keys at `revision`, etcd instead hashes every
+ * Decides which records at or below the compaction revision are left out of the hash. Normally, etcd skips a record if
+ * its key was overwritten or deleted at or before `revision`. If no keys exist at `revision`, etcd instead hashes every
  * record that survived the compaction. A tombstone at the compaction revision is never hashed, even though newer etcd
  * versions keep it.
  */

@@ -18,10 +18,10 @@ export interface SegmentEncoder {
   readonly header: SegmentHeader;
   /** Encodes the header. Must be called first. */
   begin(): Buffer;
-  /** The batch must start at `lastRevision + 1`. */
+  /** Encodes a batch of revisions, which must start at `lastRevision + 1`. */
   batch(batch: Batch): Buffer;
   proof(proof: Proof): Buffer;
-  /** Must be the last call. */
+  /** Encodes the end frame. Must be called last. */
   end(closedAtMs: number): Buffer;
   /** The chained hash of all frames encoded so far. */
   readonly hash: string;

@@ -6,7 +6,7 @@ import { findBounds } from './log-search.ts';
 import { type LogPosition, segmentItems, sizeOf, startOfLog } from './log-segments.ts';
 
 export interface LogEnd {
-  /** If the newest segment contains only a header, this position may be in the previous segment. */
+  /** The position after the last valid frame. It may be in the previous segment if the newest segment is empty. */
   readonly position: LogPosition;
   /** The header of the newest segment, or `null` if the log has no segments. */
   readonly header: SegmentHeader | null;
@@ -21,7 +21,7 @@ export interface TornTail {
   readonly damage: string | null;
 }
 
-/** How many segments to search backwards from the end of the log for a readable header. */
+/** The maximum number of segments at the end of the log to search for a readable header. */
 export const SEGMENTS_LOOKED_BACK = 16;
 
 /** Finds the end of an epoch's log and reads the last segment. Takes about 40 requests even for a very long log. */
@@ -49,14 +49,14 @@ interface SegmentEnd {
   readonly position: LogPosition;
   readonly header: SegmentHeader;
   readonly tornTail: TornTail | null;
-  /** `true` unless the segment records a revision, a proof or a gap. */
+  /** Whether the segment contains no revisions, proofs or gaps. */
   readonly isEmpty: boolean;
 }
 
 /**
- * Returns the end of the previous segment if it is longer than the new segment's header states, or `null` otherwise.
- * This happens if the old archiver appends revisions while a new archiver is taking over. The extra revisions remain
- * part of the log as long as the new segment is empty.
+ * Checks whether the previous segment has grown since the given header was written. Returns that segment's new end, or
+ * `null` if it has not grown. A segment can grow if the old archiver appends revisions during a takeover. Those
+ * revisions count as part of the log only while the following segment is empty.
  */
 async function grownBefore(
   archive: Archive,

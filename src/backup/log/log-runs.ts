@@ -31,7 +31,9 @@ export async function listRuns(
   const bounds = { first: found.first, last: end.sequence };
   const runs: LogRun[] = [];
   let [sequence, last] = [end.sequence, end.lastRevision];
-  /** A newer segment can record a gap that covers older revisions. `ceiling` keeps earlier ranges below that gap. */
+  /**
+   * The upper bound for the remaining, older ranges. It is lowered at each gap, as a gap can overlap older segments.
+   */
   let ceiling = end.lastRevision;
   while (sequence >= bounds.first) {
     const newest = await headerOf(archive, epoch, sequence, signal);
@@ -47,7 +49,7 @@ export async function listRuns(
     if (last > after) runs.unshift({ after, last });
     sequence = previous.sequence;
     if (sequence < bounds.first) break;
-    // A revision inside the gap may have been logged only in part, so end the preceding range before the gap.
+    // End the preceding range before the gap starts, because a revision in the gap may be only partly logged.
     if (gap !== null) ceiling = lower(ceiling, BigInt(gap.from) - 1n);
     const before =
       gap === null ? await lastRevisionOf(archive, epoch, sequence, signal) : BigInt(previous.lastRevision);
@@ -65,13 +67,13 @@ export async function baseOfLog(
   signal: AbortSignal,
 ): Promise<bigint> {
   const runs = await listRuns(archive, epoch, end, signal);
-  // Only the header reveals a gap at the very end of the log. Only `runs` reveals that old segments were pruned.
+  // Check both sources, because `runs` misses a gap at the end of the log and the header misses pruned segments.
   return higher(BigInt(header.base), runs.at(-1)?.after ?? 0n);
 }
 
 /**
- * Returns the newest revision that had been archived by `atMs`, or `null` if there is none. The result never exceeds
- * `limit`. Its accuracy depends on the schedulers' clocks.
+ * Returns the newest revision that had been archived at time `atMs`, or `null` if there is none. The result never
+ * exceeds `limit`. Log timestamps are only as accurate as the schedulers' clocks.
  */
 export async function revisionAt(
   archive: Archive,
@@ -82,9 +84,9 @@ export async function revisionAt(
     readonly limit: bigint;
     /** The logs of the ancestor epochs, oldest first. */
     readonly before?: readonly LogPart[];
-    /** The current wall-clock time. Timestamps in the future are not trusted. */
+    /** The current wall-clock time. Log timestamps later than this time are treated as unreliable. */
     readonly nowMs?: number;
-    /** Called with the candidate revisions, oldest first, if a clock jump makes the time ambiguous. */
+    /** Called if a clock jump makes `atMs` match several revisions. Receives those revisions, oldest first. */
     readonly onDoubt?: (candidates: readonly Moment[]) => void;
     readonly signal: AbortSignal;
   },
@@ -114,7 +116,7 @@ export async function timeOf(
   return null;
 }
 
-/** Searches backwards from `newest` until a gap or unreadable segment. Returns the oldest header reached. */
+/** Returns the header of the first segment in the contiguous range that ends with `newest`. */
 async function firstOfRun(
   archive: Archive,
   epoch: Epoch,
@@ -126,7 +128,7 @@ async function firstOfRun(
   const within = { ...bounds, last: newest.sequence };
   const begins = await segmentOf(archive, epoch, within, BigInt(base) + 1n, signal);
   let header = await headerOf(archive, epoch, begins, signal);
-  // The binary search may land on a segment from a different range. If so, walk backwards from `newest` instead.
+  // If the binary search found a segment outside the contiguous range of `newest`, walk backwards from `newest`.
   if (header?.base !== base) header = newest;
   while (header.gap === null && header.previous.sequence >= bounds.first) {
     const before = await headerOf(archive, epoch, header.previous.sequence, signal);

@@ -114,7 +114,7 @@ export const startOfLog = (epoch: Epoch): LogPosition => ({
   lastRevision: BigInt(epoch.document.parent?.forkRevision ?? '0'),
 });
 
-/** Returns the object's size in bytes, or `null` if it does not exist. Returns 0 if it is too damaged to measure. */
+/** Returns the object's size in bytes. Returns `null` for a missing object, and 0 if damage makes the size unknown. */
 export async function sizeOf(archive: Archive, key: string, signal: AbortSignal): Promise<number | null> {
   try {
     return (await archive.store.head(key, signal))?.sizeBytes ?? null;
@@ -136,7 +136,7 @@ export interface OpenSegment {
   readBytes: number;
   /** The reason why the segment is unreadable beyond `readBytes`, or `null` if no damage was found. */
   damage: string | null;
-  /** The frames that follow the header. */
+  /** The segment's contents after its header. */
   readonly items: AsyncGenerator<SegmentItem, void, undefined>;
   /** Reads the segment again from its beginning. */
   again(): AsyncGenerator<SegmentItem, void, undefined>;

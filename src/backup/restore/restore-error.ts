@@ -4,7 +4,7 @@ import { CodedError, describeError } from '../../base/errors.ts';
 export class RestoreError extends CodedError<
   /** The revision, time or epoch to restore is invalid. */
   | 'bad-target'
-  /** The target is before the oldest backup, inside a gap, or past the end of the archive. */
+  /** The restore target is before the oldest backup, inside a gap in the log, or past the end of the archive. */
   | 'unreachable'
   /** The hash of the restored data does not match the hash that a member reported. */
   | 'disproved'

@@ -8,7 +8,7 @@ import { type Ancestry, readLogs } from './ancestry.ts';
 
 /** The result of checking a restored backend against the HashKV results recorded in the log. */
 export interface ProofReport {
-  /** The number of matching hashes. */
+  /** The number of recorded hashes that match the restored data. */
   readonly agreeing: number;
   /** The latest revision with a matching hash, or `null` if none matches. Data up to this revision is verified. */
   readonly newestAgreeing: string | null;
@@ -19,16 +19,16 @@ export interface ProofReport {
 }
 export interface Disagreement {
   readonly proof: Proof;
-  /** The hash of the restored backend at `proof.revision`. */
+  /** The hash of the restored database at `proof.revision`. */
   readonly hash: number;
   /** Known bugs in the member's etcd version that can cause a watch to lose or alter events. */
   readonly knownDefects: readonly string[];
 }
 
 /**
- * Hashes are checked starting this many revisions before the full backup. Older hashes add nothing, because the hash
- * recorded after each full backup covers all earlier revisions. Without this limit, restoring a cluster that is never
- * compacted would mean checking every hash in the log.
+ * How many revisions before the full backup to start checking hashes. Older hashes are redundant, because the hash
+ * recorded after each full backup covers all earlier revisions. Without this limit, a restore would check every hash in
+ * the log if the cluster has never been compacted.
  */
 export const PROOF_LOOKBACK_REVISIONS = 10_000n;
 
@@ -54,8 +54,8 @@ export function createProofCollection(): ProofCollection {
 }
 
 /**
- * Collects the recorded hashes for revisions `from` through `to`. A hash may be logged long after the revision that it
- * covers. The log is therefore read until a hash for a revision after `to` appears, or until a read fails.
+ * Collects the recorded hashes for revisions `from` through `to`. Reads the log beyond `to`, because a hash may be
+ * logged long after its revision. Stops at the first hash of a later revision, or when a read fails.
  */
 export async function collectProofs(
   into: ProofCollection,
@@ -75,7 +75,7 @@ export async function collectProofs(
 }
 
 /**
- * Checks a backend against recorded hashes. Each comparison scans the backend once or twice.
+ * Checks an etcd database against recorded hashes. Each comparison scans the database once or twice.
  * @param options.countMax the maximum number of hashes to compare. By default, all are compared.
  */
 export async function compareProofs(

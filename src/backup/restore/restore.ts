@@ -9,14 +9,17 @@ import type { RestoreReport } from './restore-report.ts';
 import { restoreBySplice } from './splice-restore.ts';
 
 export interface SnapshotOptions extends RestoreOptions {
-  /** `splice` edits the database directly. `replay` runs etcd. `auto` uses `splice` unless the schema is unknown. */
+  /**
+   * How logged revisions are applied to the full backup. `splice` writes them directly into the database file, and
+   * `replay` sends them to a temporary etcd. `auto` falls back to `replay` if `splice` does not know the file's schema.
+   */
   readonly method: 'auto' | 'splice' | 'replay';
   readonly host: EtcdHost;
-  /** Called only if a replay is needed. */
+  /** Finds the etcd binaries. Called only if the restore uses the `replay` method. */
   readonly findPrograms: () => Promise<EtcdPrograms>;
 }
 
-/** Builds an etcd snapshot of the planned revision from the archive. */
+/** Builds an etcd snapshot from the archive, at the revision selected by `options.plan`. */
 export async function restoreSnapshot(options: SnapshotOptions): Promise<RestoredSnapshot> {
   const { method, plan, raiseBy } = options;
   if (method !== 'replay') {
@@ -36,7 +39,7 @@ export async function restoreSnapshot(options: SnapshotOptions): Promise<Restore
   return await restoreByReplay({ ...options, programs, plan: onlyReadableBy(programs.restore, plan) });
 }
 
-/** Restores the planned revision from the archive into a new etcd data directory. */
+/** Creates an etcd data directory from the archive, at the revision selected by `options.plan`. */
 export async function restoreDataDirectory(
   options: SnapshotOptions,
   program: RestoreProgram,

@@ -94,7 +94,7 @@ export function throwIfAborted(signal: AbortSignal): void {
 const KEY_CHARACTERS_MAX = 512;
 const KEY = /^[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*$/;
 
-/** Keys are generated internally, so an invalid key is a bug. This check also prevents path traversal. */
+/** Asserts that an object key is valid, which prevents path traversal. Keys never come from user input. */
 export function assertKey(key: string): void {
   assert(key.length <= KEY_CHARACTERS_MAX && KEY.test(key), `invalid object key: ${JSON.stringify(key)}`);
 }

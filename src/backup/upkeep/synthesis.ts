@@ -10,7 +10,7 @@ import { restoreBySplice } from '../restore/splice-restore.ts';
 /** A full backup that was built from the archive alone, without contacting a member. */
 export interface Synthesis {
   readonly full: Full;
-  /** `null` if no backup was built because the latest full backup was already up to date. */
+  /** The report from building the backup, or `null` if the latest full backup was already up to date. */
   readonly report: RestoreReport | null;
 }
 

@@ -7,7 +7,7 @@ export function commandLineFor(scheduler: string, command: string): string {
   return `${ownProgram()} ${command}${scheduler === DEFAULT_URL ? '' : ` --scheduler ${scheduler}`}`;
 }
 
-/** Returns the command that starts etcd-mesos from the current directory, even if it is not in PATH. */
+/** Returns a command that starts etcd-mesos from the current directory, even if etcd-mesos is not in PATH. */
 function ownProgram(): string {
   const shortest = (file: string): string => {
     const relative = path.relative(process.cwd(), file);
@@ -24,7 +24,7 @@ function ownProgram(): string {
     : shortest(launcher);
 }
 
-/** `null` if the file does not exist. */
+/** Resolves symbolic links. Returns `null` if the file does not exist. */
 function realPathOf(file: string): string | null {
   try {
     return realpathSync(file);

@@ -3,7 +3,7 @@ import type { Paint } from '../common/colours.ts';
 import { createObstacleWatch } from '../operations/obstacles.ts';
 import { renderActivityLine, renderStatus } from '../status/status-table.ts';
 
-/** A live display of the cluster. It redraws the status on a terminal, or prints one line per event to a pipe. */
+/** A live display of the cluster. On a terminal, it redraws the status. Otherwise, it prints one line per event. */
 export interface LiveScreen {
   show(view: PublishedView): void;
   /** Prints a line that later redraws do not overwrite. */

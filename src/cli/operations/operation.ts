@@ -46,12 +46,12 @@ export interface Operation<R extends ApiResponse> {
   readonly path: string;
   readonly body: unknown;
   readonly parse: (text: string) => R;
-  /** Returns the condition to wait for, or `null` if nothing is in progress. */
+  /** Returns the condition that `--wait` waits for, or `null` if there is nothing to wait for. */
   readonly follow: (before: PublishedView, response: R) => Followed | null;
 }
 
 interface Followed {
-  /** Activity log lines are printed only for these slots, or for all slots if `null`. */
+  /** The slots whose activity log lines are printed, or `null` for all slots. */
   readonly slots: readonly string[] | null;
   readonly resultIn: (view: PublishedView) => Result;
 }

@@ -22,7 +22,7 @@ const TOTAL_TIMEOUT_MS = 15_000;
 const REQUEST_TIMEOUT_MS = 3_000;
 const SUPERVISOR_RETRY_MS = 500;
 
-/** Rebuilds a lost cluster record by querying the supervisors that were found in Mesos. */
+/** Rebuilds a lost cluster record by querying the supervisors of the tasks that Mesos reports. */
 export async function adoptCluster(
   input: { readonly config: SchedulerConfig; readonly ports: AdoptionPorts; readonly findings: Findings },
   signal: AbortSignal,
@@ -46,7 +46,7 @@ export async function adoptCluster(
   return record;
 }
 
-/** Returns the statuses of the supervisors that respond in time. */
+/** Returns the statuses of the supervisors that respond within `TOTAL_TIMEOUT_MS`. */
 async function askSupervisors(
   ports: AdoptionPorts,
   seats: readonly Seat[],
@@ -76,7 +76,7 @@ async function askSupervisors(
   return statuses;
 }
 
-/** Checks that the supervisors accept this scheduler's signing key. Each trusts only the key it was launched with. */
+/** Checks that this scheduler's signing key matches the key that each supervisor was given at launch. */
 async function checkOrderKey(
   ports: AdoptionPorts,
   record: ClusterRecord,

@@ -25,7 +25,7 @@ import type { Action } from '../../reconcile/decision.ts';
 export interface OrderSender {
   /** Returns `false` if the order cannot be sent yet. */
   send(action: OrderAction, by: Issuer): boolean;
-  /** Sends a read-only order. Resolves with the receipt, or with an error message. */
+  /** Sends a read-only order. Resolves with the supervisor's response, or with an error message. */
   ask(question: Pick<OrderAction, 'seat' | 'body'>, by: ClusterRecord): Promise<Receipt | string>;
   /** Returns an error for each seat whose latest order failed, keyed by seat ID. */
   problems(): ReadonlyMap<string, OrderProblemView>;
@@ -60,16 +60,16 @@ export interface OrderResult {
   readonly repeated: boolean;
 }
 
-/** The default order timeout. Stop orders get their grace period on top of this timeout. */
+/** The default timeout for an order. For a stop order, the shutdown grace period is added to this timeout. */
 const ORDER_MS = 10_000;
 const START_MS = 20_000;
 /** The timeout for orders that read the entire database. */
 const DATABASE_MS = 70_000;
-/** If an order succeeds but has no visible effect, it may be resent after this delay. */
+/** The delay before a successful order may be sent again, in case the order had no visible effect. */
 const SETTLE_MS = 1_000;
 const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 10_000;
-/** The retry delay after a temporary etcd error. It is short because etcd does not signal when it becomes ready. */
+/** The retry delay after a temporary etcd error. It is short so that the order succeeds soon after etcd recovers. */
 const TRANSIENT_RETRY_MS = 100;
 const TRANSIENT_PROBLEMS: ReadonlySet<Receipt['problem']> = new Set<Receipt['problem']>([
   'unhealthy-cluster',
@@ -83,7 +83,7 @@ interface Try {
   readonly message: string;
   /** The monotonic time at which the retry delay expires. */
   readonly notBeforeMs: number;
-  /** The supervisor's seat and status sequence number when the order succeeded. `null` if the order failed. */
+  /** The recipient's seat, and the sequence number of its status when the order succeeded. `null` after a failure. */
   readonly settled: { readonly seat: string; readonly sequence: number | null } | null;
 }
 
@@ -103,7 +103,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     const before = tries.get(key);
     if (before === undefined || clock.monotonicMs() >= before.notBeforeMs) return false;
     const { settled } = before;
-    // Other members may be slow to see a cluster-wide change, so always wait the entire delay before resending.
+    // Wait the entire retry delay after a failure, or after a cluster-wide change, which members may see late.
     if (settled === null || isClusterChange(action.body)) return true;
     return settled.sequence === options.sequenceOf(settled.seat);
   };

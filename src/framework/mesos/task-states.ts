@@ -2,8 +2,8 @@ import type { TaskState } from '../../mesos/wire.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 
 /**
- * The conclusion that the scheduler draws from a status update. Only the executor and the agent can confirm that a
- * process has exited. `asserted` means that an exit was reported but not confirmed. An `ignored` update has no effect.
+ * What the scheduler concludes about a task from a status update. `asserted` means that the task was reported as
+ * terminated, but neither its executor nor its agent has confirmed this. An `ignored` update has no effect.
  */
 export type Standing = 'alive' | 'unreachable' | TaskEnd['standing'] | 'ignored';
 
@@ -260,14 +260,14 @@ export function nameOfRow({ state, sources, reason }: TaskStateRow): string {
   return `${state} ${sources.join('|')} ${reason}`;
 }
 
-/** Returns the matching row, or `null` if this version of etcd-mesos does not know the state. */
+/** Looks up a status update in `TASK_STATE_ROWS`. Returns `null` if the task state is unknown. */
 export function rowOf(state: string, source: Source, reason: string): TaskStateRow | null {
   const own = reason === '' ? 'none' : reason;
   const rows = TASK_STATE_ROWS.filter((one) => one.state === state && one.sources.includes(source));
   return rows.find((one) => one.reason === own) ?? rows.find((one) => one.reason === 'any') ?? null;
 }
 
-/** Describes every status reason in Mesos 1.12. Reasons not listed in {@link TASK_STATE_ROWS} are ignored. */
+/** Describes every status reason in Mesos 1.12. Only the reasons in {@link TASK_STATE_ROWS} get special handling. */
 export const REASONS = {
   REASON_COMMAND_EXECUTOR_FAILED: 'not sent by any supported Mesos version',
   REASON_CONTAINER_LAUNCH_FAILED: 'the agent could not fetch the task’s files or create its container',

@@ -31,7 +31,7 @@ export function resizedSeat(
     const pieces = held.filter((resource) => resource.name === name);
     const reservations = pieces[0]?.reservations ?? [];
     const top = reservations.at(-1);
-    // Skip resources that were pre-reserved for the role. They have no seat label, and `fillSeat` allocates them later.
+    // Skip resources that were pre-reserved for the role rather than for this seat. `fillSeat` allocates them later.
     if (top === undefined) continue;
     const missing = missingOf(name, { seat, wanted, held: sumOf(pieces, name) });
     if (missing < 0) {
@@ -57,9 +57,9 @@ export function resizedSeat(
 }
 
 /**
- * Returns the amount to reserve, or a negative amount to unreserve. After a crash, the cluster record may differ from
- * the actual reservation. The result is then based on the actual reservation. `held` is the reserved amount in the
- * offer, so it excludes the resources of a running name task.
+ * Returns the amount to reserve, or a negative amount to unreserve. If a crash left the cluster record out of date, the
+ * result is computed from `held` instead. `held` is the reserved amount that Mesos offers, which excludes the resources
+ * used by a running name task.
  */
 function missingOf(
   name: (typeof SHARES)[number],

@@ -18,12 +18,12 @@ export interface NameTaskInput {
   readonly resources: readonly Resource[];
 }
 
-/** The task checks the client port every `intervalS` seconds, and exits after `failuresMax` consecutive failures. */
+/** The name task checks the client port every `intervalS` seconds and exits after `failuresMax` failures in a row. */
 export const NAME_WATCH = { intervalS: 5, failuresMax: 6 } as const;
 
 /**
  * Builds the Mesos task that publishes a member's client port in DNS. See
- * `docs/contributing/decisions/0004-name-tasks.md` for the rationale. Pure.
+ * `docs/contributing/decisions/0004-name-tasks.md` for the rationale.
  */
 export function nameTaskInfoOf({ framework, owner, seat, task, resources }: NameTaskInput): TaskInfo {
   const { client } = seat.ports;
@@ -33,7 +33,7 @@ export function nameTaskInfoOf({ framework, owner, seat, task, resources }: Name
     agent_id: { value: seat.agentId },
     resources,
     command: { shell: true, user: framework.user, value: commandOf(client) },
-    // This task has the virtual IP label, so DC/OS routes clients to the member only while this check passes.
+    // DC/OS routes traffic from the virtual IP to the member only while this health check passes.
     health_check: clientCheckOf(client),
     labels: taskLabels(owner, seat),
     discovery: {
@@ -73,7 +73,7 @@ function commandOf(port: number): string {
   ].join('; ');
 }
 
-/** Allows so many failed health checks (the largest uint32) that Mesos never kills an unhealthy member. */
+/** The number of failed health checks before Mesos kills a task. The largest uint32 effectively means never. */
 const FAILURES_NEVER_KILL = 4_294_967_295;
 
 /** Builds a Mesos health check that tests whether the client port accepts connections. */

@@ -25,7 +25,7 @@ export interface Monitor {
   onPass(pass: PassReport): void;
   /** Called when a pass is aborted because the cluster record could not be stored. */
   onStoreFailure(problem: string): void;
-  /** Called when a pass is aborted because its decision was rejected. */
+  /** Called when a pass is aborted because its decision would violate a safety invariant. */
   onRefusal(problem: string): void;
   snapshot(): Omit<SchedulerSnapshot, 'uninstalled' | 'archive' | 'comparison' | 'uncompactedMs'>;
 }
@@ -39,7 +39,7 @@ export interface PassReport extends BlockedInput {
 export interface MonitorOptions {
   readonly clock: Clock;
   readonly config: SchedulerConfig;
-  /** Returns the counters that other components maintain. */
+  /** Returns the Mesos driver's state, the number of cluster record saves, and the order counts. */
   readonly counted: () => {
     readonly mesos: Pick<MesosDriver, 'view' | 'isSuppressed'>;
     readonly saves: number;

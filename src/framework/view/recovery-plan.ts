@@ -8,7 +8,7 @@ import type { SchedulerSnapshot } from './snapshot.ts';
 
 type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
 
-/** Builds the DC/OS `recovery` plan, with one phase for each slot whose member has failed. Pure. */
+/** Builds the DC/OS `recovery` plan, with one phase for each slot whose member has failed. */
 export function recoveryPhases(record: ClusterRecord, known: Known): Phase[] {
   if (record.epoch.phase !== 'formed') return [];
   return slotsOf(record.size)
@@ -85,7 +85,7 @@ function inPlace({ disruption }: ClusterRecord, known: Known, seat: Seat): Step[
   return [step(name, 'STARTING', 'the member is not a healthy voter yet')];
 }
 
-/** Whether the member is a healthy voter. Assumes a voter if etcd authentication prevents reading the role. */
+/** Whether the member is a healthy voter. A member whose role is hidden by etcd authentication counts as a voter. */
 function votes({ decision }: Known, seat: Seat): boolean {
   const member = decision?.members.find((one) => one.seat === seat.id);
   return member?.healthy === true && member.role !== 'learner';

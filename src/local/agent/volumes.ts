@@ -6,7 +6,7 @@ import { volumesAmong } from '../resources/operations.ts';
 export function volumePath(workDirectory: string, volume: Resource): string {
   const mount = volume.disk?.source?.mount?.root;
   if (mount !== undefined) return mount;
-  // Replace slashes with spaces to get one directory per role. Names cannot collide, as roles never contain spaces.
+  // Replace slashes with spaces so that a nested role maps to one directory. Role names never contain spaces.
   const role = (volume.reservations?.at(-1)?.role ?? '*').replaceAll('/', ' ');
   return `${workDirectory}/volumes/roles/${role}/${volume.disk?.persistence?.id ?? ''}`;
 }
@@ -19,7 +19,7 @@ export function volumesOf(workDirectory: string, { resources }: TaskInfo): Conta
 }
 
 /**
- * Returns the paths that a task in a task group shares with its executor's sandbox. These are the task's persistent
+ * Returns the paths in the executor's sandbox that a task in a task group can access. These are the task's persistent
  * volumes and its SANDBOX_PATH volumes of type PARENT. The `volume/sandbox_path` isolator exposes them to the task.
  */
 export function parentPathsOf(info: TaskInfo): NonNullable<ContainerSpec['parentPaths']> {

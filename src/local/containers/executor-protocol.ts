@@ -9,7 +9,7 @@ export const EXECUTOR_IDENTITY = 'executor.json';
 /** An executor prints this when its socket is open. */
 export const EXECUTOR_READY = 'ready\n';
 
-/** A request to an executor, sent as one JSON line. The executor announces each new event with an empty line. */
+/** A request from the agent to an executor, sent over the executor's socket as one line of JSON. */
 export type ExecutorOrder =
   | (PreparedTask & { readonly kind: 'launch' })
   /** Launches a task group. The executor exits once the tasks in all of its groups have exited. */
@@ -25,8 +25,8 @@ export interface PreparedTask {
 }
 
 /**
- * One event in the executor's journal, which is a JSON Lines file. The socket only notifies the agent of new entries.
- * Because events are stored in a file, none are lost or duplicated if the agent or the executor crashes.
+ * One event in the executor's journal, which is a JSON Lines file. The agent reads events from this file, so a crash of
+ * either process cannot lose or duplicate an event. The executor's socket only signals that the file has grown.
  */
 export interface JournalEntry {
   readonly event: ContainerEvent;

@@ -58,7 +58,7 @@ export async function runHealthCheck(options: HealthCheckOptions): Promise<void>
 export const EMPTY_CHECK_STATUS: CheckStatusInfo = { type: 'TCP', tcp: {} };
 
 export interface CheckOptions extends Checking<CheckInfo> {
-  /** Called when the outcome has changed. */
+  /** Called when the result of the check changes. */
   readonly onStatus: (status: CheckStatusInfo) => void;
 }
 
@@ -78,7 +78,7 @@ async function repeat(
   onOutcome: (succeeded: boolean) => boolean,
 ): Promise<void> {
   const intervalMs = (check.interval_seconds ?? INTERVAL_SECONDS) * 1000;
-  // Mesos treats a timeout of zero as unlimited. Here, zero selects the default timeout so that a probe cannot hang.
+  // Use the default if the timeout is zero, so that a probe cannot hang. Real Mesos treats zero as unlimited.
   const timeoutMs = (check.timeout_seconds || TIMEOUT_SECONDS) * 1000;
   for (let waitMs = (check.delay_seconds ?? DELAY_SECONDS) * 1000; ; waitMs = intervalMs) {
     await clock.sleep(waitMs, signal);

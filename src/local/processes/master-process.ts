@@ -46,8 +46,8 @@ export interface MasterProcess {
 }
 
 /**
- * Runs a master as an HTTP server. The master keeps its state in memory, except for the registry that multiple masters
- * share. After a restart, it has a new ID and learns about agents and frameworks as they reconnect. Rejects with a
+ * Runs a master as an HTTP server. All state is kept in memory, except for the registry, which the masters share. A
+ * restarted master has a new ID and learns about agents and frameworks as they reconnect. Rejects with a
  * {@link LocalMesosError} whose code is `not-loopback` or `port-in-use`.
  */
 export async function startMaster(options: MasterProcessOptions): Promise<MasterProcess> {
@@ -120,7 +120,7 @@ export async function startMaster(options: MasterProcessOptions): Promise<Master
   };
 }
 
-/** The master may run without authentication, so it must not be reachable from other machines. */
+/** Throws unless `ip` is a loopback address. The master may lack authentication, so remote access is unsafe. */
 function assertLoopback(ip: string): void {
   if (isIPv4(ip) && ip.startsWith('127.')) return;
   const message = `the local Mesos can only listen on a loopback address (127.x.y.z), not on '${ip}'`;

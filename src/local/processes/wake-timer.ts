@@ -7,7 +7,7 @@ export interface Alarm {
   stop(): void;
 }
 
-/** Longer delays are capped at this value. The timer then fires early, which is harmless. */
+/** The maximum timer delay. A timer with a longer delay fires early, which is harmless. */
 const WAIT_MS_MAX = 3_600_000;
 
 export function createAlarm(clock: Clock, onDue: () => void): Alarm {

@@ -24,7 +24,7 @@ export interface OptionKind<T> {
   /** The inverse of {@link parse}. */
   format(value: T): string;
 }
-/** The result of parsing. Invalid input yields a `problem` if the error can be explained, and `null` otherwise. */
+/** The parsed value, or a specific error message in `problem`. `null` means invalid input with no specific message. */
 export type ParsedValue<T> = { readonly value: T } | { readonly problem: string } | null;
 
 export function textKind(pattern: RegExp, accepts: string): OptionKind<string> {
@@ -229,7 +229,7 @@ function masterUrls(text: string): readonly string[] | null {
   // Reject a value that has a path but no scheme. It is probably a file name or a ZooKeeper address without zk://.
   if (base !== url.origin && !text.includes('://')) return null;
   if (url.protocol === 'https:' || url.port !== '' || base !== url.origin) return [base];
-  // If an http:// URL has no port, try both 80 and the Mesos default, in case the user forgot the port.
+  // If an http:// URL has no port, try port 80 and also the default Mesos master port.
   return hasPort(text) ? [`${base}:80`] : [base, `${base}:${MASTER_PORT}`];
 }
 

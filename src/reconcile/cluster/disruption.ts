@@ -92,7 +92,7 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
   const { disruption } = pass.record;
   if (disruption === null) return;
   const seat = seatById(pass, disruption.seat);
-  // Dropping the disruption is safe because `keepMembersRunning` relaunches any task that was already killed.
+  // Cancel the disruption. If its task was already killed, `keepMembersRunning` takes care of the relaunch.
   if (seat === undefined || seat.lost !== null || pass.record.epoch.phase !== 'formed') {
     pass.record.disruption = null;
     return;
@@ -113,7 +113,7 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
   } else if (isBack(pass, membership, seat)) pass.record.disruption = null;
 }
 
-/** Returns the reason why it is unsafe to stop etcd for a pause, or `null` if it is safe (invariant S9). */
+/** Returns the reason why it is unsafe to pause the seat's member, or `null` if it is safe (invariant S9). */
 export function objectionToPausing(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   const { disruption } = pass.record;
   if (disruption?.seat === seat.id && disruption.forced) return null;
@@ -211,15 +211,15 @@ function moveLeader(
   handOver(pass, membership, heir, `${reason}, by ${by}`);
 }
 
-/** Defragmentation rewrites the entire database. The timeout allows for a slow disk at 20 MB/s. */
+/** Returns the defragmentation timeout, which is long enough to rewrite the entire database at 20 MB/s. */
 function defragmentLimitMs(dbSizeBytes: number): number {
   return Math.min(DEFRAGMENT_MS_MAX, 60_000 + Math.ceil(dbSizeBytes / 20_000));
 }
 
-/** A disruption is cancelled if it is delayed for this long, so that it does not surprise the operator later. */
+/** How long a disruption can wait before it is cancelled. A much later restart would surprise the operator. */
 const GIVE_UP_MS = 600_000;
 
-/** Uses wall-clock time. A clock jump only makes the timeout shorter or longer, which is safe. */
+/** Whether the disruption has timed out. A wall-clock jump shortens or extends the timeout, which is harmless. */
 function hasTimedOut({ seen }: Pass, { openedAtMs }: Draft<Disruption>): boolean {
   return seen.wallMs - openedAtMs >= GIVE_UP_MS;
 }
@@ -258,5 +258,5 @@ function waitsForHandover(
   return true;
 }
 
-/** Timeout for a leadership transfer. One attempt takes at most 10 s, which leaves time to start a second. */
+/** The total timeout for a leadership transfer. It allows one retry, because an attempt takes at most 10 s. */
 export const HANDOVER_MS_MAX = 15_000;

@@ -87,8 +87,8 @@ export function continueUninstall(pass: Pass): boolean {
 }
 
 /**
- * Whether volume destruction can start. All members must have stopped. In addition, at least one volume must be on
- * offer, unless all agents are unreachable.
+ * Whether the scheduler can start destroying volumes. All members must have stopped. In addition, either Mesos must be
+ * offering at least one of the volumes, or all of the members' agents must be unreachable.
  */
 function canDestroy(pass: Pass): boolean {
   const { seats } = pass.record;

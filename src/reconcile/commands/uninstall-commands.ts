@@ -16,8 +16,8 @@ export function requestUninstall(
 ): AppliedCommand {
   const before = record.uninstall;
   const confirmed = destroyData || before?.confirmed === true;
-  // Remember whether the scheduler's options also request the uninstall. If an operator cancels it, those options must
-  // not trigger it again at the next scheduler restart.
+  // Remember whether the scheduler's options also request the uninstall. Otherwise, a scheduler restart would trigger
+  // the uninstall again after an operator has cancelled it.
   const isByOptions = before?.by === 'environment' || record.cancelledUninstall !== null;
   const next: ClusterRecord = {
     ...record,
@@ -71,8 +71,8 @@ export function cancelUninstall(record: ClusterRecord, by: string, wallMs: numbe
 }
 
 /**
- * Starts an uninstall at scheduler startup if the options request one. Once confirmed, an uninstall continues even if
- * those options are removed.
+ * Starts an uninstall at scheduler startup if the scheduler's options request one. Removing those options cancels the
+ * uninstall, unless it has already been confirmed.
  * @param request the uninstall requested by the options, or `null` if there is none.
  */
 export function withOptions(

@@ -21,7 +21,7 @@ export interface Witness {
 /** The member list confirmed by a quorum, together with each member's status. */
 export interface Membership extends MemberList {
   readonly clusterId: string;
-  /** The member to send membership changes to. This is the leader if available, or else the last member to respond. */
+  /** The member that receives membership changes: the leader if available, otherwise the most recent responder. */
   readonly contact: Witness;
   readonly witnesses: readonly Witness[];
 }
@@ -79,8 +79,8 @@ export function witnessesOf(pass: Pass): Witness[] {
 }
 
 /**
- * A member is healthy if it knows a leader and its data is intact. A leader with corrupt data can raise a CORRUPT alarm
- * against an intact member. The alarm is therefore ignored if the member's hash matches the majority's.
+ * A member is healthy if it has a leader and its data is intact. A CORRUPT alarm is ignored if the member's hash
+ * matches the majority's, because a corrupt leader can raise false alarms against other members.
  */
 function isHealthy({ probe, status }: Witness, verdict: HashVerdict | null): boolean {
   const hasAlarm = probe.alarms.some(
@@ -141,7 +141,7 @@ export function mayServeSoon(pass: Pass, membership: Membership, voterId: string
   return !isFaulty && Math.max(view.failingMs, view.notServingMs) < BRIEF_OUTAGE_MS;
 }
 
-/** A member that has been unavailable for this long is not expected to recover soon. */
+/** How long a member can be unavailable before the scheduler stops expecting a quick recovery. */
 const BRIEF_OUTAGE_MS = 10_000;
 
 /** Whether the member has reached the applied index and revision that the leader last reported (invariant S3). */
@@ -156,7 +156,7 @@ export function hasCaughtUp(membership: Membership, seat: DraftSeat): boolean {
   );
 }
 
-/** To check whether a member has caught up, the leader's status must be no older than this. */
+/** The maximum age of the leader's status when it is used to check whether a member has caught up. */
 const LEADER_AGE_MS_MAX = 2_000;
 
 export function memberStatesOf(pass: Pass, membership: Membership | null): MemberState[] {

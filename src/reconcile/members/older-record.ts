@@ -5,9 +5,9 @@ import { evidenceOf, freshStatus, type Pass } from '../pass.ts';
 import { unknownMembers } from './unknown-tasks.ts';
 
 /**
- * Corrects a cluster record that was restored from an old copy. Such a record may lack running tasks, have an outdated
- * generation or miss that etcd was started. A takeover by another scheduler has the same symptoms. That case is safe,
- * because this scheduler can then no longer store the record.
+ * Corrects a cluster record that was restored from an old copy. Such a record may be wrong about the running tasks, the
+ * generation or whether etcd has started. The record also looks outdated if another scheduler has taken over.
+ * Correcting it is harmless in that case, because this scheduler can no longer save any changes.
  */
 export function correctOlderCopy(pass: Pass): void {
   correctTasks(pass);
@@ -17,9 +17,9 @@ export function correctOlderCopy(pass: Pass): void {
 }
 
 /**
- * Replaces a terminated task in the record with a running task of the same slot on the same agent. The record may have
- * missed the last launch, or the running task may have been wrongly reported as lost. Choosing the wrong task is
- * harmless, because a supervisor rejects requests that are meant for another seat.
+ * Updates a seat's task ID if the recorded task has terminated but the agent is running another task for that slot.
+ * This happens if the cluster record missed a launch, or if a task was wrongly reported as lost. Picking the wrong task
+ * is harmless, because a supervisor rejects requests that are meant for another seat.
  */
 function correctTasks(pass: Pass): void {
   for (const { task, agentId } of unknownMembers(pass)) {
@@ -41,8 +41,8 @@ function raiseGeneration({ record }: Pass, statuses: readonly MemberStatus[]): v
 }
 
 /**
- * Whether the member was started after this copy of the record was written. The scheduler stores phase `go` before
- * starting any member (invariant S5). If the record still says `preparing`, a started member proves that it is stale.
+ * Whether the member was started after the cluster record was written, which means that the record is stale. This is
+ * detectable because the scheduler changes the stored phase to `go` before it starts any member (invariant S5).
  */
 function isStartedSince({ record }: Pass, { identity }: MemberStatus): boolean {
   const { phase, number, attempt } = record.epoch;
@@ -50,7 +50,7 @@ function isStartedSince({ record }: Pass, { identity }: MemberStatus): boolean {
   return phase === 'preparing' ? identity.attempt >= attempt : phase === 'go' && identity.attempt > attempt;
 }
 
-/** Rebuilds the state from the volumes, as if the cluster record had been lost. */
+/** Starts to rebuild the cluster record from the members' volumes, as if the record had been lost. */
 function adoptAgain({ record }: Pass): void {
   const { number, openedAtMs } = record.epoch;
   Object.assign(record.epoch, newEpoch({ number, attempt: 1, token: 'not-read-yet', openedAtMs }), {

@@ -7,7 +7,7 @@ export function hasTimedOut({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): b
   return absentMs >= (isOver ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs);
 }
 
-/** Whether to wait for the supervisor. If it is not responding, wait until its seat times out or is abandoned. */
+/** Whether the supervisor is responding or may still return, meaning its seat is neither abandoned nor timed out. */
 export function isAwaited(pass: Pass, seat: DraftSeat): boolean {
   return freshStatus(pass, seat) !== null || (seat.lost === null && !hasTimedOut(pass, seat));
 }

@@ -5,8 +5,8 @@ import type { Membership } from './membership.ts';
 import { isServing, memberOf } from './membership.ts';
 
 /**
- * Removes this framework's tasks and reservations if they are missing from the cluster record. An outdated record could
- * omit live members, so nothing is removed until the record is known to list every member.
+ * Removes this framework's tasks and reservations if they are missing from the cluster record. To protect live members
+ * from an outdated record, this happens only if the record includes every member in etcd's member list.
  */
 export function removeUnknown(pass: Pass, membership: Membership | null): void {
   const current = isRecordCurrent(pass, membership);
@@ -64,8 +64,8 @@ interface UnknownTask {
 }
 
 /**
- * Whether it is safe to destroy a slot's volume that is missing from the cluster record (invariant S8). The slot must
- * have a healthy voter on another volume. If the slot was removed by scaling down, all voters must be healthy instead.
+ * Whether it is safe to destroy a volume that the cluster record does not list (invariant S8). The volume's slot must
+ * have a healthy voter on another volume. If a scale-down removed that slot, all remaining voters must be healthy.
  */
 function isReplaced(pass: Pass, membership: Membership | null, slot: string): boolean {
   if (membership === null) return pass.record.epoch.phase !== 'formed';

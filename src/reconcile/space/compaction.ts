@@ -10,7 +10,7 @@ export function compactExpired(pass: Pass, membership: Membership): void {
   const bounds = [expiredRevision, archive?.archivedRevision ?? expiredRevision].toSorted(compareUint64);
   const target = bounds[0] ?? '0';
   const { revision } = membership.contact.probe;
-  // Skip a target above the current revision. Such a target was computed before the cluster was restored.
+  // Do not compact beyond the current revision. The target can be that high if it was computed before a restore.
   if (target === '0' || compareUint64(target, revision) > 0) return;
   compactTo(pass, membership, target, 'compacting revisions older than --auto-compaction-retention');
 }
@@ -22,8 +22,8 @@ export function compactTo(pass: Pass, membership: Membership, revision: string, 
     ({ status }) => status.space.compacted !== null && compareUint64(status.space.compacted, revision) >= 0,
   );
   if (wasDone) return true;
-  // Prefer a follower, because the leader is busier. Choose the same follower each time, because only the supervisor
-  // that ran a compaction reports it as complete.
+  // Prefer a follower, because the leader is busier. Choose the same follower in every pass, because only that
+  // follower's supervisor knows when the compaction has finished.
   const chosen =
     witnesses.find(
       ({ probe }) =>

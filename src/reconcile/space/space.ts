@@ -21,7 +21,7 @@ import { handleCorruption, startMajorityUnchecked } from './corruption.ts';
  * defragments and compacts it. If that frees too little space, the scheduler reports the problem to operators.
  */
 
-/** NOSPACE alarms are disarmed when usage is below this fraction of the quota. Higher usage triggers a warning. */
+/** The fraction of the quota above which database usage triggers a warning. Below it, NOSPACE alarms are disarmed. */
 export const QUOTA_WARNING_RATIO = 0.8;
 /** Defragmentation is worthwhile only if at least this fraction of the database file is free. */
 const FRAGMENTED = 0.2;
@@ -31,11 +31,11 @@ const ROUNDS_MAX = 6;
 const STEP_MS_MAX = 120_000;
 /** How long to wait for the archive to catch up. After this time, only the archived revisions are compacted. */
 const ARCHIVE_MS_MAX = 10_000;
-/** A failed NOSPACE recovery is retried once usage has dropped by this fraction. */
+/** The fraction by which database usage must drop before a failed NOSPACE recovery is retried. */
 const FREED = 0.1;
 /** Maximum number of failed defragmentations per round. */
 const FAILURES_MAX = 3;
-/** Recorded as the requester of operations that the scheduler starts automatically. */
+/** The requester name that is recorded when the scheduler starts an operation on its own. */
 export const BY_SCHEDULER = 'etcd-mesos';
 
 export const NO_SPACE_WORK: SpaceRecord = { round: null, relief: null, hashes: null, disarm: null };
@@ -57,7 +57,7 @@ export function maintainSpace(pass: Pass, membership: Membership | null): void {
   if (Object.values(space).every((part) => part === null)) record.space = null;
 }
 
-/** Creates a round, which defragments each of the given slots once. */
+/** Creates a defragmentation round, in which the member of each given slot is defragmented once. */
 export function newRound(
   pass: Pass,
   options: Pick<NonNullable<SpaceRecord['round']>, 'by' | 'reason' | 'forced' | 'slots'>,
@@ -99,7 +99,7 @@ function defragmentNext(pass: Pass, membership: Membership | null, space: DraftS
   round.begun += 1;
 }
 
-/** Returns the ID of a member's defragmentation in this round. The ID prevents the work from being done twice. */
+/** Returns the ID of a member's defragmentation in this round. The supervisor reports this ID on completion. */
 function runOf(roundId: string, { slot }: DraftSeat): string {
   return `${roundId}-${slot}`;
 }
@@ -196,17 +196,17 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
       else disarmAlarms(pass, membership, relief, usages);
       return;
     case 'compacted':
-      // Defragment every large database, even if it does not appear fragmented. etcd 3.4 reports outdated usage while
-      // writes are blocked.
+      // Defragment every database that is near its quota, even if it does not appear fragmented. The reported usage may
+      // be wrong, because etcd 3.4 does not update it while writes are blocked.
       enterStage(relief, 'settled');
       beginRound(pass, space, usages.filter(isLarge));
       return;
     case 'settled': {
-      // A member may still be fragmented if it was down while the other members were defragmented.
+      // Find databases that are still fragmented, for example because a member was down during defragmentation.
       const left = usages.filter((usage) => isLarge(usage) && isFragmented(usage));
       const available = left.filter(({ witness }) => witness.seat.lost === null);
       if (available.length > 0 && relief.rounds < ROUNDS_MAX) beginRound(pass, space, available);
-      // A fragmented member has been lost. Leave the alarm active until that member returns or is replaced.
+      // A fragmented database is on an abandoned seat. Keep the alarm active until its member returns or is replaced.
       else if (available.length < left.length) blockNoSpace(pass, usages);
       else disarmAlarms(pass, membership, relief, usages);
       return;

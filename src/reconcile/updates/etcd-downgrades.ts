@@ -11,7 +11,7 @@ import type { Objection } from '../quorum.ts';
  * version. In a downgrade from 3.5 to 3.4, the cluster version drops as soon as one member runs 3.4.
  */
 
-/** A downgrade to this minor version (3.5) or later must be enabled in etcd first. */
+/** The oldest target minor version (3.5) for which a downgrade must first be enabled through etcd's API. */
 const OLDEST_PREPARED = 5;
 
 /**
@@ -32,7 +32,7 @@ export function prepareDowngrade(
   if (witnesses.some(({ probe }) => isAbove(probe.clusterVersion, to) && probe.downgradeTo === null)) {
     return orderDowngrade(pass, contact.seat, nameOf(to)) ?? waits;
   }
-  // etcd updates the cluster version some time after an upgrade or a downgrade request. Wait until it has done so.
+  // Wait for the cluster version to change. etcd updates it asynchronously after an upgrade or a downgrade request.
   const isRising = witnesses.every(({ probe }) => isAbove(probe.version, to) && probe.downgradeTo === null);
   const isFalling = witnesses.some(
     ({ probe }) => isAbove(probe.clusterVersion, to) || isAbove(probe.storageVersion, to),

@@ -105,8 +105,8 @@ async function certificatesIn(file: string): Promise<string> {
 }
 
 /**
- * Reads the entire archive. If `restores` is set, also runs test restores. Temporary files are created under the
- * directory `options.within` and are removed afterwards.
+ * Verifies the archive by reading all of it. If `restores` is set, also runs test restores. Temporary files are created
+ * in the directory `options.within` and are removed afterwards.
  */
 export async function verifyWithin(
   archive: Archive,
@@ -119,7 +119,7 @@ export async function verifyWithin(
   );
 }
 
-/** Builds a new full backup from the latest one and the log. `options.within` is the directory for temporary files. */
+/** Builds a new full backup by applying the log to the latest one. Temporary files go in `options.within`. */
 export async function synthesizeWithin(
   archive: Archive,
   options: Pick<SynthesisOptions, 'epoch' | 'onProgress' | 'signal'> & { readonly within: string | null },

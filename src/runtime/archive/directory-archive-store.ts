@@ -141,7 +141,7 @@ class ObjectDirectory {
     }
   }
 
-  /** Returns the size of the file in bytes. */
+  /** Writes the file and returns its size in bytes. */
   async put(file: string, content: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
     const draft = path.join(this.#drafts, randomUUID());
     try {
@@ -171,7 +171,7 @@ class ObjectDirectory {
       // Make the existing file durable, because the process that wrote it may not have synced the directory.
       if (hasCode(error, 'EEXIST')) await syncDirectory(directory);
       if (!hasCode(error, 'ENOENT')) throw error;
-      // Another process has removed the directory in the meantime.
+      // Another process has removed the parent directory. Recreate the directory and retry.
       this.#synced.delete(directory);
       await name();
     }

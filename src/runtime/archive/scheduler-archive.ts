@@ -80,7 +80,7 @@ export async function removeArchivingFiles({ stateDir }: Pick<SchedulerOptions, 
   }
 }
 
-/** Empties the directory first, in case a scheduler was killed during a verification and left files behind. */
+/** Verifies the archive, using `directory` for temporary files. Files left there by a crash are deleted first. */
 async function verifyIn(
   directory: string,
   archive: Archive,
@@ -95,7 +95,7 @@ async function verifyIn(
   );
 }
 
-/** Rejects if the path exists but is not a directory. A missing directory may still be mounted later. */
+/** Rejects if the path is not a directory. A path that does not exist is accepted, since it may be mounted later. */
 async function assertNoFile(archive: string): Promise<void> {
   if (isInS3(archive) || !existsSync(archive)) return;
   try {

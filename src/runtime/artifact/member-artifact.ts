@@ -19,7 +19,7 @@ export interface MemberArtifact {
   readonly artifact: Artifact;
   /** The string that identifies this software in the cluster record (a serialized `ArtifactPin`). */
   readonly name: string;
-  /** The tarballs that the scheduler serves, including older ones. Omits the current one if `--artifact-uri` is set. */
+  /** The current and older tarballs that the scheduler serves. With `--artifact-uri`, it serves only older ones. */
   readonly served: readonly ServedArtifact[];
   /** Maps the SHA-256 of each served tarball to its URI. */
   readonly kept: ReadonlyMap<string, string>;

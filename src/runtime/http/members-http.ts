@@ -8,7 +8,7 @@ import { memberStatusSchema } from '../../protocol/member-status.ts';
 import { type Members, MembersError } from '../../protocol/members-port.ts';
 import { receiptSchema } from '../../protocol/orders.ts';
 
-/** A normal status response is a few kilobytes. */
+/** The maximum size of a supervisor's response. A normal status response is a few kilobytes. */
 const BODY_BYTES_MAX = 1024 * 1024;
 
 /**

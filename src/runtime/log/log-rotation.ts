@@ -5,8 +5,8 @@ import { hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 
 /*
- * By default, Mesos writes a task's stdout and stderr to sandbox files that grow without limit. If the agent rotates
- * logs itself, as on DC/OS, stdout and stderr are pipes and this module does nothing.
+ * Rotates a task's stdout and stderr, because by default Mesos lets these files grow without limit. This module does
+ * nothing if stdout and stderr are pipes, as on DC/OS, where the agent rotates the logs.
  */
 
 /** A log that exceeds this size is rotated to `stdout.1` or `stderr.1`, replacing the previous rotated file. */
@@ -29,9 +29,9 @@ export interface LogRotation {
   readonly directory: string;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Default: stdout and stderr. */
+  /** The logs to rotate. Defaults to stdout and stderr. */
   readonly logs?: readonly OpenLog[];
-  /** Default 16 MiB. */
+  /** The file size that triggers rotation. Defaults to 16 MiB. */
   readonly bytesMax?: number;
 }
 
@@ -57,15 +57,15 @@ function isTooLarge(descriptor: number, bytesMax: number): boolean {
   return status.isFile() && status.size > bytesMax && appends(descriptor);
 }
 
-/** Without O_APPEND, a writer would continue at its old position after a truncation, and leave a hole in the file. */
+/** Whether the file was opened with O_APPEND. Without that flag, a write after truncation would leave a hole. */
 function appends(descriptor: number): boolean {
   const flags = /^flags:\s*([0-7]+)$/m.exec(readFileSync(`/proc/self/fdinfo/${descriptor}`, 'utf8'))?.[1];
   return (Number.parseInt(flags ?? '0', 8) & constants.O_APPEND) !== 0;
 }
 
 /**
- * Copies the file and then truncates it. Renaming would not work, because the executor and the agent also have the file
- * open. The final size check and the truncation are synchronous, so this process cannot log a line between them.
+ * Copies the log file and then truncates it. Renaming would not work, because the executor and the agent also have the
+ * file open. This process loses no log lines, because it truncates synchronously once the copy is complete.
  */
 async function rotate({ name, descriptor }: OpenLog, directory: string): Promise<void> {
   const target = path.join(directory, `${name}.1`);

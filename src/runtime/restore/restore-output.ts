@@ -74,7 +74,7 @@ export async function openOutput(
     const results = isDirectory ? work : createWorkDirectory(besideResult);
     const newDataDirectory = path.join(besideResult, 'data');
     return {
-      // Write the snapshot on the destination's disk, so that it can be renamed into place.
+      // Write the snapshot to the same disk as its destination, so that a rename can move the file into place.
       work: {
         ...work,
         newFile: async (purpose) => await (purpose === 'result' ? results : work).newFile(purpose),

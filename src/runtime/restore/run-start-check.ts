@@ -7,7 +7,7 @@ import { createEtcdHost } from './restore-programs.ts';
 
 export type { StartCheck } from '../../backup/upkeep/start-check.ts';
 
-/** Runs {@link startNewest} in a temporary directory. `options.within` overrides the parent directory. */
+/** Runs {@link startNewest} in a temporary directory, which is created under `options.within` if that is set. */
 export async function startNewestWithin(
   archive: Archive,
   programs: EtcdPrograms,

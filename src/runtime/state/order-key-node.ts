@@ -12,20 +12,20 @@ import { readTextFile } from '../machine/text-file.ts';
 import { StartError } from '../start-error.ts';
 
 /**
- * Stores the key that signs orders in a ZooKeeper node that all schedulers share. Each scheduler also keeps a copy in
- * memory and in a file, so that it can restore the node if ZooKeeper loses its data.
+ * Keeps the order-signing key in a ZooKeeper node that all schedulers share. Each scheduler also keeps a copy in memory
+ * and in a file, so that the node can be recreated after data loss in ZooKeeper.
  *
  * Transient failures reject with a `StateStoreError` (`unavailable`). Other failures reject with an `OrderKeyError` or
  * a {@link StartError} (`order-key-missing` or `state-unusable`).
  */
 export interface OrderKeyNode {
   /**
-   * Returns the key for the active scheduler. If a cluster record exists, the key in ZooKeeper takes precedence.
-   * Otherwise the local copy takes precedence, because running members may still trust that key. If neither a record
-   * nor a key exists, generates a new key. Call {@link store} to save it.
+   * Returns the key that signs orders. If a cluster record exists, the key in ZooKeeper takes precedence. Otherwise the
+   * local copy takes precedence, because running members may still trust that key. If there is neither a record nor a
+   * key, a new key is generated. Call {@link store} to save the returned key.
    */
   open(hasRecord: boolean): Promise<OrderKey>;
-  /** Writes the key returned by `open` to the node. Call this before saving the first cluster record. */
+  /** Writes the key returned by `open` to ZooKeeper. Call this before saving the first cluster record. */
   store(): Promise<void>;
   /** Saves a local copy of the key from ZooKeeper. Call this only if a cluster record exists. */
   remember(): Promise<void>;
@@ -72,7 +72,7 @@ export function createOrderKeyNode(options: OrderKeyNodeOptions): OrderKeyNode {
     copy = pem;
     await writeCopy(copyFile, pem, log);
   };
-  /** Reads the key from the node. If the node is missing, it is restored from the local copy. */
+  /** Reads the key from ZooKeeper. If the key's node is missing, recreates the node from the local copy. */
   const readOrRestore = async (): Promise<string> => {
     const stored = await read();
     if (stored !== null) return stored;
@@ -149,7 +149,7 @@ function missing(nodes: FrameworkNodes): StartError {
   );
 }
 
-/** Returns `null` if the copy is missing or damaged. This is not an error, as the copy is only a fallback. */
+/** Reads the local fallback copy of the key. Returns `null` if the file is missing or damaged. */
 async function readCopy(file: string): Promise<string | null> {
   try {
     const pem = await readTextFile(file);

@@ -8,9 +8,9 @@ import { ensureNode } from '../../zookeeper/tree.ts';
 
 /** Each master's node is named with this prefix followed by a sequence number. */
 const NODE_PREFIX = 'json.info_';
-/** Real Mesos masters create this node next to their election nodes. Clients must ignore it. */
+/** An extra ZooKeeper node that real Mesos masters create next to their election nodes. Clients must ignore it. */
 const OTHER_NODE = 'log_replicas';
-/** The delay between attempts to get a session, and the timeout of each attempt. */
+/** The delay between attempts to open a ZooKeeper session, and the timeout of each attempt. */
 const RETRY_MS = 200;
 const SESSION_MS = 250;
 
@@ -25,7 +25,7 @@ export interface LocalElectionOptions {
 
 /**
  * Elects a master the way Mesos does. Each master creates a sequential ephemeral node that holds its MasterInfo. The
- * master with the lowest sequence number leads for as long as its session is known to be alive.
+ * master with the lowest sequence number is the leader. It steps down if its ZooKeeper session may have expired.
  */
 export function createLocalElection(options: LocalElectionOptions): MasterElection {
   const closed = new AbortController();
@@ -99,7 +99,7 @@ async function followLeader(options: LocalElectionOptions, follower: Follower): 
   }
 }
 
-/** Returns the leading master and a watch for changes. If `self` is set, first enters `self` in the election. */
+/** Returns the leading master and a watch for leader changes. If `self` is set, joins the election first. */
 async function readLeader(session: ZooKeeperSession, path: string, self: LocalMasterInfo | null) {
   if (self !== null) await joinElection(session, path, self);
   const { names, changed } = await session.watchChildren(path);
@@ -111,7 +111,7 @@ async function readLeader(session: ZooKeeperSession, path: string, self: LocalMa
 
 async function joinElection(session: ZooKeeperSession, path: string, self: LocalMasterInfo): Promise<void> {
   await ensureNode(session, childPath(path, OTHER_NODE), { base: path, acl: OPEN_ACL });
-  // Look for an existing node first. An earlier create request may have succeeded without returning a response.
+  // Check whether this session already owns a node, in case the response to an earlier create request was lost.
   for (const name of masterNodes(await session.children(path))) {
     const stat = await session.stat(childPath(path, name));
     if (stat?.owner === session.id) return;
@@ -135,7 +135,7 @@ function isUncertain(session: ZooKeeperSession, clock: Clock): boolean {
   return session.ended.aborted || clock.monotonicMs() >= session.certainUntilMs();
 }
 
-/** Resolves when the session has ended, or may have expired because ZooKeeper has not responded for too long. */
+/** Resolves once the session has ended, or once ZooKeeper has been silent long enough for the session to expire. */
 async function whenUncertain(session: ZooKeeperSession, clock: Clock, done: AbortSignal): Promise<void> {
   const over = AbortSignal.any([session.ended, done]);
   while (!over.aborted && !isUncertain(session, clock)) {

@@ -1,4 +1,4 @@
-/** For each action, the JSON field that lists an ACL's objects in the `mesos-master --acls` format. */
+/** Maps each action to the JSON field that lists its objects in a `mesos-master --acls` file. */
 export const ACL_OBJECTS = {
   register_frameworks: 'roles',
   run_tasks: 'users',
@@ -15,7 +15,7 @@ export const ACL_OBJECTS = {
   reactivate_agents: 'agents',
   update_maintenance_schedules: 'machines',
   get_maintenance_statuses: 'machines',
-  // The local Mesos does not implement these actions. They are listed so that it can load a real master's ACL file.
+  // The following actions are not implemented. They are listed so that a real master's ACL file can be loaded.
   get_maintenance_schedules: 'machines',
   start_maintenances: 'machines',
   stop_maintenances: 'machines',

@@ -38,7 +38,7 @@ export function operate(master: Master, acceptance: Acceptance, operation: Resou
   sendToAgent(master, agent, { kind: 'apply-operation', frameworkId, operationUuid: uuid, operation });
 }
 
-/** Mesos reports a failure only if the operation has an ID. */
+/** Reports a failed operation to the framework. As in Mesos, an operation without an ID fails silently. */
 export function sendOperationError(
   master: Master,
   framework: Framework,
@@ -75,7 +75,6 @@ function operationProblem(
 interface OperationContext {
   /** The role that the offer was made to. */
   readonly role: string;
-  /** The framework's principal. */
   readonly principal: string | undefined;
   readonly total: Resources;
   /** The resources in use on the agent. */

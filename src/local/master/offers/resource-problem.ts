@@ -26,7 +26,7 @@ function isIndex(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
 }
 
-/** Checks a stack of reservations. Each one after the first must be dynamic and use a sub-role of the previous role. */
+/** Validates nested reservations. Each refinement must be dynamic and use a sub-role of the role that it refines. */
 function reservationProblem(reservations: readonly ReservationInfo[]): string | null {
   for (const [at, { type, role }] of reservations.entries()) {
     if (role === '*') return 'Invalid reservation: role "*" cannot be reserved';

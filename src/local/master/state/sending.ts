@@ -67,7 +67,7 @@ export function rescindOffers(master: Master, offers: readonly OutstandingOffer[
   }
 }
 
-/** Offers the agent's free resources as soon as the current input has been handled. */
+/** Makes the master offer the agent's free resources as soon as it has finished handling the current event. */
 export function allocateSoon(master: Master, agentId: string): void {
   if (master.allocateNow !== 'all') master.allocateNow.add(agentId);
 }
