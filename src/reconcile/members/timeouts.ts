@@ -3,8 +3,8 @@ import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 
 /** Whether the seat has been unavailable for longer than `--unreachable-timeout` or `--volume-timeout`. */
 export function hasTimedOut({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): boolean {
-  const isOver = taskEnd?.standing === 'ended' || taskEnd?.standing === 'never-ran';
-  return absentMs >= (isOver ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs);
+  const hasTerminated = taskEnd?.standing === 'ended' || taskEnd?.standing === 'never-ran';
+  return absentMs >= (hasTerminated ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs);
 }
 
 /** Whether the supervisor is responding or may still return, meaning its seat is neither abandoned nor timed out. */
@@ -13,13 +13,13 @@ export function isAwaited(pass: Pass, seat: DraftSeat): boolean {
 }
 
 /** Maximum relaunch backoff. The shorter limit applies while the cluster has no quorum. */
-const NEEDED_RELAUNCH_MS_MAX = 60_000;
-const SPARE_RELAUNCH_MS_MAX = 600_000;
+const NO_QUORUM_RELAUNCH_MAX_MS = 60_000;
+const RELAUNCH_MAX_MS = 600_000;
 
 /** Returns the remaining delay before a terminated task is relaunched, or 0 to relaunch it now. */
 export function relaunchWaitMs(pass: Pass, seat: DraftSeat, hasQuorum: boolean): number {
   if (seat.taskEnd === null) return 0;
-  const longestMs = hasQuorum ? SPARE_RELAUNCH_MS_MAX : NEEDED_RELAUNCH_MS_MAX;
+  const longestMs = hasQuorum ? RELAUNCH_MAX_MS : NO_QUORUM_RELAUNCH_MAX_MS;
   // The first failed launch is retried immediately.
   const delayMs = backoffMs(seat.quickEnds - 1, 1000, longestMs);
   const waitedMs = pass.seen.wallMs - seat.taskEnd.atMs;
