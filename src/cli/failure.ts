@@ -10,7 +10,7 @@ export class OutputError extends CodedError<'output-lost'> {
   constructor(cause: unknown) {
     super('output-lost', `the output could not be written: ${describeError(cause)}`, {
       cause,
-      hint: 'The command itself has finished. Free some disk space, or write the output somewhere else.',
+      hint: 'The command finished, but its output was lost. Free some disk space, or write the output somewhere else.',
     });
   }
 }

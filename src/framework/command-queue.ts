@@ -99,7 +99,7 @@ async function tooLate(
   await clock.sleep(TIMEOUT_MS, signal);
   const why = obstacle();
   const late = `it was not stored within ${TIMEOUT_MS / 1000} s, but may still take effect`;
-  throw notStored(why === null ? late : `${late}: ${why}`);
+  throw notStored(why === null ? late : `${late}. Cause of the delay: ${why}`);
 }
 
 function notStored(why: string): SchedulerError {

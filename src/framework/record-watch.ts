@@ -27,7 +27,7 @@ export async function watchRecord(
       }
     } catch (error) {
       if (signal.aborted) return;
-      options.log.debug('the record cannot be read', { error: describeError(error) });
+      options.log.debug('failed to read the cluster record', { error: describeError(error) });
     }
     await options.clock.sleep(POLL_MS, signal);
   }

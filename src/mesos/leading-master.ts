@@ -89,7 +89,9 @@ export async function dropOnLeaderChange(
     if (session.signal.aborted) return;
     const bases = await masters.next(session.signal).catch((): readonly string[] => []);
     if (bases.length > 0 && !bases.includes(master)) {
-      session.drop(new MesosError('connection-lost', `${bases[0]} is the leading master now, not ${master}`));
+      session.drop(
+        new MesosError('connection-lost', `the leading master changed from ${master} to ${bases[0]}`),
+      );
       return;
     }
     await clock.sleep(READ_AGAIN_MS, session.signal);

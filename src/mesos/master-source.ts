@@ -52,7 +52,7 @@ function parseMasterAddress(address: string): string {
   if (url.search !== '' || url.hash !== '') throw badAddress(address, 'it has a query or a fragment');
   const path = url.pathname.replace(/\/+$/, '');
   if (scheme !== undefined) return `${url.protocol}//${url.host}${path}`;
-  if (path !== '') throw badAddress(address, 'an address with a path needs a scheme');
+  if (path !== '') throw badAddress(address, 'an address with a path needs a scheme such as http://');
   // The URL parser drops port 80 as the HTTP default, but an explicit `:80` must be preserved.
   const port = /:0*80$/.test(address) ? '80' : url.port;
   return `http://${url.hostname}:${port === '' ? MASTER_PORT_DEFAULT : port}`;

@@ -90,8 +90,12 @@ export function createRecordDecoder<T>(openSink: (lengthBytes: number) => Record
     end() {
       if (failure !== null) throw failure;
       if (record === null && digits === '') return;
-      const received = record === null ? `its length line "${digits}"` : `${record.filledBytes} bytes of it`;
-      throw new MesosError('malformed-record', `the stream ended inside a record, after ${received}`);
+      const received =
+        record === null ? `its length line "${digits}"` : `${record.filledBytes} bytes of its content`;
+      throw new MesosError(
+        'malformed-record',
+        `the stream ended in the middle of a record, after ${received}`,
+      );
     },
   };
 }
@@ -141,7 +145,7 @@ function checkedLength(digits: string): number {
   if (lengthBytes <= RECORD_BYTES_MAX) return lengthBytes;
   throw new MesosError(
     'record-too-large',
-    `a record declares a length of ${digits} bytes, but the maximum is ${RECORD_BYTES_MAX}`,
+    `a RecordIO record from Mesos declares a length of ${digits} bytes, but the maximum is ${RECORD_BYTES_MAX}`,
   );
 }
 
@@ -149,6 +153,6 @@ function notALength(digits: string, rest: Uint8Array): MesosError {
   const text = new TextDecoder().decode(rest.subarray(0, 40));
   return new MesosError(
     'malformed-record',
-    `a record must start with its length in decimal and a newline, not ${JSON.stringify(digits + text)}`,
+    `expected a decimal length and a newline at the start of a RecordIO record, but got ${JSON.stringify(digits + text)}`,
   );
 }

@@ -51,7 +51,7 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
     return { unsupported, refusal: unsupported, warnings: [] };
   }
   if (version.minor > NEWEST_MINOR) {
-    const warning = `etcd ${version.text} is newer than the versions that this release was tested with (up to 3.${NEWEST_MINOR})`;
+    const warning = `etcd ${version.text} is newer than 3.${NEWEST_MINOR}, the latest version tested with this etcd-mesos release`;
     return { unsupported: null, refusal: null, warnings: [warning] };
   }
   const defects = ETCD_DEFECTS.filter((defect) => affects(defect, version));

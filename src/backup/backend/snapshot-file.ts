@@ -15,9 +15,13 @@ const READ_BYTES = 1024 * 1024;
 export async function checkedDatabase(snapshot: ReadableFile): Promise<ReadableFile> {
   const sizeBytes = snapshot.sizeBytes - HASH_BYTES;
   if (snapshot.sizeBytes % SECTOR_BYTES !== HASH_BYTES || sizeBytes <= 0) {
-    throw new BackendError('hash-missing', `the file (${snapshot.sizeBytes} bytes) has no trailing hash`, {
-      hint: 'Take a snapshot from a running etcd. A copied backend file has no hash, so it cannot be verified.',
-    });
+    throw new BackendError(
+      'hash-missing',
+      `the ${snapshot.sizeBytes}-byte snapshot file does not end with an integrity hash`,
+      {
+        hint: 'Take a snapshot from a running etcd. A copy of etcd’s db file has no hash, so it cannot be verified.',
+      },
+    );
   }
   const database = databaseIn(snapshot);
   const stored = Buffer.alloc(HASH_BYTES);
@@ -26,7 +30,7 @@ export async function checkedDatabase(snapshot: ReadableFile): Promise<ReadableF
   if (found.equals(stored)) return database;
   throw new BackendError(
     'hash-mismatch',
-    `the snapshot’s hash is ${found.toString('hex')}, but the stored hash is ${stored.toString('hex')}`,
+    `the snapshot’s computed hash is ${found.toString('hex')}, but the hash stored in the file is ${stored.toString('hex')}`,
     { hint: 'The snapshot was modified or damaged. Use a different snapshot.' },
   );
 }

@@ -97,7 +97,7 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
   if (end < full.revision) {
     throw new BackendError(
       'compacted',
-      `revision ${end} was requested, but the full backup is already at revision ${full.revision}`,
+      `revision ${end} was requested, but the full backup was taken later, at revision ${full.revision}`,
       { hint: 'Use an older full backup.' },
     );
   }
@@ -129,7 +129,10 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
     }
   }
   if (options.revision !== null && revision < options.revision) {
-    throw new BackendError('future-revision', `the archive ends at revision ${revision}, before ${end}`);
+    throw new BackendError(
+      'future-revision',
+      `the archive ends at revision ${revision}, but revision ${end} was requested`,
+    );
   }
   if (raiseTo !== undefined) raise(writer, revision, raiseTo);
   return { revision, events: count, uses, granted };
@@ -140,7 +143,7 @@ function raise(writer: BoltWriter, revision: bigint, raiseTo: bigint): void {
   if (raiseTo <= revision || raiseTo > REVISION_MAX) {
     throw new BackendError(
       'future-revision',
-      `the revision is ${revision} and cannot be raised to ${raiseTo}`,
+      `cannot raise the revision from ${revision} to ${raiseTo}: the new revision must be higher and at most ${REVISION_MAX}`,
     );
   }
   writer.append(revisionKey(raiseTo, 0, false), new Uint8Array());
@@ -156,7 +159,7 @@ function checkedEvent(bytes: Uint8Array, revision: bigint): EtcdEvent {
   if (event.modRevision !== revision || event.key.length === 0) {
     throw new BackendError(
       'malformed',
-      `revision ${revision} contains an event from revision ${event.modRevision}`,
+      `the log entry for revision ${revision} contains an event that belongs to revision ${event.modRevision}`,
     );
   }
   return event;
@@ -217,7 +220,7 @@ function leaseKey(id: bigint): Buffer {
 }
 
 function gap(last: bigint, next: bigint): BackendError {
-  return new BackendError('gap', `the log jumps from revision ${last} to ${next}`, {
+  return new BackendError('gap', `the archive’s log jumps from revision ${last} to ${next}`, {
     hint: 'Restore to the revision before the gap, or use a full backup taken after the gap.',
   });
 }

@@ -90,7 +90,10 @@ async function replayInto(
   const fullRevision = BigInt((await etcd.client.status(signal)).revision);
   // If the database format is unrecognized, only etcd can read the backup's revision, so check the revision here.
   if (fullRevision > plan.revision) {
-    throw new ArchiveError('missing', `full backup ${full.name} is already at revision ${fullRevision}`);
+    throw new ArchiveError(
+      'missing',
+      `revision ${plan.revision} was requested, but full backup ${full.name} was taken later, at revision ${fullRevision}`,
+    );
   }
   const notes: LogNotes = { segments: 0, proofs: createProofCollection() };
   const client = createReplayClient({ url: etcd.url }, options.host.clock);
@@ -140,7 +143,7 @@ async function compareHashes(
       throw error;
     });
     if (own?.compactRevision !== proof.compactRevision) {
-      const why = `the hash’s compact revision (${proof.compactRevision}) differs from the backup’s`;
+      const why = `the recorded hash uses compact revision ${proof.compactRevision}, but the backup uses a different one`;
       notComparable.push({ revision: proof.revision, why });
     } else if (own.hash === proof.hash) {
       agreeing += 1;

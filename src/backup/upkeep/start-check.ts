@@ -48,9 +48,12 @@ export async function startNewest(
       ...(hash === expected.hash
         ? []
         : [
-            `etcd’s hash at revision ${revision}, compacted at ${compactRevision}, is ${hash}, not ${expected.hash}`,
+            `etcd reports hash ${hash}, but the restored data has hash ${expected.hash} ` +
+              `(revision ${revision}, compact revision ${compactRevision})`,
           ]),
-      ...(keys === expected.keys ? [] : [`etcd has ${keys} keys, not ${expected.keys}`]),
+      ...(keys === expected.keys
+        ? []
+        : [`etcd reports ${keys} keys, but the restored data has ${expected.keys}`]),
     ];
     const { version, path } = programs.etcd;
     return { revision, etcdVersion: version, etcd: path, hash, keys, problems };

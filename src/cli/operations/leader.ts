@@ -33,6 +33,6 @@ function resultIn(before: PublishedView, view: PublishedView, disruption: string
   if (leader === null) return null;
   const slot = view.members.find(({ memberId }) => memberId === leader)?.slot ?? leader;
   return leader === before.health.leader
-    ? { isDone: false, text: `${slot} is still the leader: see etcd-mesos status` }
+    ? { isDone: false, text: `${slot} is still the leader; for details, run etcd-mesos status` }
     : { isDone: true, text: `${slot} is the leader` };
 }

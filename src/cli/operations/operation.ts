@@ -91,7 +91,9 @@ async function waitFor(
   const isFollowed = (slot: string | null): boolean =>
     slots === null || (slot !== null && slots.includes(slot));
   process.once('SIGINT', () => {
-    process.stderr.write('\nThe scheduler continues the operation; etcd-mesos status shows the progress.\n');
+    process.stderr.write(
+      '\nThe operation continues in the background. Run etcd-mesos status to follow it.\n',
+    );
     process.exit(INTERRUPTED);
   });
   // Stop polling if stdout is closed. The scheduler continues the operation regardless.

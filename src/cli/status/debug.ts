@@ -5,7 +5,7 @@ import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-f
 
 export function register(command: Command): void {
   addQueryOptions(command.command('offers'))
-    .description('Show recent offers for unplaced members, and why the offers were rejected')
+    .description('Show why recent offers were rejected for members that need an agent')
     .action(async (flags: QueryFlags) => {
       const offers = await (await connect(flags)).offers();
       const { renderOffers } = await import('./offers-table.ts');

@@ -71,7 +71,7 @@ function headline(view: PublishedView, paint: Paint): string {
       : paint(health.state, HEALTH_COLOURS[health.state]);
   const voters =
     health.voters === 0
-      ? `no voters yet, ${size} configured`
+      ? `no voters yet (target size: ${size})`
       : `${health.healthyVoters} of ${health.voters} voters healthy${size === health.voters ? '' : `, ${size} configured`}`;
   return `${paint(framework.name, 'bold')} is ${state}: ${voters}`;
 }
@@ -91,7 +91,7 @@ function summaryLines(view: PublishedView, paint: Paint): readonly string[] {
     `cluster    ${cluster}`,
     `framework  ${framework.id ?? 'no ID yet'}, generation ${framework.generation}`,
     `scheduler  ${scheduler.url}${scheduler.elected ? ' (active; standbys may exist)' : ''}`,
-    `mesos      ${subscription}; members are killed after ${timeout} without a scheduler`,
+    `mesos      ${subscription}; Mesos kills the members if no scheduler is connected for ${timeout}`,
     `archive    ${archiveLine(view.archive, paint)}`,
   ];
 }

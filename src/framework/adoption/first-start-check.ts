@@ -45,7 +45,10 @@ export function createFirstStartCheck(input: FirstStartInput, onChange: () => vo
       visibility = (await canSeeOwnFramework(input, frameworkId, signal)) ? 'clear' : 'blind';
     } catch (error) {
       visibility = 'unasked';
-      if (!signal.aborted) log.warn('the master did not respond', { error: describeError(error) });
+      if (!signal.aborted)
+        log.warn('failed to query the master while checking for an existing cluster', {
+          error: describeError(error),
+        });
     }
     onChange();
   };
@@ -74,11 +77,11 @@ export function createFirstStartCheck(input: FirstStartInput, onChange: () => vo
 function otherClusterError(name: string, cluster: string, slot: string): SchedulerError {
   return new SchedulerError(
     'not-a-first-start',
-    `no cluster record is stored, but agents have reservations of framework '${name}' for cluster ${cluster} (${slot})`,
+    `no cluster record is stored, but framework '${name}' already has a reservation for ${slot} of cluster ${cluster}`,
     {
       hint:
-        'Start with the state directory of that cluster. To create a separate cluster and keep these ' +
-        'reservations, use --bootstrap=new.',
+        'Start the scheduler with the existing cluster’s state directory. To create a separate cluster instead, ' +
+        'use --bootstrap=new, which leaves the existing reservations untouched.',
     },
   );
 }

@@ -24,7 +24,12 @@ export function mountRoutes(
     bodyLimit({
       maxSize: BODY_BYTES_MAX,
       onError: (context) =>
-        problem(context, 413, `the body has more than ${BODY_BYTES_MAX} bytes`, 'Send a smaller body.'),
+        problem(
+          context,
+          413,
+          `the request body is larger than ${BODY_BYTES_MAX} bytes`,
+          'Send a smaller body.',
+        ),
     }),
   );
   for (const route of routes) {
@@ -79,7 +84,7 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
       return problem(
         context,
         403,
-        'without an API token, this path is only available from the scheduler’s host',
+        'no API token is configured, so this path is only available from the scheduler’s host',
         `Start every scheduler with the same --api-token-file, or ${withoutToken(ownUrl())}.`,
       );
     }
@@ -87,7 +92,7 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
     if (given !== undefined && timingSafeEqual(digestOf(given), digest)) return await next();
     context.header('www-authenticate', 'Bearer');
     const error = given === undefined ? 'a bearer token is needed' : 'the bearer token is wrong';
-    const hint = `Send the header "Authorization: Bearer <token>" (--token-file), or ${withoutToken(ownUrl())}.`;
+    const hint = `Use --token-file, set the header "Authorization: Bearer <token>", or ${withoutToken(ownUrl())}.`;
     return problem(context, 401, error, hint);
   };
 }

@@ -84,7 +84,7 @@ const VERBS: readonly { readonly path: string; readonly verb: PlanVerb; readonly
   {
     path: 'forceComplete',
     verb: 'forceComplete',
-    about: 'skip the step that `?phase=…&step=…` selects by name or ID',
+    about: 'skip one step; specify it by name or ID with `?phase=…&step=…`',
   },
 ];
 
@@ -149,8 +149,8 @@ function partOf(
   return problem(
     context,
     409,
-    `the plan ${plan.name} has several phases, which cannot be selected individually`,
-    'Omit the phase.',
+    `this command cannot be limited to one phase of the ${plan.name} plan`,
+    'Omit the phase to apply the command to the entire plan.',
   );
 }
 
@@ -163,7 +163,7 @@ function uninstall(source: CommandSource): (context: ApiContext) => Promise<Resp
         context,
         400,
         'the body does not specify whether the data may be destroyed',
-        'Send {"destroyData": false} to request the uninstall, {"destroyData": true} to confirm it.',
+        'Send {"destroyData": true} to uninstall and destroy the data. With false, the uninstall waits for confirmation.',
       );
     }
     if (source.view()?.uninstall?.done === true) return json(context, already('the service is uninstalled'));

@@ -33,17 +33,18 @@ const WAITS = 'waits up to `--launch-timeout` for the supervisor to start';
 const NOTHING = 'takes no action, because the supervisor reports the member’s health directly';
 const MARK_ALIVE = 'discards any unconfirmed report that the task has terminated';
 const RELAUNCH =
-  'relaunches the task as soon as Mesos offers its reservation. If the data is lost, replaces the member instead';
+  'relaunches the task once Mesos offers the reservation. If the data is lost, the member is replaced instead';
 const NEW_TASK = 'retries the launch with a new task ID, on another agent if necessary';
 const VOLUME_GONE = 'treats the volume as lost and replaces the member immediately';
 const MAY_RETURN = 'replaces the member unless the task returns within `--unreachable-timeout`';
 const MARKED_GONE = 'an operator has marked the agent gone';
 const AGENT_SILENT = 'the agent has stopped responding, but the task may still be serving clients';
 const FORBIDDEN = `${NEW_TASK}. To fix the error, authorize the principal or change the task user`;
-const ONLY_ASSERTED = `${NEW_TASK}. If the task has already run, the update counts as an unconfirmed exit (*asserted*)`;
+const ONLY_ASSERTED = `${NEW_TASK}. If the task is known to have run, the update is treated as an unconfirmed exit`;
 const RECONCILE =
-  'polls the task state every few seconds. If Mesos offers the entire reservation, relaunches the task. Otherwise, ' +
-  'replaces the member after `--unreachable-timeout`. This status update alone never re-creates the cluster';
+  'polls the task state every few seconds. If Mesos offers the entire reservation, the task is relaunched. ' +
+  'Otherwise, the member is replaced after `--unreachable-timeout`. ' +
+  'The scheduler never re-creates the cluster based on this update alone';
 
 /** Covers every task state in Mesos 1.12 and every source that can send it. The first matching row wins. */
 export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
@@ -69,8 +70,8 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       E,
       'REASON_TASK_CHECK_STATUS_UPDATED',
       'alive',
-      'the result of the task’s general-purpose check has changed',
-      'takes no action, because etcd-mesos tasks have no general-purpose check',
+      'the task’s Mesos check (`CheckInfo`) has a new result',
+      'takes no action, because etcd-mesos tasks do not define a `CheckInfo`',
     ],
     [M, 'REASON_RECONCILIATION', 'alive', 'the master reports that the task is running', MARK_ALIVE],
     [M, 'REASON_AGENT_REREGISTERED', 'alive', 'the agent is reachable again', MARK_ALIVE],
@@ -86,7 +87,13 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
     [E, 'none', 'ended', 'the process exited with code 0', RELAUNCH],
     [EA, 'any', 'ended', 'the process exited with code 0', RELAUNCH],
     [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
-    [M, 'any', 'asserted', 'the master reports that the task has exited, but cannot confirm it', RECONCILE],
+    [
+      M,
+      'any',
+      'asserted',
+      'the master reports that the task has exited, but the agent has not confirmed this',
+      RECONCILE,
+    ],
   ]),
   ...rowsOf('TASK_FAILED', [
     [E, 'none', 'ended', 'the process exited with a non-zero code or was killed by a signal', RELAUNCH],
@@ -95,7 +102,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_CONTAINER_LAUNCH_FAILED',
       'ended',
       'the agent could not fetch the task’s files or create its container',
-      `${RELAUNCH}. Retries with backoff. If the task has never run on this agent, tries another agent`,
+      `${RELAUNCH}. Failed launches are retried with backoff. If the task has never run on this agent, the scheduler tries another agent`,
     ],
     [
       A,
@@ -108,7 +115,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       A,
       'REASON_EXECUTOR_REGISTRATION_TIMEOUT',
       'ended',
-      'the executor did not register in time and was killed. Downloading the tarball counts toward this timeout',
+      'the executor did not register in time and was killed. A slow tarball download can cause this timeout',
       `${RELAUNCH}. Raise the agents’ \`--executor_registration_timeout\` (default: 1 minute) or use a faster server for \`--artifact-uri\``,
     ],
     [
@@ -132,11 +139,17 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_MAX_COMPLETION_TIME_REACHED',
       'ended',
       'the task exceeded its maximum run time',
-      `${RELAUNCH}. Note that etcd-mesos sets no maximum run time`,
+      `${RELAUNCH}. This update is not expected, because etcd-mesos sets no maximum run time`,
     ],
     [EA, 'any', 'ended', 'the task terminated abnormally', RELAUNCH],
     [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
-    [M, 'any', 'asserted', 'the master reports that the task has exited, but cannot confirm it', RECONCILE],
+    [
+      M,
+      'any',
+      'asserted',
+      'the master reports that the task has exited, but the agent has not confirmed this',
+      RECONCILE,
+    ],
   ]),
   ...rowsOf('TASK_KILLED', [
     [E, 'none', 'ended', 'the task was killed on request', RELAUNCH],
@@ -145,20 +158,38 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_AGENT_DRAINING',
       'ended',
       'the agent is being drained. The volume still exists, but Mesos does not offer it',
-      'waits up to `--volume-timeout` for the volume, then replaces the member. The data is not considered lost',
+      'waits up to `--volume-timeout` for Mesos to offer the volume, then replaces the member. The data is not considered lost',
     ],
-    [A, 'REASON_TASK_KILLED_DURING_LAUNCH', 'never-ran', 'killed before reaching the executor', NEW_TASK],
+    [
+      A,
+      'REASON_TASK_KILLED_DURING_LAUNCH',
+      'never-ran',
+      'the task was killed before it reached the executor',
+      NEW_TASK,
+    ],
     [EA, 'any', 'ended', 'the task was killed on request', RELAUNCH],
-    [M, 'REASON_TASK_KILLED_DURING_LAUNCH', 'never-ran', 'killed before reaching the agent', NEW_TASK],
+    [
+      M,
+      'REASON_TASK_KILLED_DURING_LAUNCH',
+      'never-ran',
+      'the task was killed before it reached the agent',
+      NEW_TASK,
+    ],
     [
       M,
       'REASON_FRAMEWORK_REMOVED',
       'asserted',
       'the framework was removed. The master sends this update before the task is killed',
-      'loses its subscription, registers as a new framework and adopts the remaining reservations',
+      'registers as a new framework after being disconnected, then adopts the remaining reservations',
     ],
     [M, 'REASON_RECONCILIATION', 'asserted', 'the master reports that the task has exited', RECONCILE],
-    [M, 'any', 'asserted', 'the master reports that the task has exited, but cannot confirm it', RECONCILE],
+    [
+      M,
+      'any',
+      'asserted',
+      'the master reports that the task has exited, but the agent has not confirmed this',
+      RECONCILE,
+    ],
   ]),
   ...rowsOf('TASK_ERROR', [
     [
@@ -166,7 +197,7 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
       'REASON_TASK_INVALID',
       'never-ran',
       'the launch was rejected because of insufficient resources, a duplicate task ID or an invalid `TaskInfo`',
-      `${NEW_TASK}. If the task has already run, Mesos only rejected a duplicate launch, so the update is ignored`,
+      `${NEW_TASK}. If the task has already run, the error refers to a duplicate launch request and is ignored`,
     ],
     [M, 'REASON_TASK_GROUP_INVALID', 'never-ran', 'the task group is invalid', NEW_TASK],
     [M, 'REASON_TASK_UNAUTHORIZED', 'never-ran', 'the master’s ACLs deny the launch', FORBIDDEN],
@@ -186,12 +217,18 @@ export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
     ],
     [M, 'REASON_AGENT_DISCONNECTED', 'never-ran', 'the agent was disconnected at launch time', NEW_TASK],
     [M, 'REASON_AGENT_REMOVED', 'never-ran', 'the agent was removed during the launch', NEW_TASK],
-    [A, 'REASON_RESOURCES_UNKNOWN', 'never-ran', 'the agent no longer has the resources', NEW_TASK],
+    [A, 'REASON_RESOURCES_UNKNOWN', 'never-ran', 'the agent no longer has the offered resources', NEW_TASK],
     [A, 'REASON_AGENT_RESTARTED', 'never-ran', 'the agent restarted before the task ran', NEW_TASK],
     [A, 'REASON_EXECUTOR_TERMINATED', 'never-ran', 'the task’s executor had already exited', NEW_TASK],
     [A, 'REASON_AGENT_DRAINING', 'never-ran', 'the agent is being drained', NEW_TASK],
     [A, 'REASON_GC_ERROR', 'never-ran', 'a task directory was being garbage-collected', NEW_TASK],
-    [A, 'REASON_INVALID_OFFERS', 'never-ran', 'the offer no longer matched the agent', NEW_TASK],
+    [
+      A,
+      'REASON_INVALID_OFFERS',
+      'never-ran',
+      'the agent’s resources changed after the offer was made',
+      NEW_TASK,
+    ],
     [ALL, 'any', 'never-ran', 'the launch request was lost in transit', ONLY_ASSERTED],
   ]),
   ...rowsOf('TASK_UNREACHABLE', [
@@ -287,7 +324,7 @@ export const REASONS = {
   REASON_INVALID_OFFERS: 'the launch used offers that were no longer valid',
   REASON_IO_SWITCHBOARD_EXITED: 'the agent’s I/O switchboard process for the container exited',
   REASON_MASTER_DISCONNECTED: 'generated by the legacy scheduler driver, which etcd-mesos does not use',
-  REASON_RECONCILIATION: 'the master is responding to RECONCILE, or the agent never received the task',
+  REASON_RECONCILIATION: 'sent in response to a RECONCILE call, or by an agent that never received the task',
   REASON_RESOURCES_UNKNOWN: 'the launch used resources that the agent does not have',
   REASON_AGENT_DISCONNECTED: 'the agent was disconnected',
   REASON_AGENT_DRAINING: 'the agent is being drained',
@@ -297,7 +334,7 @@ export const REASONS = {
   REASON_AGENT_RESTARTED: 'the agent was restarted during the launch',
   REASON_AGENT_UNKNOWN: 'not sent by any supported Mesos version',
   REASON_TASK_KILLED_DURING_LAUNCH: 'the task was killed before it reached the executor',
-  REASON_TASK_CHECK_STATUS_UPDATED: 'the result of the task’s general-purpose check has changed',
+  REASON_TASK_CHECK_STATUS_UPDATED: 'the task’s Mesos check (`CheckInfo`) has a new result',
   REASON_TASK_HEALTH_CHECK_STATUS_UPDATED: 'the task’s health check has a new result',
   REASON_TASK_GROUP_INVALID: 'the task group definition is invalid',
   REASON_TASK_GROUP_UNAUTHORIZED: 'the framework is not authorized to launch the task group',
@@ -324,15 +361,16 @@ export function renderTaskStates(): string {
     '| alive | The task is running or starting. |',
     '| unreachable | Mesos cannot reach the task. The task may still be serving clients, and may return. |',
     '| ended | The executor or the agent has confirmed that the task terminated. |',
-    '| asserted | Mesos reports the task as terminated, but cannot confirm it. The task may still be running. |',
+    '| asserted | The task was reported as terminated, but its exit is unconfirmed. It may still be running. |',
     '| never-ran | The task did not start and never will. |',
     '| ignored | The update has no effect. |',
     '',
-    '- *ended* is final. If a task is reported alive, any earlier *asserted* or *never-ran* update is discarded.',
-    '- If a task has already run, `TASK_DROPPED` cannot be correct, so it counts as an unconfirmed exit (*asserted*).',
-    '- If a task has already run, `TASK_ERROR` only means that Mesos rejected a duplicate launch, so it is ignored.',
+    '- An *alive* update overrides an earlier *asserted* or *never-ran* update, but never an *ended* update.',
+    '- `TASK_DROPPED` means that a task never started. If the task is known to have run, ' +
+      'the scheduler treats the update as an unconfirmed exit (*asserted*).',
+    '- If a task has already run, `TASK_ERROR` refers to a duplicate launch request and is ignored.',
     '- An update without a source is treated as coming from the master.',
-    '- A newer Mesos version may send an unknown state. The scheduler only acknowledges and counts such updates.',
+    '- A newer Mesos version may send an unknown state. Such updates are acknowledged and counted, but have no effect.',
     '- If an update has an unknown reason, the scheduler ignores the reason and acts on the task state.',
     '- A *relaunched* task keeps its agent and volume. A *replaced* member gets a new reservation and volume.',
     '',
@@ -351,7 +389,7 @@ export function renderTaskStates(): string {
     '| --- | --- | --- |',
     ...Object.entries(REASONS).map(
       ([name, meaning]) =>
-        `| ${name} | ${meaning} | ${used.has(name as Reason) ? 'see the states above' : 'depends only on the state'} |`,
+        `| ${name} | ${meaning} | ${used.has(name as Reason) ? 'see the states above' : 'the scheduler acts on the task state alone'} |`,
     ),
     '',
   ].join('\n');

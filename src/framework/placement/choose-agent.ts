@@ -76,8 +76,8 @@ function pauseAfterFailures(
 ): readonly OfferRequirement[] {
   const { pauseMs, reason } = launchFailures.get(agent.id) ?? { pauseMs: 0, reason: '' };
   if (pauseMs === 0) return [];
-  const offered = `an agent in backoff for another ${Math.ceil(pauseMs / 1000)} s`;
-  const needed = 'an agent without failed launches';
+  const offered = `an agent that can be retried in ${Math.ceil(pauseMs / 1000)} s`;
+  const needed = 'an agent without recent launch failures';
   return [ruleRequirement(`the pause after failed launches (${reason})`, { ok: false, needed, offered })];
 }
 
@@ -104,7 +104,7 @@ function regionAndMaintenanceCheck({
     ruleRequirement('maintenance', {
       ok: !(leavesMaintenance && isScheduled),
       needed: 'an agent without scheduled maintenance',
-      offered: isScheduled ? 'an agent with scheduled maintenance' : 'an agent without maintenance',
+      offered: isScheduled ? 'an agent with scheduled maintenance' : 'an agent without scheduled maintenance',
     }),
   );
   return (offer) => {
@@ -113,7 +113,7 @@ function regionAndMaintenanceCheck({
     const region = ruleRequirement('region', {
       // An agent without a region is considered to be in the master's region.
       ok: offer.region === null || offer.region === masterRegion,
-      needed: `region ${masterRegion} (the master's region, because no constraint uses @region)`,
+      needed: `the master's region ${masterRegion} (the default when there is no @region constraint)`,
       offered: offer.region ?? 'no region',
     });
     return [region, maintenance];

@@ -138,7 +138,7 @@ async function choosePorts(
   const earlier = readPorts(path);
   const range = earlier === null ? await claimPortRange(PORTS_DEFAULT, random) : await claimPorts(...earlier);
   if (range === null) {
-    const message = `agent ${hostname} needs its previous ports ${earlier?.join('-')}, but they are in use`;
+    const message = `agent ${hostname} must restart on its previous ports ${earlier?.join('-')}, but some are in use`;
     const hint = 'stop the processes that listen on these ports, or use a different cluster directory';
     throw new LocalMesosError('no-free-ports', message, { hint });
   }

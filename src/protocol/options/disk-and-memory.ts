@@ -47,9 +47,9 @@ function diskProblems(options: SchedulerOptions): readonly OptionProblem[] {
     problems.push(
       contradiction(
         '--disk',
-        `--disk is ${formatSize(diskMb * MIB)}; a database of ${formatSize(quotaBytes)} needs ` +
-          `${DATABASE_COPIES} times its size plus ${besideMb}MiB for ${walDiskMb === null ? 'the log' : 'raft’s snapshots'}, ` +
-          `for a total of ${formatSize(neededMb * MIB)}`,
+        `--disk is ${formatSize(diskMb * MIB)}, but must be at least ${formatSize(neededMb * MIB)}. ` +
+          `A ${formatSize(quotaBytes)} database needs ${DATABASE_COPIES} times its size plus ${besideMb}MiB ` +
+          `for ${walDiskMb === null ? 'the write-ahead log' : 'Raft snapshots'}`,
         'Raise --disk or lower --quota-backend-bytes.',
       ),
     );
@@ -58,8 +58,8 @@ function diskProblems(options: SchedulerOptions): readonly OptionProblem[] {
     problems.push(
       contradiction(
         '--wal-disk',
-        `--wal-disk is ${formatSize(walDiskMb * MIB)}; the write-ahead log needs ${LOG_MB}MiB`,
-        'Raise --wal-disk, or remove it to keep the log on the same volume as the database.',
+        `--wal-disk is ${formatSize(walDiskMb * MIB)}, but the write-ahead log needs ${LOG_MB}MiB`,
+        'Raise --wal-disk, or omit the option to store the write-ahead log on the database volume.',
       ),
     );
   }
@@ -72,8 +72,9 @@ function memoryProblems({ memMb, quotaBytes }: SchedulerOptions): readonly Optio
   return [
     contradiction(
       '--mem',
-      `--mem is ${formatSize(memMb * MIB)}; a member with a database of ${formatSize(quotaBytes)} needs at least ` +
-        `${neededMb}MiB: ${PROCESSES_MB}MiB for etcd and its supervisor, and an eighth of the database for its index`,
+      `--mem is ${formatSize(memMb * MIB)}, but a member needs at least ${neededMb}MiB. ` +
+        `etcd and its supervisor use ${PROCESSES_MB}MiB, ` +
+        `and the key index takes an eighth of the ${formatSize(quotaBytes)} database quota`,
       'Raise --mem or lower --quota-backend-bytes. Any extra memory is used to cache the database.',
     ),
   ];
@@ -88,7 +89,7 @@ function sandboxProblems({ storage, diskType, walDiskMb }: SchedulerOptions): re
     problems.push(contradiction('--disk-type', message, hint));
   }
   if (walDiskMb !== null) {
-    const message = '--wal-disk is set, but with --storage sandbox there are no volumes';
+    const message = '--wal-disk is set, but there are no volumes when --storage is sandbox';
     problems.push(contradiction('--wal-disk', message, hint));
   }
   return problems;

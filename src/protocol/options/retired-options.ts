@@ -13,7 +13,7 @@ const LOG = 'the log is written to stdout, as one JSON object per line';
 const OWN_TASK = 'the scheduler’s image and resources are set in its Marathon app definition';
 const NO_JAVA = 'the scheduler uses neither Java nor libmesos';
 const CREDENTIALS = 'the scheduler authenticates directly with DCOS_SERVICE_ACCOUNT_CREDENTIAL';
-const AGENT_NETWORK = 'members use the network of their agents';
+const AGENT_NETWORK = 'members always use host networking';
 const ONE_PER_HOST = '--placement decides whether members may share a host';
 const NO_TLS = 'etcd members use plain HTTP';
 
@@ -25,7 +25,10 @@ const FLAGS: readonly (readonly [name: string, why: string])[] = [
   ['driver-port', 'the scheduler uses the Mesos v1 HTTP API, which needs no driver port'],
   ['artifact-port', 'the scheduler serves the tarball on its API port (--port)'],
   ['mesos-authentication-provider', 'the scheduler uses HTTP Basic authentication'],
-  ['mesos-offer-refuse-seconds', 'the scheduler decides automatically how long to decline offers'],
+  [
+    'mesos-offer-refuse-seconds',
+    'the scheduler decides automatically how long Mesos waits before repeating a declined offer',
+  ],
   ['single-instance-per-slave', ONE_PER_HOST],
 ];
 
@@ -82,9 +85,9 @@ const OF_2019: readonly {
   {
     key: 'etcd.initial_cluster_token',
     variable: 'INITIAL_CLUSTER_TOKEN',
-    why: 'the scheduler creates a token for each cluster',
+    why: 'the scheduler generates the initial cluster token automatically',
   },
-  { variable: 'ETCD_URI', why: 'members download etcd from the scheduler: see --artifact' },
+  { variable: 'ETCD_URI', why: 'members download etcd from the scheduler (see --artifact)' },
   ...['JAVA_URI', 'BOOTSTRAP_URI', 'LIBMESOS_URI', 'MESOS_API_VERSION'].map((name) => ({
     variable: name,
     why: NO_JAVA,

@@ -97,7 +97,8 @@ function startNewAttempt(pass: Pass, readings: readonly Reading[], unread: reado
   raiseGeneration(pass);
   const slots = new Set<string>();
   for (const seat of [...record.seats]) {
-    if (seat.lost !== null || slots.has(seat.slot)) retire(pass, seat, 'its slot has another seat');
+    if (seat.lost !== null || slots.has(seat.slot))
+      retire(pass, seat, 'the member already has another reservation');
     slots.add(seat.slot);
   }
 }
@@ -118,14 +119,14 @@ function commonOriginOf(held: readonly Held[]): ClusterOrigin | string {
       return value === null ? [] : [{ value, where: `${value} on ${nameOfSeat(seat)}` }];
     });
     if (new Set(values.map(({ value }) => value)).size <= 1) return null;
-    return `the volumes hold members of different ${what}: ${values.map(({ where }) => where).join(', ')}`;
+    return `the volumes contain data from different ${what}: ${values.map(({ where }) => where).join(', ')}`;
   };
   const contradiction =
     found('etcd clusters', ({ clusterId }) => clusterId) ??
     found('epochs', ({ epoch }) => String(epoch)) ??
-    found('attempts', ({ attempt }) => String(attempt)) ??
+    found('bootstrap attempts', ({ attempt }) => String(attempt)) ??
     found('cluster tokens', ({ token }) => token);
-  if (contradiction !== null || first === undefined) return contradiction ?? 'no volume holds a member';
+  if (contradiction !== null || first === undefined) return contradiction ?? 'no volume contains etcd data';
   const clusterId = held.map(({ identity }) => identity.clusterId).find((id) => id !== null) ?? null;
   const { epoch: number, attempt, token } = first.identity;
   return { number, attempt, token, clusterId };
@@ -169,15 +170,20 @@ function reportUnread(pass: Pass, unread: readonly Reading[]): void {
   );
   const message =
     what.length === 0
-      ? 'all agents that had a volume are gone. Adoption continues if an agent returns. To create an empty ' +
+      ? 'All agents with member volumes are gone. Adoption will resume if one of them returns. To create an empty ' +
         'cluster instead, start the scheduler with --bootstrap=new'
-      : `not read yet: ${what.join('; ')}`;
-  block(pass, 'adopting', null, `the volumes must be read before the cluster can be adopted; ${message}`);
+      : `Volumes not read yet: ${what.join('; ')}`;
+  block(pass, 'adopting', null, `the volumes must be read before the cluster can be adopted. ${message}`);
 }
 
 /** Starts the members so that etcd reports its cluster ID. Used when none of the volumes has the ID stored. */
 function learnClusterId(pass: Pass, held: readonly Held[], origin: ClusterOrigin): void {
-  block(pass, 'adopting', null, 'no volume stores the etcd cluster ID; starting the members to obtain it');
+  block(
+    pass,
+    'adopting',
+    null,
+    'starting the members to get the etcd cluster ID, which is not stored on any volume',
+  );
   startHeld(pass, held, origin);
 }
 

@@ -36,14 +36,14 @@ export function conflictingOperation({ record }: Pass, seat: DraftSeat): Objecti
   if (intent !== null) return `a membership change for ${intent.slot} is in progress: ${intent.reason}`;
   if (disruption !== null) return `${describeDisruption(disruption)} is in progress`;
   if (seat.lost !== null) return `${seat.slot} is being replaced: ${seat.lost.message}`;
-  return seat.data?.started === true ? null : `${seat.slot} has no member yet`;
+  return seat.data?.started === true ? null : `${seat.slot} has not started etcd yet`;
 }
 
 /** Checks whether stopping the member could break quorum. An operator can override this with `--force`. */
 export function riskToQuorum(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   if (cannotStart(pass, seat)) return null;
   if (membership === null) {
-    return `${whyMembersUnknown(pass)}; cannot verify that the other members form a quorum`;
+    return `cannot verify that the other members form a quorum: ${whyMembersUnknown(pass)}`;
   }
   const paused = pass.record.seats.find((other) => other.id !== seat.id && other.paused !== null);
   if (paused !== undefined) return `${paused.slot} is paused`;

@@ -112,7 +112,7 @@ function requestNameTask(pass: Pass, seat: DraftSeat): void {
     wakeWithin(pass, waitMs);
     return;
   }
-  const message = `the member is not in DNS yet; waiting for ${seat.hostname} to offer resources for its name task`;
+  const message = `the member is not in DNS yet; waiting for ${seat.hostname} to offer resources for the DNS name task`;
   block(pass, 'waits-for-name', seat.slot, message);
   const task = nameTaskIdOf(seat.slot, pass.seen.freshId);
   pass.wants.push({ kind: 'name', seat: seat.id, task, reason: 'the member is serving clients' });

@@ -69,8 +69,8 @@ export function reportLeftDowngrade(pass: Pass): void {
     pass,
     'downgrade-enabled',
     null,
-    `a downgrade to etcd ${left.probe.downgradeTo} is enabled, but no update is in progress; ` +
-      'run `etcd-mesos update start` to roll out the configured etcd version',
+    `a downgrade to etcd ${left.probe.downgradeTo} is enabled in the cluster, but no update is in progress. ` +
+      'Run `etcd-mesos update start` to roll out the configured etcd version',
   );
 }
 
@@ -80,11 +80,12 @@ function orderDowngrade(pass: Pass, seat: DraftSeat, to: string | null): Objecti
   // If the status has no `program` field, the supervisor is too old to support the `downgrade` order.
   if ((freshStatus(pass, seat)?.program ?? null) === null) {
     return (
-      `the supervisor of ${seat.slot} is too old to support etcd downgrades; ` +
-      'first update the members to this etcd-mesos release without changing their etcd version'
+      `the supervisor of ${seat.slot} is too old to support etcd downgrades. ` +
+      'First update the members to this etcd-mesos release without changing their etcd version'
     );
   }
-  const reason = to === null ? 'the downgrade is no longer wanted' : 'downgrading by one minor version';
+  const reason =
+    to === null ? 'cancelling a downgrade that is no longer needed' : 'downgrading by one minor version';
   order(pass, seat, { kind: 'downgrade', args: { to } }, reason);
   return null;
 }

@@ -3,8 +3,10 @@ const HINTS: Readonly<Record<string, string>> = {
   ENOSPC: 'Free some space on that disk.',
   EDQUOT: 'Free some space, or raise the disk quota.',
   EROFS: 'The file system is read-only. Use a path on a writable file system.',
-  EACCES: 'This user lacks permission. Use another path, or run the command as the owner.',
-  EPERM: 'This user lacks permission. Use another path, or run the command as the owner.',
+  EACCES:
+    'The current user lacks permission. Use another path, or run the command as the user who owns the path.',
+  EPERM:
+    'The current user lacks permission. Use another path, or run the command as the user who owns the path.',
   EIO: 'The disk reported an I/O error. Check the kernel log.',
   EMFILE: 'Raise the open file limit (ulimit -n).',
   ENFILE: 'Too many files are open on this machine.',

@@ -23,14 +23,15 @@ export async function checkFileSystem(directory: string): Promise<string | null>
 export function fileSystemWarning(type: number, directory: string): string | null {
   if (type === OVERLAY) {
     return (
-      `the state directory ${directory} is in the writable layer of a container, so it is deleted ` +
-      'with the container, and other containers do not see its lock. Use a host volume.'
+      `the state directory ${directory} is in the writable layer of a container and will be deleted with that container. ` +
+      'Schedulers in other containers cannot see the directory’s lock. Use a host volume.'
     );
   }
   const name = NETWORK_FILE_SYSTEMS.get(type);
   if (name === undefined) return null;
   return (
-    `the state directory ${directory} is on ${name}, so its lock works across machines only if the file system is mounted ` +
-    'with shared locks. Run only one scheduler at a time, or keep the state in ZooKeeper (--zk-framework-persist).'
+    `the state directory ${directory} is on ${name}. Depending on the mount options, ` +
+    'file locks may not work across machines. ' +
+    'Run only one scheduler at a time, or keep the state in ZooKeeper (--zk-framework-persist).'
   );
 }

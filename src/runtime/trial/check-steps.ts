@@ -70,7 +70,7 @@ export const STEPS: readonly Step[] = [
     expect: 'new-member',
     injectFault: async ({ cluster }, { agent, member }) => {
       cluster.stopAgent(agent);
-      return `paused ${member.hostname} until it timed out and its member was replaced`;
+      return `paused ${member.hostname} long enough for its member to be replaced`;
     },
     endFault: async ({ cluster, clock }, { agent, supervisor, etcd, member }, signal) => {
       if (!isAlive(supervisor))
@@ -129,15 +129,15 @@ export function findProblems(
     expect === 'new-member'
       ? [
           [now.memberId !== old.memberId, `${slot} still has member id ${old.memberId}`],
-          [now.seat !== old.seat, `${slot} still has its old seat`],
+          [now.seat !== old.seat, `${slot} still uses its old reservation`],
           [learners.has(now.memberId ?? ''), `the new member ${now.memberId} was never seen as a learner`],
         ]
       : [
           [now.memberId === old.memberId, `the member ID changed from ${old.memberId} to ${now.memberId}`],
-          [now.seat === old.seat, `the seat changed from ${old.seat} to ${now.seat}`],
+          [now.seat === old.seat, `the member’s reservation changed from ${old.seat} to ${now.seat}`],
           [
             isSameTask === (expect === 'same-task'),
-            isSameTask ? 'no new task was launched' : 'a new task was launched',
+            isSameTask ? 'no new task was launched' : 'a new task was launched unexpectedly',
           ],
         ];
   const all: readonly Expectation[] = [
@@ -149,7 +149,7 @@ export function findProblems(
         : 'the member’s DNS name task was replaced unexpectedly',
     ],
     ...before.view.members.filter((one) => one.slot !== slot).flatMap((one) => sameMember(one, after.view)),
-    [voters.length === after.view.size, `${voters.length} voters are listed instead of ${after.view.size}`],
+    [voters.length === after.view.size, `expected ${after.view.size} voters, but found ${voters.length}`],
   ];
   return all.flatMap(([isMet, problem]) => (isMet ? [] : [problem]));
 }
@@ -160,11 +160,14 @@ function sameMember(before: PublishedMember, view: PublishedView): readonly Expe
   const { slot, memberId, task, nameTask } = before;
   const now = memberAt(view, slot);
   return [
-    [now.memberId === memberId, `${slot} was not targeted, but its member ID changed to ${now.memberId}`],
-    [now.task === task, `${slot} was not targeted, but its task changed to ${now.task}`],
+    [
+      now.memberId === memberId,
+      `${slot} should have been unaffected, but its member ID changed to ${now.memberId}`,
+    ],
+    [now.task === task, `${slot} should have been unaffected, but its task changed to ${now.task}`],
     [
       now.nameTask?.task === nameTask?.task,
-      `${slot} was not targeted, but its DNS name task changed to ${now.nameTask?.task}`,
+      `${slot} should have been unaffected, but its DNS name task changed to ${now.nameTask?.task}`,
     ],
   ];
 }
