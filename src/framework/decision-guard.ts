@@ -40,8 +40,8 @@ export function createDecisionGuard(options: {
       refusals += 1;
       const waitMs = backoffMs(refusals, REFUSED_FIRST_MS, REFUSED_MAX_MS);
       const input = isRepeated ? {} : inputOf(proposal);
-      log.error('a decision was refused because it breaks an invariant', { violation, waitMs, ...input });
-      const message = `the scheduler is making no changes because its decision would break an invariant (${violation})`;
+      log.error('discarded planned changes that would break an invariant', { violation, waitMs, ...input });
+      const message = `the scheduler is making no changes because its next step would break an invariant (${violation})`;
       commands.refused(message);
       monitor.onRefusal(`${message}. This is a bug: report it with the scheduler's log`);
       await clock.sleep(waitMs, signal);

@@ -45,7 +45,8 @@ export function createRecordKeeper(store: StateStore, clock: Clock): RecordKeepe
 
   return {
     get current() {
-      if (current === null) throw new SchedulerError('wrong-record', 'the cluster record was not opened');
+      if (current === null)
+        throw new SchedulerError('wrong-record', 'the cluster record has not been loaded yet');
       return current;
     },
     get saves() {
@@ -100,7 +101,7 @@ function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 function conflict(cause: StateStoreError): SchedulerError {
-  return new SchedulerError('record-conflict', 'another scheduler has written the cluster record', {
+  return new SchedulerError('record-conflict', 'another scheduler has modified the cluster record', {
     cause,
     hint: 'Run only one scheduler per cluster. Do not restart this scheduler while the other one is running.',
   });

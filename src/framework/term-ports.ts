@@ -101,7 +101,7 @@ async function assertStoreAnswers(store: StateStore, signal: AbortSignal): Promi
   try {
     await orAborted(signal, store.load());
   } catch (cause) {
-    const why = `the record cannot be read, so this scheduler may no longer be active: ${describeError(cause)}`;
+    const why = `failed to read the cluster record to confirm that this scheduler is active: ${describeError(cause)}`;
     throw new HttpTransportError(signal.aborted ? 'aborted' : 'connect-failed', why, { cause });
   }
 }

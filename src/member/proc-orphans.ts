@@ -148,10 +148,14 @@ function killProcess(process: ProcessInfo, options: ProcOrphansOptions): void {
     options.kill(process.pid, 'SIGKILL');
   } catch (error) {
     if (hasCode(error, 'ESRCH')) return;
-    throw new OrphanError('still-alive', `pid ${process.pid} (${process.command}): ${describeError(error)}`, {
-      cause: error,
-      hint: 'An earlier task left this process running. Kill it manually, as root or as the user that owns it.',
-    });
+    throw new OrphanError(
+      'still-alive',
+      `failed to kill pid ${process.pid} (${process.command}): ${describeError(error)}`,
+      {
+        cause: error,
+        hint: 'An earlier task left this process running. Kill it manually, as root or as the user that owns it.',
+      },
+    );
   }
 }
 

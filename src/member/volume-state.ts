@@ -199,7 +199,7 @@ export class VolumeState {
 
 function describeData(problem: DataProblem, identity: StoredIdentity | null): string {
   if (problem === 'data-missing') {
-    return `etcd has run in epoch ${identity?.epoch ?? 0} before, but its WAL is missing`;
+    return `the WAL is missing, although etcd has already run on this volume in epoch ${identity?.epoch ?? 0}`;
   }
   return `the volume holds data of cluster ${identity?.cluster ?? 'unknown'}, slot ${identity?.slot ?? 'unknown'}`;
 }

@@ -58,7 +58,7 @@ export async function requestMaster(
     answer.close();
     const next = redirectedBase(base, request.path, answer.headers['location']);
     if (link.headers !== undefined && base.startsWith('https:') && next.startsWith('http:')) {
-      const message = `${base} redirects to ${next}: credentials are not sent from https to http`;
+      const message = `refusing the redirect from ${base} to ${next}, because credentials would be sent unencrypted`;
       throw new MesosError('not-mesos', message);
     }
     base = next;
@@ -85,7 +85,10 @@ export async function readText(
     throw mesosErrorOf(error, answer.base, signal);
   }
   if (read.isComplete || mayTruncate) return read.text;
-  throw new MesosError('body-too-large', `${answer.base} sent more than the maximum of ${bytesMax} bytes`);
+  throw new MesosError(
+    'body-too-large',
+    `${answer.base} sent a response that exceeds the limit of ${bytesMax} bytes`,
+  );
 }
 
 /** Reads the body of an error response and closes the connection. Returns an empty string if reading fails. */
@@ -116,10 +119,16 @@ export function mesosErrorOf(error: unknown, base: string, signal: AbortSignal):
   if (!(error instanceof HttpTransportError)) return error;
   const message = error.message.includes(base) ? error.message : `${base}: ${error.message}`;
   if (error.code === 'untrusted') {
-    return new MesosError('untrusted-master', `${message}; set --master-ca-file to the issuing CA`, {
-      cause: error,
-      hint: '--master-ca-file must contain the CA certificate. Host names in --master must match the certificates.',
-    });
+    return new MesosError(
+      'untrusted-master',
+      `${message}; set --master-ca-file to the certificate of the issuing CA`,
+      {
+        cause: error,
+        hint:
+          '--master-ca-file must contain the CA certificate. ' +
+          'Each master’s certificate must match its host name in --master.',
+      },
+    );
   }
   return new MesosError(TRANSPORT_CODES[error.code], message, { cause: error });
 }

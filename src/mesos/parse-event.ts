@@ -29,7 +29,10 @@ import {
 export function parseEvent(bytes: Uint8Array): SchedulerEvent {
   const event = parseJson(bytes);
   if (!isRecord(event))
-    throw new MesosError('malformed-record', `a record is not an event: ${excerpt(bytes)}`);
+    throw new MesosError(
+      'malformed-record',
+      `the master sent an event that is not a JSON object: ${excerpt(bytes)}`,
+    );
   // The master omits `type` for events that are not part of its v1 API.
   const name = typeof event['type'] === 'string' ? event['type'] : '';
   const shape = EVENT_SHAPES.get(name);
@@ -37,7 +40,7 @@ export function parseEvent(bytes: Uint8Array): SchedulerEvent {
   const read = shape(event);
   if (!(read instanceof ShapeMismatch))
     return name === 'OFFERS' ? withReadOffers(event) : (event as SchedulerEvent);
-  const problem = `in an event of type ${name}, ${read.problem.slice(1)}`;
+  const problem = `the master sent a malformed ${name} event: ${read.problem.slice(1)}`;
   if (name === 'SUBSCRIBED') throw new MesosError('malformed-record', problem);
   return { type: 'UNKNOWN', name, problem };
 }
@@ -103,7 +106,7 @@ export function parseJson(bytes: Uint8Array): unknown {
   try {
     return parseMasterJson(new TextDecoder().decode(bytes));
   } catch (error) {
-    const message = `a record is not JSON (${describeError(error)}): ${excerpt(bytes)}`;
+    const message = `the master sent an event that is not JSON (${describeError(error)}): ${excerpt(bytes)}`;
     throw new MesosError('malformed-record', message, { cause: error });
   }
 }

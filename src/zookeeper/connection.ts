@@ -127,7 +127,7 @@ async function authenticate(
   try {
     await orAborted(signal, connection.request(authenticateRequest(credentials)));
   } catch (error) {
-    const reason = new ZooKeeperError('auth-failed', `${connection.server} does not accept the credentials`, {
+    const reason = new ZooKeeperError('auth-failed', `${connection.server} rejected the credentials`, {
       cause: error,
       hint: 'Check the user name and password in --zk-auth-file.',
     });
@@ -235,13 +235,15 @@ export class Connection {
 
   #assertRoom(path: string, sizeBytes: number): void {
     if (!this.isOpen()) {
-      throw new ZooKeeperError('not-connected', `the connection to ${this.server} is lost`);
+      throw new ZooKeeperError('not-connected', `the connection to ${this.server} was lost`);
     }
     const waiting = this.#pending.length;
     const isTooLarge = sizeBytes > REQUEST_BYTES_MAX;
     if (!isTooLarge && waiting < PENDING_MAX && this.#pendingBytes + sizeBytes <= PENDING_BYTES_MAX) return;
-    const what = isTooLarge ? `${sizeBytes} bytes` : `${waiting} requests pending`;
-    throw new ZooKeeperError('too-much', `${path}: the request exceeds the client’s limits (${what})`);
+    const what = isTooLarge
+      ? `the request is too large (${sizeBytes} bytes)`
+      : `the queue is full (${waiting} requests pending)`;
+    throw new ZooKeeperError('too-much', `${path}: cannot send the request to ZooKeeper because ${what}`);
   }
 
   async #listen(frames: AsyncIterable<Uint8Array>): Promise<void> {

@@ -92,7 +92,10 @@ export class ProofTaker {
     const { clusterId: wanted, clock } = this.#options;
     const { version, memberId, clusterId } = await client.status(signal);
     if (clusterId !== wanted)
-      throw new EtcdError('other', `the member belongs to cluster ${clusterId}, not ${wanted}`);
+      throw new EtcdError(
+        'other',
+        `the member belongs to cluster ${clusterId}, but cluster ${wanted} is being archived`,
+      );
     const { hash, compactRevision } = await client.hashKv(revision, signal);
     return { revision, hash, compactRevision, etcdVersion: version, memberId, atMs: clock.wallMs() };
   }

@@ -80,7 +80,9 @@ async function readRemains(
         if (item.kind === 'header') {
           const { previous, gap, archiveId, epoch } = item.header;
           if (!isOurs(options, item.header)) {
-            onProblem(`discarding ${key}, which belongs to epoch ${epoch} of archive ${archiveId}`);
+            onProblem(
+              `discarding ${key} because it is from another archive or epoch (archive ${archiveId}, epoch ${epoch})`,
+            );
             return { files, lastRevision, gaps };
           }
           const before = BigInt(previous.lastRevision);

@@ -134,7 +134,10 @@ export class Spool {
     const { epoch, place } = this.#options;
     const { growing } = place.store;
     if (growing === null)
-      throw new ArchiveStoreError('unsuitable', 'the spool requires a store that supports appending');
+      throw new ArchiveStoreError(
+        'unsuitable',
+        'the spool requires storage that supports appending to files',
+      );
     const sequence = this.#nextNumber;
     this.#nextNumber += 1;
     const header = newSegmentHeader(this.#options, {

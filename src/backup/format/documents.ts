@@ -220,7 +220,7 @@ export function decodeDocument<T>(schema: z.ZodType<T>, name: string, bytes: Uin
   const hashAt = bytes.byteLength - HASH_END.length - HASH_HEX_CHARACTERS;
   const hash = sha256Of(bytes.subarray(0, Math.max(0, hashAt)));
   if (!Buffer.from(bytes.subarray(Math.max(0, hashAt))).equals(Buffer.from(`${hash}${HASH_END}`))) {
-    throw new ArchiveError('corrupt', `${name} is damaged: its trailing hash does not match`, {
+    throw new ArchiveError('corrupt', `${name} is damaged: its checksum does not match its contents`, {
       hint: 'Restore the file from a copy of the archive.',
     });
   }
@@ -239,7 +239,8 @@ function jsonOfKnown(name: string, bytes: Uint8Array): unknown {
   if (head.success && head.data.version > FORMAT_VERSION) {
     throw new ArchiveError(
       'unsupported',
-      `${name} uses “${head.data.format}” version ${head.data.version}, but the latest supported is ${FORMAT_VERSION}`,
+      `${name} uses “${head.data.format}” version ${head.data.version}, ` +
+        `but this release only supports up to version ${FORMAT_VERSION}`,
       { hint: 'Use the etcd-mesos release that wrote the archive, or a newer release.' },
     );
   }

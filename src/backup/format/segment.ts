@@ -127,7 +127,7 @@ function createItemReader(name: string): (frame: Frame) => SegmentItem {
         if (BigInt(end.lastRevision) !== lastRevision) {
           throw new ArchiveError(
             'corrupt',
-            `${name} ends with revision ${lastRevision}, not ${end.lastRevision}`,
+            `${name} ends with revision ${lastRevision}, but its end marker specifies revision ${end.lastRevision}`,
           );
         }
         return { kind: 'end', end, ...at() };

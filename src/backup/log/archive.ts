@@ -91,7 +91,7 @@ export async function openArchive(
     throw new ArchiveError('missing', `${store.place} holds no archive`, {
       hint:
         expected.archiveId === null
-          ? 'Specify the location that the scheduler archives to.'
+          ? 'Specify the same location as in the scheduler’s --archive option.'
           : `Archive ${expected.archiveId} is missing. Find out why before writing anything to this location.`,
     });
   }
@@ -108,7 +108,7 @@ export async function openArchive(
       'other-archive',
       `${store.place} holds archive ${archiveId}, not ${expected.archiveId}`,
       {
-        hint: 'The location is wrong, or it was emptied and reused. Specify the location of the expected archive.',
+        hint: 'Check the archive location. If the location is correct, the original archive has been replaced.',
       },
     );
   }
@@ -181,7 +181,7 @@ export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: Abor
       'other-owner',
       `epoch ${epoch} in ${archive.store.place} belongs to cluster ${found.document.clusterId}, not ${clusterId}`,
       {
-        hint: 'Use a separate archive. A new cluster can continue an archive only if it was restored from it.',
+        hint: 'Use a separate archive. A new cluster can reuse this archive only after being restored from it.',
       },
     );
   }
@@ -217,7 +217,7 @@ function assertPlace(key: string, archive: Archive, epoch: number, document: Epo
   if (document.archiveId === archive.id && document.epoch === epoch) return;
   throw new ArchiveError(
     'corrupt',
-    `${key} is in the wrong place: it belongs to archive ${document.archiveId}, epoch ${document.epoch}`,
+    `${key} is stored at the wrong path, because it belongs to archive ${document.archiveId}, epoch ${document.epoch}`,
   );
 }
 

@@ -102,7 +102,7 @@ function assertPlace(
   if (isOurs && header.epoch === epoch.document.epoch && header.sequence === sequence) return;
   throw new ArchiveError(
     'corrupt',
-    `${key} is in the wrong place: it contains segment ${header.sequence} ` +
+    `${key} is stored at the wrong path. Its header identifies it as segment ${header.sequence} ` +
       `(epoch ${header.epoch}, cluster ${clusterId}, archive ${archiveId})`,
   );
 }

@@ -97,8 +97,8 @@ export async function compareProofs(
     .map(({ revision, compactRevision }) => ({
       revision,
       why:
-        `the hash was computed after a compaction at ${compactRevision}, ` +
-        `but the backup was compacted at ${backend.compactRevision}`,
+        `the hash covers the history since revision ${compactRevision}, ` +
+        `but the backup has been compacted up to revision ${backend.compactRevision}`,
     }));
   const chosen = spreadOf(proofs.filter(isComparable), options.countMax ?? proofs.length);
   for (const [index, proof] of chosen.entries()) {
@@ -126,9 +126,10 @@ function spreadOf(proofs: readonly Proof[], countMax: number): readonly Proof[] 
 }
 
 export function disagreementText({ proof, hash, knownDefects }: Disagreement): string {
-  const known = knownDefects.length === 0 ? '' : ` (known defects: ${knownDefects.join('; ')})`;
+  const known =
+    knownDefects.length === 0 ? '' : ` (known defects of this etcd version: ${knownDefects.join('; ')})`;
   return (
-    `member ${proof.memberId} with etcd ${proof.etcdVersion} reported the hash ${proof.hash} for revision ` +
-    `${proof.revision}, but the restored data has ${hash}${known}`
+    `member ${proof.memberId} (etcd ${proof.etcdVersion}) reported hash ${proof.hash} for revision ` +
+    `${proof.revision}, but the restored data has hash ${hash}${known}`
   );
 }

@@ -84,7 +84,7 @@ export function openSeal(key: ArchiveKey, name: string, header: Uint8Array, wher
       throw new ArchiveError('corrupt', `${where} ends after ${header.byteLength} bytes`);
     }
     throw new ArchiveError('not-encrypted', `${where} is not encrypted, but key ${key.id} was given`, {
-      hint: 'Omit the key, or specify the archive that the key belongs to. Encryption cannot be enabled later.',
+      hint: 'Omit the key, or check the archive location. Encryption cannot be enabled for an existing archive.',
     });
   }
   if (keyId !== key.id) {

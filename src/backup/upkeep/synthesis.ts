@@ -61,7 +61,10 @@ async function* piecesOf(file: ReadableFile): AsyncGenerator<Uint8Array, void, u
     const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, file.sizeBytes - offset));
     const length = await file.readAt(piece, offset);
     if (length === 0)
-      throw new ArchiveError('corrupt', `a temporary file ends after ${offset} of ${file.sizeBytes} bytes`);
+      throw new ArchiveError(
+        'corrupt',
+        `a temporary file is truncated: expected ${file.sizeBytes} bytes, but read ${offset}`,
+      );
     yield piece.subarray(0, length);
     offset += length;
   }

@@ -223,7 +223,9 @@ function rebuiltDocuments(archive: Archive, { sound }: Epochs): readonly Problem
     ...sound.map(({ document, damage }) => ({ object: epochKey(document.epoch), damage })),
   ];
   return documents.flatMap(({ object, damage }) =>
-    damage === null ? [] : [{ object, problem: `${damage}; its content was recovered from other objects` }],
+    damage === null
+      ? []
+      : [{ object, problem: `${damage}; the metadata was rebuilt from other files in the archive` }],
   );
 }
 

@@ -29,7 +29,7 @@ export function registerPrune(command: Command): void {
     )
     .option(
       '--keep <duration>',
-      `How long every revision stays restorable (default: ${DEFAULT_DAYS}d)`,
+      `How far back in time restores must remain possible (default: ${DEFAULT_DAYS}d)`,
       parseKeep,
     )
     .option('--yes', 'Delete the backups; this cannot be undone')
@@ -62,10 +62,10 @@ function renderPlan(
         `full backup ${full.name} of epoch ${full.epoch}: revision ${full.revision}, ${formatBytes(full.sizeBytes)}`,
     ),
     ...logs.map(({ epoch, first, last }) => `log segments ${first} to ${last} of epoch ${epoch}`),
-    ...epochs.map((epoch) => `epoch ${epoch}, which will be empty`),
+    ...epochs.map((epoch) => `epoch ${epoch}, which will have no backups left`),
     ...leftovers.map((key) => `${key}, left over from an incomplete full backup`),
   ];
-  const kept = `${countOf(fullsKept, 'full backup')} and every revision of the last ${formatDuration(keepMs)}`;
+  const kept = `${countOf(fullsKept, 'full backup')} and all revisions from the last ${formatDuration(keepMs)}`;
   const lines = [
     ...(held === null ? [] : [`keeping all completed backups: ${held}`]),
     ...(wayBack === null

@@ -38,7 +38,7 @@ export function register(command: Command): void {
     .option('--start', 'Also restore the newest revision into a temporary etcd, and verify the hash and keys')
     .option('--etcd <program>', 'etcd binary to use with --start; default: search PATH')
     .option('--etcdutl <program>', 'etcdutl or etcdctl binary to use with --start; default: search PATH')
-    .addHelpText('after', '\nExit code: 0 if there are no problems, 1 if there are.')
+    .addHelpText('after', '\nExit code: 1 if problems are found, otherwise 0.')
     .action(verify);
   addArchiveOptions(command.command('synthesize'))
     .description('Build a new full backup offline from the latest full backup and the log')

@@ -74,7 +74,7 @@ function hashLines({ proofs }: Pick<RestoreOutcome, 'proofs'>, paint: Paint): re
     newestAgreeing === null
       ? paint('no (the archive has no usable hash for this data)', 'yellow')
       : paint(
-          `against ${countHashes(agreeing)} that members reported, up to revision ${newestAgreeing}`,
+          `against ${countHashes(agreeing)} reported by members, up to revision ${newestAgreeing}`,
           'green',
         );
   return [
@@ -82,7 +82,12 @@ function hashLines({ proofs }: Pick<RestoreOutcome, 'proofs'>, paint: Paint): re
     ...disagreeing.map((each): Line => ['WRONG', paint(disagreementText(each), 'red')]),
     ...(notComparable.length === 0
       ? []
-      : [['not checked', `${countHashes(notComparable.length)} from before a compaction`] as const]),
+      : [
+          [
+            'not checked',
+            `${countHashes(notComparable.length)} of history that has since been compacted`,
+          ] as const,
+        ]),
     ...(leftOut === 0
       ? []
       : [['not checked', `${countOf(leftOut, 'other hash', 'other hashes')}: use --all-hashes`] as const]),

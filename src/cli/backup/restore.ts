@@ -72,7 +72,7 @@ export function register(command: Command): void {
       parsePath,
     )
     .option('--ignore-free-space', 'Restore even if the disk may be too small')
-    .option('--etcdutl <program>', 'Path to etcdutl, or to etcdctl 3.4 or 3.5; default: search PATH')
+    .option('--etcdutl <program>', 'Path to etcdutl (etcdctl 3.4 or 3.5 also works); default: search PATH')
     .addOption(
       new Option(
         '--method <method>',
@@ -84,7 +84,7 @@ export function register(command: Command): void {
     .option('--etcd <program>', 'etcd binary for the replay method; default: search PATH')
     .option(
       '--raise-by <number>',
-      'Increase the revision by this amount, so that clients never see it decrease',
+      'Add this number to the restored revision, so that clients never see revisions go backwards',
       parseRaise,
     )
     .option('--all-hashes', `Check every recorded hash instead of a sample of ${HASHES_MAX}`)
@@ -103,7 +103,9 @@ input, 7 if there is no suitable etcdutl.`,
       if (output === null) command.error('error: --snapshot-file or --data-dir is required');
       if (output.kind === 'data-directory' && !`,${output.initialCluster}`.includes(`,${output.name}=`)) {
         const { initialCluster: members, name } = output;
-        command.error(`error: --initial-cluster ${members} has no member ${name}: add it, or change --name`);
+        command.error(
+          `error: --initial-cluster ${members} has no member named ${name}. Add that member, or change --name`,
+        );
       }
       const outcome = await restore(flags, output);
       const { renderRestore } = await import('./restore-table.ts');

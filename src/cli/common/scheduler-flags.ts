@@ -35,7 +35,7 @@ export function schedulerOption(): Option {
 export function tokenFileOption(): Option {
   return new Option(
     '--token-file <path>',
-    'File with the API token; not needed on the scheduler’s machine',
+    'File with the API token; not needed if you run this command on the scheduler’s machine',
   ).env('ETCD_MESOS_TOKEN_FILE');
 }
 

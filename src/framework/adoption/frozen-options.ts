@@ -55,16 +55,16 @@ async function remembered(store: StateStore): Promise<Remembered | null> {
 
 const WHY: Readonly<Record<'--storage' | '--role' | '--user', string>> = {
   '--storage': 'data cannot be moved between volumes and sandboxes',
-  '--role': 'the members’ reservations belong to the old role, and Mesos offers them only to that role',
-  '--user': 'the members’ data belongs to the old user, and the new user may not be able to read it',
+  '--role': 'Mesos offers the members’ reserved resources only to the original role',
+  '--user': 'the new user may not be able to read the members’ existing data',
 };
 
 function frozen(option: keyof typeof WHY, before: string, now: string): SchedulerError {
   return new SchedulerError(
     'option-frozen',
-    `${option} is ${JSON.stringify(now)} but was ${JSON.stringify(before)} when the members were placed: ${WHY[option]}`,
+    `${option} cannot be changed from ${JSON.stringify(before)} to ${JSON.stringify(now)}, because ${WHY[option]}`,
     {
-      hint: `Start with ${option} ${before} again. A different value requires a new cluster. Nothing was changed.`,
+      hint: `Nothing was changed. Restart the scheduler with ${option} ${before}, or create a new cluster.`,
     },
   );
 }
@@ -72,7 +72,7 @@ function frozen(option: keyof typeof WHY, before: string, now: string): Schedule
 function wrongRecord(stored: ClusterRecord, config: SchedulerConfig): SchedulerError {
   return new SchedulerError(
     'wrong-record',
-    `the stored record belongs to framework '${stored.framework.name}', not '${config.framework.name}'`,
+    `the stored cluster record belongs to framework '${stored.framework.name}', not '${config.framework.name}'`,
     { hint: 'Use a separate state directory for every framework. A framework cannot be renamed.' },
   );
 }

@@ -26,7 +26,7 @@ export async function submitOrExplain(
       context,
       409,
       answer.message,
-      answer.hint ?? 'etcd-mesos status shows what is in progress.',
+      answer.hint ?? 'Run etcd-mesos status to see which operation is in progress.',
     );
   } catch (error) {
     if (!(error instanceof SchedulerError)) throw error;

@@ -27,7 +27,7 @@ export function endpointRoutes(view: () => PublishedView | null): readonly ApiRo
     ),
     status(
       '/v1/endpoints/:name',
-      'the addresses of an endpoint; etcd-servers returns plain text for kube-apiserver’s --etcd-servers option',
+      'the addresses of an endpoint. The etcd-servers endpoint returns plain text for kube-apiserver --etcd-servers',
       withView(view, (context, current) => {
         const name = context.req.param('name') ?? '';
         if (!ENDPOINT_NAMES.some((known) => known === name)) {
@@ -65,7 +65,7 @@ function notFormed(context: ApiContext, view: PublishedView): Response {
     context,
     503,
     `the cluster has not formed yet, so it has no endpoints${why}`,
-    'Try again later. etcd-mesos status and /v1/health show the progress.',
+    'Try again later. To follow the progress, run etcd-mesos status or check /v1/health.',
   );
 }
 

@@ -22,15 +22,13 @@ export function healthRoutes(view: () => PublishedView | null): readonly ApiRout
         return json(context, { value: health.value, reasons: health.reasons }, health.serving ? 200 : 503);
       },
     ),
-    status('/healthz', 'whether the cluster is serving clients, as in the 2015 release', (context) =>
+    status('/healthz', 'whether the cluster is serving clients (legacy route)', (context) =>
       healthOf(view()).serving
         ? context.text('cluster is healthy\n')
         : context.text('500 internal server error: cluster not healthy.\n', 500),
     ),
-    status('/members', 'the running members, as in the 2015 release', (context) =>
-      json(context, membersOf(view())),
-    ),
-    status('/stats', 'counters since the scheduler started, as in the 2015 release', (context) =>
+    status('/members', 'the running members (legacy route)', (context) => json(context, membersOf(view()))),
+    status('/stats', 'counters since the scheduler started (legacy route)', (context) =>
       json(context, statsOf(view())),
     ),
   ];
@@ -121,7 +119,7 @@ export interface Liveness {
 export function livenessRoute(liveness: () => Liveness): ApiRoute {
   return status(
     '/v1/liveness',
-    'a health check for this scheduler process, which also reports whether it is active or on standby',
+    'whether this scheduler process is alive, and whether it is active or on standby',
     (context) => json(context, liveness()),
   );
 }

@@ -48,7 +48,12 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   mountRoutes(app, routes, options.token, () => options.liveness().leader);
   app.onError((error, context) => {
     options.logger.error('api request failed', { path: context.req.path, error });
-    return problem(context, 500, 'the request has failed', 'See the scheduler log for details.');
+    return problem(
+      context,
+      500,
+      'the request failed with an internal error',
+      'See the scheduler log for details.',
+    );
   });
   return app;
 }
@@ -85,7 +90,7 @@ function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] 
     }),
     status(
       '/v1/debug/offers',
-      'why offers were accepted or rejected: a summary for each slot, then the offers, newest last',
+      'why recent offers were accepted or rejected (oldest first), with a summary for each slot',
       debugOffers,
     ),
     status('/v2/debug/offers', 'same as /v1/debug/offers', debugOffers),

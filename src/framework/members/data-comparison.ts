@@ -86,7 +86,7 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
     if (!isFound || isSuspected) newest = { atMs: clock.wallMs(), revision, differing };
     if (isFound && isSuspected && !wasFound)
       onFound('members differ', describeDifference({ differing, revision }));
-    if (!isFound && wasFound) onFound('members no longer differ', `compared at revision ${revision}`);
+    if (!isFound && wasFound) onFound('member data is consistent again', `compared at revision ${revision}`);
     isSuspected = isFound;
     rest(Math.max(isFound ? RECHECK_MS : INTERVAL_MS, tookMs * REST_SHARE));
   };
@@ -142,8 +142,7 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
 
 /** Formats a mismatch for display, for example `etcd-1 differs from the others at revision 7`. */
 export function describeDifference({ differing, revision }: Omit<ComparedData, 'atMs'>): string {
-  const verb =
-    differing.length === 1 ? 'differs from the others' : 'differ from each other or from the others';
+  const verb = differing.length === 1 ? 'differs from the others' : 'have inconsistent data';
   return `${differing.join(', ')} ${verb} at revision ${revision}`;
 }
 

@@ -147,7 +147,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     async ask({ seat, body }, by) {
       const { id, slot } = seat;
       if (stopped.signal.aborted) return 'the scheduler is stopping';
-      if (inFlight.has(id)) return `an order to ${slot} is in progress: try again in a moment`;
+      if (inFlight.has(id)) return `${slot} is busy with another request; try again in a moment`;
       inFlight.set(id, body);
       const { number: epoch, attempt } = by.epoch;
       try {
@@ -238,15 +238,15 @@ export function describeOrder(body: OrderBody): string {
     case 'downgrade':
       return body.args.to === null
         ? 'cancel the downgrade of the cluster'
-        : `prepare the cluster for etcd ${body.args.to}`;
+        : `prepare the cluster for a downgrade to etcd ${body.args.to}`;
     case 'defragment':
       return DEFRAGMENTED;
     case 'compact':
       return `compact up to revision ${body.args.revision}`;
     case 'disarm':
-      return `disarm the alarm ${body.args.alarm} of member ${body.args.memberId}`;
+      return `disarm the ${body.args.alarm} alarm on member ${body.args.memberId}`;
     case 'hash-kv':
-      return `report the hash of its keys at revision ${body.args.revision}`;
+      return `report the hash of the key-value store at revision ${body.args.revision}`;
     case 'measure-space':
       return 'measure space usage by key prefix';
   }

@@ -259,7 +259,7 @@ export const SERIES: readonly Series[] = [
   ),
   archive(
     'last_verification_timestamp_seconds',
-    'Unix time at which a test restore was last verified against the recorded hashes, or 0 if none has run.',
+    'Unix time of the last archive verification (a test restore), or 0 if no verification has run.',
     ({ lastVerification }) => secondsOf(lastVerification?.atMs),
   ),
   archive(
@@ -269,7 +269,7 @@ export const SERIES: readonly Series[] = [
   ),
   archive(
     'gaps',
-    'Gaps in the revision log found by the current archiver. Only the most recent gaps are counted.',
+    'Number of recent gaps in the revision log. Only gaps found since the archiver started are counted.',
     (one) => gapsAfterFirstBackup(one).length,
   ),
 ];

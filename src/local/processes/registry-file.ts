@@ -42,7 +42,7 @@ export function createRegistryFile(directory: string): RegistryStore {
     store: (masterId, registry) => {
       const writer = readRegistry(path)?.writer;
       if (writer !== masterId) {
-        const message = `'${path}' now belongs to master ${writer ?? '(none)'}, not to ${masterId}`;
+        const message = `master ${writer ?? '(none)'} has taken over the registry '${path}' from master ${masterId}`;
         throw new LocalMesosError('registry-taken', message);
       }
       write({ writer: masterId, registry });
@@ -65,7 +65,11 @@ function readRegistry(path: string): StoredRegistry | null {
     // Fall through to the error below.
   }
   const hint = 'delete the file (the masters will forget which agents are gone or unreachable)';
-  throw new LocalMesosError('checkpoint-unreadable', `'${path}' is not a registry that this build can read`, {
-    hint,
-  });
+  throw new LocalMesosError(
+    'checkpoint-unreadable',
+    `'${path}' is not a valid agent registry for this version of etcd-mesos`,
+    {
+      hint,
+    },
+  );
 }

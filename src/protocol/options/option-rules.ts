@@ -44,7 +44,7 @@ function roleProblems(given: GivenOptions): readonly OptionProblem[] {
       contradiction(
         '--enforce-group-role',
         `--enforce-group-role is true, but --group-role is ${groupRole === null ? 'not set' : `"${groupRole}"`}`,
-        'Set --group-role to the role of the group (DC/OS does this with MESOS_ALLOCATION_ROLE), or remove --enforce-group-role.',
+        'Set --group-role (MESOS_ALLOCATION_ROLE on DC/OS) to the group’s role, or remove --enforce-group-role.',
       ),
     ];
   }
@@ -53,7 +53,7 @@ function roleProblems(given: GivenOptions): readonly OptionProblem[] {
     contradiction(
       '--role',
       `--role is "${role}", but the Marathon group requires the role "${group}" for quota accounting`,
-      `Remove --role or set it to ${group}, or configure the group not to enforce its role.`,
+      `Remove --role or set it to ${group}. Alternatively, turn off role enforcement for the group.`,
     ),
   ];
 }
@@ -67,8 +67,8 @@ function electionProblems({
   return [
     contradiction(
       '--election-timeout',
-      `--election-timeout is ${formatDuration(electionTimeoutMs)}; it must be at least 5 times ` +
-        `--heartbeat-interval (${formatDuration(heartbeatIntervalMs)}), which is ${formatDuration(minMs)}`,
+      `--election-timeout is ${formatDuration(electionTimeoutMs)}, but must be at least ${formatDuration(minMs)}, ` +
+        `which is 5 times the --heartbeat-interval of ${formatDuration(heartbeatIntervalMs)}`,
       'Raise --election-timeout or lower --heartbeat-interval.',
     ),
   ];
@@ -100,8 +100,8 @@ function timeoutProblems(options: SchedulerOptions): readonly OptionProblem[] {
     .map(([name, durationMs, minMs]) =>
       contradiction(
         name,
-        `${name} is ${formatDuration(durationMs)}; with an --election-timeout of ` +
-          `${formatDuration(electionTimeoutMs)} it must be at least ${formatDuration(minMs)}`,
+        `${name} is ${formatDuration(durationMs)}, but must be at least ${formatDuration(minMs)} ` +
+          `because --election-timeout is ${formatDuration(electionTimeoutMs)}`,
         `Raise ${name}. Otherwise a normal leader election could be mistaken for a failure.`,
       ),
     );
@@ -115,7 +115,7 @@ function credentialProblems(options: SchedulerOptions): readonly OptionProblem[]
       contradiction(
         '--secret-file',
         '--secret-file and --service-account-file are both set, but the scheduler can only use one of them',
-        'Check which authentication method the masters require, and remove the other option.',
+        'Keep only the option for the authentication method that the masters require.',
       ),
     );
   }
@@ -209,7 +209,7 @@ function archiveProblems(given: GivenOptions): readonly OptionProblem[] {
   return [
     contradiction(
       '--archive-segment-interval',
-      `--archive-segment-interval is 0, which only works with a directory, but --archive is ${archive}`,
+      `--archive-segment-interval cannot be 0 for an S3 archive (${archive})`,
       'Remove this option to use the default of 1s, or set an interval above 0.',
     ),
   ];

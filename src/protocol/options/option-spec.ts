@@ -77,7 +77,7 @@ export function isRequired({ initial, otherwise }: OptionSpec<unknown>): boolean
 
 /** Describes an option's default for help texts and error messages. */
 export function defaultOf({ initial, otherwise, kind }: OptionSpec<unknown>): string {
-  return initial === null ? (otherwise ?? 'none, it is required') : kind.format(initial);
+  return initial === null ? (otherwise ?? 'none (this option is required)') : kind.format(initial);
 }
 
 export function option<T>(

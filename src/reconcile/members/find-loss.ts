@@ -28,7 +28,10 @@ function provenLoss(pass: Pass, seat: DraftSeat): Loss | null {
   }
   const offered = pass.seen.mesos.offered.get(seat.id);
   if (seat.taskEnd !== null && offered !== undefined && !offered.volume) {
-    return { cause: 'volume-gone', message: `${seat.hostname} offers the reservation without its volume` };
+    return {
+      cause: 'volume-gone',
+      message: `the member’s volume is missing from the reserved resources that ${seat.hostname} offers`,
+    };
   }
   return null;
 }
@@ -76,7 +79,7 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
   if (seat.taskEnd?.standing === 'ended' || seat.taskEnd?.standing === 'never-ran') {
     return {
       cause: 'task-gone',
-      message: `the task terminated and its volume was not offered for ${seconds} s`,
+      message: `the task terminated, and Mesos has not offered its volume for ${seconds} s`,
     };
   }
   return {

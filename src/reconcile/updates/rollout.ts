@@ -107,7 +107,7 @@ function followOptions(pass: Pass): void {
   if (seatsToUpdate(record, target, 'options').length === 0) return;
   record.rollout = newRollout(pass, {
     scope: 'options',
-    by: 'the options of the scheduler',
+    by: 'a change to the scheduler’s options',
     forced: false,
     canary: 'none',
   });
@@ -205,7 +205,7 @@ function failureOf(
   const detail =
     seat.taskEnd?.message || seat.taskEnd?.state || status?.problem || 'etcd is not serving clients';
   if (seat.task !== oldTask && seat.quickEnds >= QUICK_ENDS_MAX) {
-    return `the task terminated ${seat.quickEnds} times shortly after launch: ${detail}`;
+    return `the task terminated ${seat.quickEnds} times, each time shortly after launch: ${detail}`;
   }
   if (waitedMs < pass.spec.updateStepTimeoutMs) return null;
   return `the member did not become healthy within ${Math.round(waitedMs / 1000)} s: ${detail}`;

@@ -38,8 +38,8 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
   if (objection === null) return { run: current, instead: missing };
   const other = describeArtifact(spec.artifact);
   const hint =
-    'copy the artifacts directory from the state directory of the scheduler that built the tarball';
-  return { objection: `${missing}, and ${other} cannot be used instead: ${objection}; ${hint}` };
+    'Find the scheduler that built the missing tarball, and copy artifacts/ from its state directory';
+  return { objection: `${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}` };
 }
 
 /**

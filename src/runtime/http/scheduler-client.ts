@@ -69,7 +69,7 @@ export function createSchedulerClient(
     } catch (cause) {
       throw new SchedulerClientError('not-a-scheduler', `${base} did not return a valid scheduler response`, {
         cause,
-        hint: 'Check the address, and that the scheduler runs the same etcd-mesos version.',
+        hint: 'Check the address. Also check that the scheduler and this CLI use the same etcd-mesos version.',
       });
     }
   };
@@ -132,7 +132,7 @@ async function sendWithRetries(
       const message = `${base} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s`;
       throw new SchedulerClientError('unreachable', message, {
         cause,
-        hint: 'Check the address and the scheduler’s log. The scheduler may still execute the command.',
+        hint: 'Check the address and the scheduler’s log. The command may still be executed despite the timeout.',
       });
     }
     throw new SchedulerClientError(

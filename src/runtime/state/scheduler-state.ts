@@ -141,10 +141,14 @@ async function openStateInZooKeeper(
       } catch (cause) {
         if (isCode(cause, 'aborted')) return;
         if (!isCode(cause, 'not-connected')) throw cause;
-        throw new SchedulerError('no-master', `the active scheduler is unknown: ${describeError(cause)}`, {
-          cause,
-          hint: 'Check --zk-framework-persist, or raise --master-timeout.',
-        });
+        throw new SchedulerError(
+          'no-master',
+          `cannot determine which scheduler is active: ${describeError(cause)}`,
+          {
+            cause,
+            hint: 'Check --zk-framework-persist, or raise --master-timeout.',
+          },
+        );
       }
     },
     rememberOrderKey: async () => {

@@ -53,7 +53,7 @@ async function listMembers(
   view: PublishedView,
   signal: AbortSignal,
 ): Promise<readonly EtcdMember[]> {
-  let failure: unknown = new Error('no endpoints are published');
+  let failure: unknown = new Error('the scheduler has not published any client endpoints');
   for (const url of view.endpoints.client) {
     const client = createEtcdClient({ url }, clock);
     try {
@@ -98,7 +98,7 @@ export function watchMembership(source: ClusterSource, signal: AbortSignal) {
 export function memberAt(view: PublishedView, slot: string): PublishedMember {
   const seats = view.members.filter((member) => member.slot === slot);
   const member = seats.find(({ role }) => role === 'voter') ?? seats[0];
-  if (member === undefined) throw new Error(`the scheduler does not list ${slot}`);
+  if (member === undefined) throw new Error(`${slot} is missing from the scheduler’s member list`);
   return member;
 }
 
