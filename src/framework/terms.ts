@@ -106,7 +106,9 @@ async function oneTerm(options: TermsOptions, term: LeadershipTerm, signal: Abor
       holds: () => !signal.aborted && term.holds(),
       leads: () => term.holds(),
     });
-    return end === 'uninstalled' ? { kind: end } : { kind: 'over', reason: 'the term is over' };
+    return end === 'uninstalled'
+      ? { kind: end }
+      : { kind: 'over', reason: 'its term as the active scheduler has ended' };
   } catch (error) {
     return await endOf(error, options, term);
   } finally {
@@ -117,7 +119,7 @@ async function oneTerm(options: TermsOptions, term: LeadershipTerm, signal: Abor
 
 async function endOf(error: unknown, options: TermsOptions, term: LeadershipTerm): Promise<TermEnd> {
   const reason = describeError(error);
-  if (term.over.aborted) return { kind: 'over', reason: 'the term is over' };
+  if (term.over.aborted) return { kind: 'over', reason: 'its term as the active scheduler has ended' };
   // A write conflict is not fatal, because the cluster record is reloaded when this scheduler is elected again.
   if (error instanceof SchedulerError && error.code === 'record-conflict') return { kind: 'failed', reason };
   if (error instanceof StateStoreError && error.code === 'unavailable') return { kind: 'failed', reason };
@@ -143,7 +145,7 @@ async function resign({ clock, log }: TermsOptions, term: LeadershipTerm): Promi
       async () => await term.resign(),
     );
   } catch (error) {
-    log.warn('failed to resign; a standby can take over once the ZooKeeper session ends', {
+    log.warn('failed to step down; a standby can take over once this scheduler’s ZooKeeper session ends', {
       error: describeError(error),
     });
   }

@@ -32,7 +32,11 @@ export type OrderCheck =
  */
 export function checkOrder(state: OrderContext, order: Order): OrderCheck {
   if (order.cluster !== state.cluster) {
-    return refuse(order, 'wrong-cluster', `this member belongs to cluster ${state.cluster}`);
+    return refuse(
+      order,
+      'wrong-cluster',
+      `the order is for another cluster; this member belongs to cluster ${state.cluster}`,
+    );
   }
   if (order.task !== state.task) {
     return refuse(order, 'wrong-task', `this is task ${state.task}, but the order is for ${order.task}`);
@@ -46,10 +50,18 @@ export function checkOrder(state: OrderContext, order: Order): OrderCheck {
   }
   if (comparison < 0) {
     const { epoch, generation } = state.fence as Fence;
-    return refuse(order, 'stale-generation', `superseded by epoch ${epoch}, generation ${generation}`);
+    return refuse(
+      order,
+      'stale-generation',
+      `a newer scheduler has taken over (epoch ${epoch}, generation ${generation})`,
+    );
   }
   if (comparison === 0 && order.counter <= state.counter) {
-    return refuse(order, 'replayed', `the order counter must be greater than ${state.counter}`);
+    return refuse(
+      order,
+      'replayed',
+      `the order is stale, because its counter is not above the last accepted value, ${state.counter}`,
+    );
   }
   return { kind: 'accept', fence };
 }

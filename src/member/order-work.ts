@@ -144,7 +144,7 @@ export class OrderWork {
       } catch (error) {
         if (error instanceof VotersError) return failed('membership-changed', error.message);
         if (error instanceof EtcdError) return failed(PROBLEMS[error.code] ?? 'etcd-error', error.message);
-        return failed('timeout', `${order.kind}: no response within ${limitMs} ms`);
+        return failed('timeout', `etcd did not respond to the ${order.kind} request within ${limitMs} ms`);
       }
     });
     return receipt ?? failed('not-running', 'etcd is not responding yet');

@@ -80,8 +80,8 @@ function malformed(problem: string): ServiceAccountError {
     `the credentials of the service account cannot be used: ${problem}`,
     {
       hint:
-        'Provide a JSON object with uid, private_key (PKCS #8 in PEM) and optionally login_endpoint, as ' +
-        'created by dcos security secrets create-sa-secret.',
+        'Provide a JSON object with uid, private_key (PKCS #8 in PEM) and optionally login_endpoint. ' +
+        'To create one, run `dcos security secrets create-sa-secret`.',
     },
   );
 }

@@ -9,7 +9,7 @@ const CHARACTERS_MAX = 16 * 1024;
  */
 export function secretProblem(text: string, use: 'any' | 'header'): string | null {
   if (text === '' || text.length > CHARACTERS_MAX || /\s/.test(text))
-    return 'does not contain exactly one word';
+    return 'is empty, is too long or contains whitespace';
   const invisible = invisibleIn(text);
   if (invisible !== null) return `contains an invisible character, ${invisible}`;
   const [foreign] = use === 'header' ? (/[^\x21-\xFF]/u.exec(text) ?? []) : [];

@@ -50,7 +50,7 @@ export function createElection(options: ElectionOptions): Leadership {
           // If the caller has aborted, delete the election node so that this scheduler cannot be elected later.
           if (signal.aborted && session !== null) void withdraw(candidate, session);
           if (!isTransient(error)) throw error;
-          log.debug('election is waiting for zookeeper', { reason: error.message });
+          log.debug('the scheduler election is waiting for ZooKeeper', { reason: error.message });
         }
         await clock.sleep(RETRY_MS, signal);
       }
@@ -152,7 +152,7 @@ function startTerm(candidate: Candidate, session: ZooKeeperSession, path: string
     over.abort(new ZooKeeperError('session-ended', `this scheduler is no longer active: ${reason}`));
   };
   const holds = (): boolean => {
-    if (clock.monotonicMs() >= limitMs()) end('the session may have expired');
+    if (clock.monotonicMs() >= limitMs()) end('the ZooKeeper session may have expired');
     return !over.signal.aborted;
   };
   if (session.ended.aborted || clock.monotonicMs() >= limitMs()) return null;
@@ -164,16 +164,16 @@ function startTerm(candidate: Candidate, session: ZooKeeperSession, path: string
     while (!over.signal.aborted) {
       try {
         const { stat, changed } = await session.watchStat(path);
-        if (stat?.owner !== session.id) end('the election node was deleted');
+        if (stat?.owner !== session.id) end('the election node in ZooKeeper was deleted');
         await orAborted(over.signal, changed).catch(() => undefined);
       } catch {
-        if (session.ended.aborted) end('the session has ended');
+        if (session.ended.aborted) end('the ZooKeeper session has ended');
         // Retrying is safe, because `watchClock` makes this scheduler step down before its session can expire.
         await clock.sleep(RETRY_MS, over.signal);
       }
     }
   };
-  session.ended.addEventListener('abort', () => end('the session has ended'), {
+  session.ended.addEventListener('abort', () => end('the ZooKeeper session has ended'), {
     once: true,
     signal: over.signal,
   });

@@ -261,7 +261,10 @@ function readMultiResponse(reader: JuteReader, changes: readonly Change[]): void
         break;
       }
       default:
-        throw new ZooKeeperError('malformed', `ZooKeeper returned a multi result of unknown type ${type}`);
+        throw new ZooKeeperError(
+          'malformed',
+          `ZooKeeper returned unknown result type ${type} for a multi request`,
+        );
     }
   }
 }

@@ -85,7 +85,7 @@ async function nodesBelow(
       if (!isCode(error, 'no-node')) throw error;
     }
     if (found.length > NODES_MAX) {
-      throw new ZooKeeperError('too-much', `${path}: there are more than ${NODES_MAX} nodes below it`, {
+      throw new ZooKeeperError('too-much', `ZooKeeper has more than ${NODES_MAX} nodes under ${path}`, {
         hint: 'Use a dedicated ZooKeeper path for this framework.',
       });
     }

@@ -223,7 +223,7 @@ export class LogQueue {
 
   #removeFromMemory(entry: LogEntry): void {
     const count = entry.kind === 'batch' ? entry.batch.revisions.length : 1;
-    assert(this.#items.length >= count, 'only peeked entries may be removed');
+    assert(this.#items.length >= count, 'cannot remove more entries than the queue holds');
     for (const item of this.#items.slice(0, count)) {
       if (item.kind === 'revision') this.#itemsBytes -= item.sizeBytes;
       else this.#markers -= 1;
@@ -242,7 +242,7 @@ export class LogQueue {
       return await spooling.spool.peek(signal);
     } catch (error) {
       if (signal.aborted) return null;
-      this.#noteProblem(spooling, 'the spooled revisions were lost', error);
+      this.#noteProblem(spooling, 'the revisions buffered in the spool were lost', error);
       await spooling.spool.clear();
       this.#items = [];
       [this.#itemsBytes, this.#markers] = [0, 0];

@@ -178,7 +178,8 @@ function compactionOf(meta: ReadonlyMap<string, Buffer>, key: Buffer): bigint {
 function uint64In(pairs: ReadonlyMap<string, Buffer>, key: Buffer): bigint {
   const value = pairs.get(String(key));
   if (value === undefined) return 0n;
-  if (value.length !== 8) throw malformed(`${nameText(key)} has ${value.length} bytes instead of 8`);
+  if (value.length !== 8)
+    throw malformed(`the value of ${nameText(key)} has ${value.length} bytes instead of 8`);
   return value.readBigUInt64BE(0);
 }
 
@@ -218,6 +219,8 @@ const malformed = (what: string): BackendError => new BackendError('malformed', 
 
 function unknownSchema(what: string): BackendError {
   return new BackendError('schema-unknown', `the database was not written by etcd 3.4 to 3.6: ${what}`, {
-    hint: 'Restore the file with etcdutl from the etcd version that wrote it. Then upgrade etcd-mesos.',
+    hint:
+      'Restore this file with etcdutl, using the etcd version that wrote the file. ' +
+      'A newer etcd-mesos may support this format.',
   });
 }

@@ -142,7 +142,8 @@ async function* walk(
     const page = loaded instanceof Promise ? await loaded : loaded;
     const name = nameOf(page);
     if (page.header.flags === PAGE_FLAG.branch) {
-      if (path.length === DEPTH_MAX) throw corrupt(`more than ${DEPTH_MAX} branch pages above ${name}`);
+      if (path.length === DEPTH_MAX)
+        throw corrupt(`the B+tree is more than ${DEPTH_MAX} levels deep at ${name}`);
       const branch = Branch.parse(page.bytes, page.header.count, name);
       const index = seek === undefined ? 0 : branch.indexOf(seek);
       path.push({ branch, index });
@@ -150,7 +151,7 @@ async function* walk(
       continue;
     }
     pagesLeft -= 1 + page.header.overflow;
-    if (pagesLeft < 0) throw corrupt('the leaves span more pages than the file contains');
+    if (pagesLeft < 0) throw corrupt('the B+tree’s leaves span more pages than the file contains');
     const leaf = Leaf.parse(page.bytes, page.header.count, name);
     if (leaf.count === 0 && path.length > 0) throw corrupt(`${name} is empty`);
     if (leaf.count > 0) {
@@ -184,7 +185,7 @@ async function lastLeaf(pages: PageCache, root: number | TreePage): Promise<Leaf
     const branch = Branch.parse(page.bytes, page.header.count, nameOf(page));
     next = branch.child(branch.count - 1);
   }
-  throw corrupt(`more than ${DEPTH_MAX} branch pages above a leaf`);
+  throw corrupt(`the B+tree is more than ${DEPTH_MAX} levels deep`);
 }
 
 function nameOf({ header }: TreePage): string {

@@ -101,7 +101,8 @@ export async function putFull(
   if (revisions.revision !== null && BigInt(revisions.revision) < BigInt(revisionAtLeast)) {
     throw new ArchiveError(
       'corrupt',
-      `${key} has revision ${revisions.revision}, but the member had already reported revision ${revisionAtLeast}`,
+      `the snapshot ${key} is stale. It ends at revision ${revisions.revision}, ` +
+        `but the member had already reported revision ${revisionAtLeast}`,
     );
   }
   const document: FullDocument = {
@@ -205,7 +206,7 @@ function assertPlace(
   if (isOurs && isHere) return;
   throw new ArchiveError(
     'corrupt',
-    `${key} is in the wrong place: it describes full backup ${fullName(startedAtMs, generation)} ` +
+    `${key} does not belong at this path, because it describes full backup ${fullName(startedAtMs, generation)} ` +
       `(epoch ${document.epoch}, cluster ${clusterId}, archive ${archiveId})`,
   );
 }
@@ -318,7 +319,7 @@ function createHashCheck(name: string): HashCheck {
     assertSealed: () => {
       const found = body.copy().digest();
       if (tail.byteLength === HASH_BYTES && found.equals(tail)) return;
-      throw new ArchiveError('corrupt', `${name} (${sizeBytes} bytes) has an invalid trailing hash`);
+      throw new ArchiveError('corrupt', `${name} (${sizeBytes} bytes) does not end with a valid checksum`);
     },
     sha256: () => body.copy().update(tail).digest('hex'),
   };

@@ -66,7 +66,11 @@ export async function* changesAfter(
 
 export function noUsableFull({ revision }: RestorePlan, skipped: readonly SkippedFull[]): RestoreError {
   const why = skipped.map((each) => `${each.full}: ${each.why}`).join('; ');
-  return new RestoreError('unreachable', `no full backup for revision ${revision} can be used: ${why}`, {
-    hint: 'Restore to an earlier revision or another --epoch. `etcd-mesos backup verify` shows what can be restored.',
-  });
+  return new RestoreError(
+    'unreachable',
+    `no full backup can be used to restore revision ${revision}: ${why}`,
+    {
+      hint: 'Restore to an earlier revision or another --epoch. `etcd-mesos backup verify` shows what can be restored.',
+    },
+  );
 }

@@ -154,11 +154,11 @@ function disprovedError({ revision }: RestorePlan, full: Full, proofs: ProofRepo
   const what = first === undefined ? '' : disagreementText(first);
   const advice =
     proofs.newestAgreeing === null
-      ? 'No earlier hash matches this full backup either.'
+      ? 'No earlier revision could be verified with this full backup either.'
       : `Restore to revision ${proofs.newestAgreeing}, the latest verified revision.`;
   return new RestoreError(
     'disproved',
-    `revision ${revision}, restored from full backup ${full.name}, does not match the original cluster: ${what}`,
-    { hint: `${advice} To use the result anyway, pass --accept-mismatch.` },
+    `the data restored to revision ${revision} from full backup ${full.name} does not match the original cluster: ${what}`,
+    { hint: `${advice} To keep the mismatched data anyway, pass --accept-mismatch.` },
   );
 }

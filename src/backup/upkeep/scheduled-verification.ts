@@ -62,7 +62,7 @@ export async function verifyBySchedule(
       const verification = await run(signal);
       const { revision, proofsCompared, problems } = verification;
       const level = problems.length === 0 ? 'info' : 'error';
-      logger[level]('the archive was verified', { revision, proofsCompared, problems });
+      logger[level]('archive verification finished', { revision, proofsCompared, problems });
       onDone(verification);
       countedFromMs = clock.wallMs();
     } catch (error) {

@@ -121,7 +121,7 @@ function verifiedLines(verified: VerifiedEpoch, paint: Paint): readonly string[]
     ),
     ...restorable.map(
       ({ full, fromRevision, toRevision, proofs: compared }) =>
-        `  full backup ${full} and its log: revisions ${fromRevision} to ${toRevision}${comparisonText(compared)}`,
+        `  full backup ${full} and the log cover revisions ${fromRevision} to ${toRevision}${comparisonText(compared)}`,
     ),
   ];
 }
@@ -129,7 +129,7 @@ function verifiedLines(verified: VerifiedEpoch, paint: Paint): readonly string[]
 function comparisonText(proofs: VerifiedEpoch['restorable'][number]['proofs']): string {
   if (proofs === null) return '';
   const { agreeing, newestAgreeing } = proofs;
-  if (newestAgreeing === null) return '; no hash to compare';
+  if (newestAgreeing === null) return '; no recorded hash to check them against';
   return `; ${countOf(agreeing, 'hash', 'hashes')} matched, up to revision ${newestAgreeing}`;
 }
 

@@ -27,7 +27,9 @@ export type Statuses = ReadonlyMap<string, MemberStatus>;
 export function adoptableSeats(findings: Findings, options: SeatOptions): readonly Seat[] {
   const clusters = [...new Set(findings.seats.map(({ owner }) => owner.cluster))];
   if (clusters.length > 1) {
-    throw notFirstStart(`reservations and tasks of ${clusters.length} clusters: ${clusters.join(', ')}`);
+    throw notFirstStart(
+      `reservations and tasks from ${clusters.length} different clusters: ${clusters.join(', ')}`,
+    );
   }
   const visible = findings.seats.filter(isVisible).map((found) => ({
     id: found.owner.seat,
@@ -36,7 +38,7 @@ export function adoptableSeats(findings: Findings, options: SeatOptions): readon
   const incomplete = visible.filter(({ seat }) => seat === null);
   if (incomplete.length > 0) {
     throw notFirstStart(
-      `reservations with fewer than three ports: ${incomplete.map(({ id }) => id).join(', ')}`,
+      `reservations that lack some of the three ports that a member needs: ${incomplete.map(({ id }) => id).join(', ')}`,
     );
   }
   return visible.flatMap(({ seat }) => seat ?? []);
@@ -80,7 +82,7 @@ function rejectHiddenSeats(findings: Findings, statuses: Statuses): void {
   const hasQuorum = [...statuses.values()].some((status) => status.probe?.confirmedMembers != null);
   if (hidden.length === 0 || hasQuorum) return;
   const slots = hidden.map(({ owner, agentId }) => `${owner.slot} on agent ${agentId}`).join(', ');
-  throw notFirstStart(`tasks on agents that the master cannot reach now: ${slots}`);
+  throw notFirstStart(`member tasks on unreachable agents: ${slots}`);
 }
 
 /**
@@ -227,7 +229,9 @@ function singleValue(what: string, values: readonly string[]): string {
 export function frameworkIdOf({ seats, frameworks }: Findings): string | null {
   const running = [...new Set(seats.flatMap(({ live }) => live?.framework_id.value ?? []))];
   if (running.length > 1) {
-    throw notFirstStart(`tasks under ${running.length} framework IDs: ${running.join(', ')}`);
+    throw notFirstStart(
+      `member tasks running under ${running.length} different framework IDs: ${running.join(', ')}`,
+    );
   }
   const registered = frameworks.map(({ id }) => id);
   const [id] = running;
@@ -244,7 +248,8 @@ export function frameworkIdOf({ seats, frameworks }: Findings): string | null {
 export function notFirstStart(found: string): SchedulerError {
   return new SchedulerError('not-a-first-start', `no cluster record is stored, but Mesos has ${found}`, {
     hint:
-      'Start with the state directory of that cluster. If the cluster is obsolete, tear down its framework. ' +
+      'Start the scheduler with the existing cluster’s state directory. ' +
+      'If that cluster is obsolete, tear down its framework. ' +
       'To create a second cluster alongside the existing one, start with --bootstrap=new.',
   });
 }

@@ -60,7 +60,7 @@ async function reasonOf(context: ApiContext): Promise<string | Response> {
   const body = bodySchema.safeParse(text.trim() === '' ? {} : jsonOf(text));
   if (!body.success) {
     const hint = 'Send an empty body or {"reason": "…"}. The reason must have 1 to 200 characters.';
-    return problem(context, 400, `the body is not valid: ${JSON.stringify(text.slice(0, 80))}`, hint);
+    return problem(context, 400, `the request body is not valid: ${JSON.stringify(text.slice(0, 80))}`, hint);
   }
   const by = `requested by ${operatorOf(context)}`;
   return body.data.reason === undefined ? by : `${body.data.reason} (${by})`;
@@ -99,7 +99,7 @@ async function respondWithOutcome(context: ApiContext, fulls: FullRequests, id: 
   if (outcome === null) {
     const hint =
       'The scheduler may have restarted. Run etcd-mesos backup status to see the latest full backup.';
-    return problem(context, 404, `there is no request ${id} for a full backup`, hint);
+    return problem(context, 404, `backup request ${id} was not found`, hint);
   }
   switch (outcome.kind) {
     case 'under-way': {

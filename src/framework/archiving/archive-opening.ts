@@ -139,7 +139,7 @@ async function writtenBy(archive: Archive, record: ClusterRecord, signal: AbortS
 
 function epochOf({ epoch }: ClusterRecord): { readonly epoch: number; readonly clusterId: string } {
   if (epoch.clusterId === null)
-    throw new Error(`epoch ${epoch.number} has not formed, so it has no cluster ID`);
+    throw new Error(`epoch ${epoch.number} has no cluster ID because the etcd cluster has not formed yet`);
   return { epoch: epoch.number, clusterId: epoch.clusterId };
 }
 
@@ -177,7 +177,9 @@ export async function assertNothingArchived(
       if (error instanceof ArchiveError) throw notFirst(access, `an archive: ${describeError(error)}`);
       if (!(error instanceof ArchiveStoreError)) throw error;
       signal.throwIfAborted();
-      onProblem(`cannot check the archive for an earlier cluster: ${describeError(error)}`);
+      onProblem(
+        `cannot check whether the archive holds data from an earlier cluster: ${describeError(error)}`,
+      );
       log.warn('waiting for the archive to become readable before creating a cluster', {
         error: describeError(error),
       });
@@ -199,7 +201,8 @@ function notFirst(access: ArchiveAccess, found: string): SchedulerError {
     `no cluster record is stored, but ${access.place} holds ${found}`,
     {
       hint:
-        'Start the scheduler with that cluster’s stored state, or recover the data with etcd-mesos restore. ' +
+        'Start the scheduler with the state of the cluster that wrote this archive, ' +
+        'or recover the data with etcd-mesos restore. ' +
         'A new cluster needs a separate --archive, even with --bootstrap=new.',
     },
   );

@@ -82,7 +82,7 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
   return {
     code: 'waits-for-offers',
     slot,
-    message: `${namesOf(free)} may have room; waiting for an offer that fits${describeRejections(summary)}`,
+    message: `waiting for a suitable offer from a host that may have room (${namesOf(free)})${describeRejections(summary)}`,
   };
 }
 
@@ -98,7 +98,7 @@ function namesOf(agents: readonly Capacity[]): string {
 function describeRejections(summary: OfferSummary | null): string {
   if (summary === null || summary.failed.length === 0) return '';
   const failed = summary.failed.map(({ requirement, offers }) => `${offers} because of ${requirement}`);
-  return `; evaluated ${summary.looked} offers and rejected ${failed.join(', ')}; see etcd-mesos debug offers`;
+  return `. The scheduler evaluated ${summary.looked} offers and rejected ${failed.join(', ')}. For details, run etcd-mesos debug offers`;
 }
 
 function shortfall(

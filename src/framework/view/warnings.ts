@@ -91,7 +91,7 @@ export function quotaWarningsOf(
     const share = dbSizeInUseBytes / quotaBytes;
     const used = `${slot} uses ${Math.round(100 * share)} % of its quota`;
     const isGrowing = share >= UNCOMPACTED_WARN_SHARE && uncompactedMs >= DAY_MS;
-    const growth = `its history has not been compacted for ${Math.floor(uncompactedMs / 3_600_000)} hours: set --auto-compaction-retention`;
+    const growth = `its history has not been compacted for ${Math.floor(uncompactedMs / 3_600_000)} hours. Set --auto-compaction-retention`;
     if (share >= QUOTA_WARNING_RATIO) {
       const cause = isGrowing ? `, and ${growth}` : '';
       const message = `${used} (etcd rejects writes at 100 %; see etcd-mesos space)${cause}`;

@@ -40,7 +40,7 @@ export const ETCD_TUNING = {
     name: 'quota-backend-bytes',
     kind: sizeKind('B', 16 * 1024 ** 2, 64 * 1024 ** 3),
     initial: null,
-    otherwise: 'the smallest of 2GiB, (--disk minus log space) / 3, and (--mem minus 192MiB) * 8',
+    otherwise: 'the smallest of 2GiB, (--disk minus write-ahead log space) / 3, and (--mem minus 192MiB) * 8',
     about: 'Database size at which etcd stops accepting writes (NOSPACE).',
     changes: 'update',
     aliases: [key('etcd.quota_backend_bytes')],
@@ -51,7 +51,7 @@ export const ETCD_TUNING = {
     initial: 0,
     about:
       'How long old revisions are kept before they are compacted; 0 keeps all. Leave it at 0 for ' +
-      'Kubernetes, which compacts by itself. Otherwise, it must exceed the longest time that a ' +
+      'Kubernetes, which compacts by itself. A non-zero value must exceed the longest time that a ' +
       'watching client may be disconnected.',
     changes: 'restart',
     aliases: [],

@@ -26,7 +26,7 @@ export function readFlags(
     if (isConfig(name)) {
       if (text === null) findings.problems.push(withoutValue(spelled, 'a path'));
       else if (config !== null && config !== text)
-        findings.warnings.push(`${spelled} is set twice: ${excerpt(config)} is ignored`);
+        findings.warnings.push(`${spelled} is set twice, so the earlier value ${excerpt(config)} is ignored`);
       config = text;
       continue;
     }
@@ -53,7 +53,7 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
         code: 'unknown',
         where: excerpt(word),
         message: `"${excerpt(word)}" is not an option`,
-        hint: 'Options are written --name value or --name=value; see etcd-mesos scheduler --help.',
+        hint: 'Write options as --name value or --name=value. See etcd-mesos scheduler --help.',
       });
       continue;
     }

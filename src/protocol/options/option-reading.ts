@@ -97,7 +97,9 @@ function withPorts(
     return port;
   });
   if (missing.length === 0) return filled;
-  warnings.push(`${where} is "${excerpt(text)}" and has no effect: ${missing.join(' and ')} is not set`);
+  warnings.push(
+    `${where} is "${excerpt(text)}", which is ignored because the environment does not set ${missing.join(' or ')}`,
+  );
   return null;
 }
 
@@ -130,7 +132,7 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
   const near = problems.length < NEAREST_MAX ? nearest(name, namesOf(source)) : null;
   // Only warn about an unknown variable unless it looks like a typo, because other tools may also set ETCD_MESOS_*.
   if (source === 'environment' && near === null) {
-    warnings.push(`${where} is not an option and has no effect`);
+    warnings.push(`${where} is ignored because it is not a known option`);
     return;
   }
   problems.push({
@@ -162,12 +164,14 @@ function rewrite(text: string, alias: OptionAlias | null, where: string, { warni
       return LEVELS_OF_LOG4J[text.trim().toUpperCase()] ?? text;
     case 'update-strategy-2019':
       if (text.trim().toLowerCase() !== 'parallel') return text;
-      warnings.push(`${where}=${text} is treated as "serial": members are updated one at a time`);
+      warnings.push(
+        `${where}=${text} is treated as "serial", because members are always updated one at a time`,
+      );
       return 'serial';
     case 'auto-reseed-2015':
       if (text.trim().toLowerCase() !== 'true') return text;
       warnings.push(
-        `${where}=true is treated as "terminal", because the behaviour of the 2015 release could lose ` +
+        `${where}=true is treated as "terminal", because automatic reseeding in the 2015 release could lose ` +
           'acknowledged writes. Use ETCD_MESOS_AUTO_RESEED or --auto-reseed instead',
       );
       return 'terminal';

@@ -80,8 +80,8 @@ export const OPTIONS = {
     otherwise: 'members can run on any agent',
     about:
       'A role that already has reservations, such as slave_public on the public agents of DC/OS. ' +
-      'Members only run on agents that offer such reservations, and reserve their resources for ' +
-      '<pre-reserved-role>/<role>.',
+      'Members only run on agents that offer resources reserved for this role. The members’ own ' +
+      'reservations use the role <pre-reserved-role>/<role>.',
     changes: 'never',
   }),
   groupRole: option({
@@ -91,8 +91,8 @@ export const OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'none',
     about:
-      'Role of the Marathon group that the scheduler runs in; set by DC/OS. This role is the default for ' +
-      '--role, unless it is * or slave_public.',
+      'Role of the Marathon group that the scheduler runs in; set by DC/OS. Any value other than * or ' +
+      'slave_public becomes the default for --role.',
     changes: 'never',
     aliases: [platform('MESOS_ALLOCATION_ROLE')],
   }),
@@ -101,8 +101,8 @@ export const OPTIONS = {
     kind: switchKind,
     initial: 'false',
     about:
-      'Reject a --role that differs from --group-role, so that the members count towards the quota of ' +
-      'the group.',
+      'Reject a --role that differs from --group-role. This ensures that the members count towards ' +
+      'the Marathon group’s quota.',
     changes: 'never',
     aliases: [platform('MARATHON_APP_ENFORCE_GROUP_ROLE')],
   }),
@@ -134,8 +134,8 @@ export const OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'the state is in --state-dir, and only one scheduler can run',
     about:
-      'ZooKeeper ensemble and path for the scheduler’s state. Several schedulers can then run: one ' +
-      'is active, the others are on standby.',
+      'ZooKeeper ensemble and path for the scheduler’s state. Set this to run standby ' +
+      'schedulers alongside the active scheduler.',
     changes: 'never',
     aliases: [variable('ZK_PERSIST'), key('etcd.zk')],
   }),
@@ -147,7 +147,7 @@ export const OPTIONS = {
     otherwise: 'no authentication: anyone who can reach ZooKeeper can read the state',
     about:
       'File with `user:password` for ZooKeeper’s digest authentication. Only these credentials can ' +
-      'then access the state. Also used for a `zk://` --master.',
+      'then access the state. They are also used if --master is a `zk://` URL.',
     changes: 'restart',
   }),
   zkSessionTimeoutMs: option({
@@ -174,7 +174,7 @@ export const OPTIONS = {
     kind: pathKind,
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'order-key.pem in --state-dir, or a node in ZooKeeper with --zk-framework-persist',
+    otherwise: 'a ZooKeeper node if --zk-framework-persist is set, else order-key.pem in --state-dir',
     about:
       'File with the key that signs requests to members. All schedulers of a cluster need the same key. The file is ' +
       'created if it does not exist.',
@@ -203,7 +203,7 @@ export const OPTIONS = {
     otherwise:
       '--listen if it is a specific address, else the address that the machine uses to reach the ' + 'master',
     about:
-      'Host name or IP address that agents and users use to reach the scheduler. It is published in ' +
+      'Host name or IP address at which agents and users can reach the scheduler. It is published in ' +
       'Mesos-DNS. Wildcard addresses such as 0.0.0.0 are ignored.',
     changes: 'restart',
     aliases: [flag('address'), platform('LIBPROCESS_IP')],
@@ -289,7 +289,7 @@ export const OPTIONS = {
     kind: sizeKind('MiB', 64, 1024 * 1024),
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'the log is on the same volume as the database',
+    otherwise: 'the write-ahead log is on the same volume as the database',
     about: 'Size of a second volume for etcd’s write-ahead log, at least 512 MiB.',
     changes: 'new members',
     aliases: [key('node.wal_disk')],
@@ -358,8 +358,9 @@ export const OPTIONS = {
     kind: choiceKind(['serve', 'checkout']),
     initial: 'serve',
     about:
-      '`serve`: agents download a tarball with Node.js, etcd-mesos and etcd from the scheduler. ' +
-      '`checkout`: members run the scheduler’s installation, which must exist at the same path on all agents.',
+      'With `serve`, the scheduler provides agents with a tarball of Node.js, etcd-mesos and etcd. ' +
+      'With `checkout`, nothing is downloaded, so these programs must be installed on every agent at the ' +
+      'same paths as on the scheduler’s host.',
     changes: 'update',
   }),
   artifactUri: option({
@@ -425,8 +426,8 @@ export const OPTIONS = {
     kind: choiceKind(['serial', 'canary']),
     initial: 'serial',
     about:
-      'Controls when a rolling update starts. `serial` applies new resources and etcd ' +
-      'options immediately, but a new version waits for `etcd-mesos update start`. With `canary`, all ' +
+      'Controls when a rolling update starts. With `serial`, changes to resources and etcd ' +
+      'options apply immediately, but a new version waits for `etcd-mesos update start`. With `canary`, all ' +
       'changes wait for `update start`, and the rollout pauses after the first member.',
     changes: 'restart',
     aliases: [
@@ -457,8 +458,8 @@ export const OPTIONS = {
     initial: 'false',
     about:
       'Uninstall the service: stop the members, destroy their data, release the reservations, tear ' +
-      'down the framework and delete the state. Nothing is stopped until --destroy-data or ' +
-      'SDK_UNINSTALL=true confirms that the data may be destroyed.',
+      'down the framework and delete the state. The uninstall starts only after you confirm it with ' +
+      '--destroy-data or SDK_UNINSTALL=true.',
     changes: 'restart',
     aliases: [variable('SDK_UNINSTALL')],
   }),
@@ -474,7 +475,8 @@ export const OPTIONS = {
     kind: durationKind(0, 10 * MINUTE_MS),
     initial: 5 * SECOND_MS,
     about:
-      'How long a new cluster waits for all members. It then starts with a majority, and the rest join later.',
+      'How long a new cluster waits for all members to be ready. After this time, a majority is ' +
+      'enough to start the cluster, and the other members join later.',
     changes: 'restart',
   }),
   unreachableTimeoutMs: option({
@@ -488,14 +490,16 @@ export const OPTIONS = {
     name: 'volume-timeout',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 15 * MINUTE_MS,
-    about: 'A member whose task has exited is replaced if Mesos does not offer its volume within this time.',
+    about:
+      'How long to wait for Mesos to offer a member’s volume after the member’s task exits. After ' +
+      'this time, the member is replaced.',
     changes: 'restart',
   }),
   launchTimeoutMs: option({
     name: 'launch-timeout',
     kind: durationKind(5 * SECOND_MS, 6 * HOUR_MS),
     initial: 5 * MINUTE_MS,
-    about: 'How long a task may take to download and start.',
+    about: 'How long a task may take to download the tarball and start.',
     changes: 'restart',
   }),
   killGraceMs: option({

@@ -71,7 +71,8 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
   const { removing, adding, addSeat } = partiesOf(pass, membership, intent);
   wakeWithin(pass, BUSY_WAKE_MS);
   if (intent.add !== null && (addSeat === undefined || addSeat.lost !== null)) {
-    if (adding?.isLearner === true) remove(pass, membership, intent, adding, 'the learner is lost');
+    if (adding?.isLearner === true)
+      remove(pass, membership, intent, adding, 'the learner’s seat was abandoned');
     return;
   }
   if (adding === undefined || addSeat === undefined) {
@@ -148,7 +149,7 @@ function startLearner(pass: Pass, membership: Membership, seat: DraftSeat, learn
     .flatMap(({ id, peerUrls }) => peerUrls.map((peerUrl) => ({ name: `member-${id}`, peerUrl })));
   const initialCluster = [...others, { name: seat.slot, peerUrl: peerUrlOf(seat) }];
   const args = { mode: 'join', token, initialCluster, clusterId, memberId: learner.id, floor: null } as const;
-  order(pass, seat, { kind: 'start', args }, `${seat.slot} joins as a learner`);
+  order(pass, seat, { kind: 'start', args }, `${seat.slot} is joining as a learner`);
 }
 
 /** How long to try transferring leadership before removing a member that is still the leader. */

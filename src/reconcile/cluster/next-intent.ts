@@ -44,7 +44,7 @@ function promotionOfLearner(pass: Pass, membership: Membership): Change | undefi
   const leaving = old?.member ?? membersWithoutSeat(pass, membership).find(({ name }) => name === slot);
   return {
     slot,
-    reason: 'a learner is still joining',
+    reason: 'an existing learner has not been promoted yet',
     remove: leaving === undefined ? null : { memberId: leaving.id, seat: old?.seat.id ?? null },
     add: { ...additionOf(seat), memberId: member.id },
   };
@@ -76,7 +76,12 @@ function isUnexplained(pass: Pass, membership: Membership, member: EtcdMember): 
   if (hasSeat || surplusVoters(pass, membership).some((one) => one.member.id === id)) return false;
   if (name === '') return true;
   if (membersWithoutSeat(pass, membership).includes(member)) {
-    block(pass, 'member-without-place', name, `member ${id} is in the member list but has no reservation`);
+    block(
+      pass,
+      'member-without-place',
+      name,
+      `member ${id} is in etcd’s member list but has no Mesos reservation`,
+    );
   } else {
     block(pass, 'foreign-member', null, `member ${name} (${id}) is not managed by this framework`);
   }
@@ -99,7 +104,12 @@ function replacementOfLostVoter(pass: Pass, membership: Membership): Change | un
       continue;
     }
     if (isReplacementPaused(pass, slot)) {
-      block(pass, 'recovery-paused', slot, `${reason}; not replaced because the recovery plan is paused`);
+      block(
+        pass,
+        'recovery-paused',
+        slot,
+        `${reason}; the member will not be replaced while the recovery plan is paused`,
+      );
       continue;
     }
     return { slot, reason, remove, add: dead.length > 1 ? null : additionOf(successor) };
@@ -118,7 +128,7 @@ function replacementOfMemberWithoutSeat(pass: Pass, membership: Membership): Cha
     const add = members.length > 1 ? null : additionOf(successor);
     return {
       slot,
-      reason: 'no reservation was found',
+      reason: 'no Mesos reservation was found for the member',
       remove: { memberId: id, seat: null },
       add,
     };

@@ -13,8 +13,8 @@ import { releaseLeavingSeats } from './running-members.ts';
 
 export const REASON = 'the service is being uninstalled';
 export const HOW_TO_CONFIRM =
-  'To destroy the data and uninstall: `etcd-mesos uninstall --destroy-data`. ' +
-  'To keep the service: `etcd-mesos uninstall --cancel`.';
+  'To destroy the data and uninstall, run `etcd-mesos uninstall --destroy-data`. ' +
+  'To keep the service, run `etcd-mesos uninstall --cancel`.';
 export const HOW_TO_CANCEL =
   'You can cancel with `etcd-mesos uninstall --cancel` until the first volume is destroyed.';
 
@@ -42,7 +42,12 @@ export function explainRequest(pass: Pass, membership: Membership | null): void 
   if (uninstall === null) block(pass, 'uninstall-cancelled', null, message);
   else {
     const archived = describeArchive(pass, membership);
-    block(pass, 'uninstall-waits', null, `uninstalling destroys the data, and ${archived}. ${message}`);
+    block(
+      pass,
+      'uninstall-waits',
+      null,
+      `the uninstall needs confirmation because it destroys the members’ data. Note that ${archived}. ${message}`,
+    );
   }
 }
 

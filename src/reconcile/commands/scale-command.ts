@@ -43,7 +43,8 @@ function answerScaleCommand(
     return done(message);
   }
   const objection = objectionToSize(pass, membership, size);
-  if (objection !== null) return refused(`the cluster stays at ${record.size} members: ${objection}`, HINT);
+  if (objection !== null)
+    return refused(`cannot scale the cluster from ${record.size} to ${size} members: ${objection}`, HINT);
   const message = `scaling the cluster from ${record.size} to ${size} members`;
   record.scaling = scalingFrom(record, by, seen.wallMs);
   record.size = size;

@@ -37,7 +37,7 @@ function whyDisabled(pass: Pass, seat: DraftSeat): string | null {
   if (status === null || !isDisabled(status)) return null;
   const seconds = Math.round(seat.absentMs / 1000);
   const problem = status.problem ?? status.etcd?.lastExit?.line ?? status.phase;
-  return `etcd could not run on ${seat.hostname} for ${seconds} s: ${problem}`;
+  return `etcd has been unable to run on ${seat.hostname} for ${seconds} s: ${problem}`;
 }
 
 function hasFailedTooOften(seat: DraftSeat): boolean {
@@ -48,9 +48,9 @@ function hasFailedTooOften(seat: DraftSeat): boolean {
 export function outlookOf(pass: Pass, seat: DraftSeat, hasQuorum: boolean): string {
   if (seat.lost !== null) return 'retries continue until another host has capacity for the member';
   if (!wouldRunElsewhere(pass, seat))
-    return 'the member will not be moved because its tarball is not running on any other host';
+    return 'the member will not be moved because its tarball may be at fault (no other host is running that tarball)';
   if (seat.data?.started === true && !hasQuorum) return 'the member cannot be moved without a quorum';
-  return `the member moves to another host after ${maxFailedLaunches(seat)} failures`;
+  return `the member will be moved to another host if the number of failed launches reaches ${maxFailedLaunches(seat)}`;
 }
 
 /** Whether the supervisor is running but cannot run etcd. */

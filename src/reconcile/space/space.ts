@@ -240,7 +240,7 @@ function beginRound(pass: Pass, space: DraftSpace, usages: readonly DbUsage[]): 
   const slots = usages.map(({ witness }) => witness.seat.slot);
   space.round = newRound(pass, {
     by: BY_SCHEDULER,
-    reason: 'writes are refused: NOSPACE',
+    reason: 'etcd is rejecting writes because of a NOSPACE alarm',
     forced: false,
     slots,
   });
@@ -259,7 +259,7 @@ function compact(pass: Pass, membership: Membership, relief: Relief): void {
     return;
   }
   relief.waitedMs += pass.seen.elapsedMs;
-  const reason = `writes are refused: NOSPACE; the newest ${pass.spec.compactKeepRevisions} revisions are kept`;
+  const reason = `compacting to clear a NOSPACE alarm, keeping at least the latest ${pass.spec.compactKeepRevisions} revisions`;
   const isOver = relief.waitedMs >= STEP_MS_MAX || compactTo(pass, membership, revision, reason);
   if (isOver) enterStage(relief, 'compacted');
 }
@@ -331,8 +331,8 @@ function blockNoSpace(pass: Pass, usages: readonly DbUsage[]): void {
     pass,
     'no-space',
     witness.seat.slot,
-    `etcd refuses writes: ${share} % of the quota is in use, and no more can be freed automatically. ` +
-      '`etcd-mesos space` shows the largest prefixes. Delete keys or raise --quota-backend-bytes, ' +
+    `etcd refuses writes: ${share} % of the quota is in use, and no more space can be freed automatically. ` +
+      '`etcd-mesos space` shows the largest key prefixes. Delete keys or raise --quota-backend-bytes, ' +
       'then run `etcd-mesos defragment`',
   );
 }

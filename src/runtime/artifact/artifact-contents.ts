@@ -172,7 +172,7 @@ async function run(program: string, args: readonly string[]): Promise<string> {
   } catch (cause) {
     throw new ArtifactError('program-unsuitable', `${program} ${args.join(' ')} failed`, {
       cause,
-      hint: 'The program must run both here and on the agents, so their CPU architectures must match.',
+      hint: 'This machine and the agents must have the same CPU architecture, because the program runs on both.',
     });
   }
 }

@@ -69,7 +69,7 @@ export async function prepareMemberArtifact(
   if (options.artifactSha256 !== null && options.artifactSha256 !== sha256) {
     throw new StartError(
       'artifact-unusable',
-      `${file} has the SHA-256 ${sha256} instead of ${options.artifactSha256}`,
+      `${file} has the SHA-256 ${sha256}, but --artifact-sha256 is ${options.artifactSha256}`,
       {
         hint: 'The tarball is damaged, or --artifact-sha256 belongs to a different tarball.',
       },
@@ -95,7 +95,8 @@ async function copyToCache(tarball: CachedTarball, cacheDirectory: string): Prom
   } catch (error) {
     const reason = describeError(error);
     return [
-      `do not move the tarball ${tarball.path}, as it could not be copied to ${cacheDirectory}: ${reason}`,
+      `the tarball ${tarball.path} could not be copied to ${cacheDirectory}: ${reason}. ` +
+        'Do not move or delete the original, because the scheduler has no other copy',
     ];
   }
 }

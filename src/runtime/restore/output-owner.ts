@@ -18,7 +18,8 @@ export async function findOwner(text: string): Promise<FileOwner> {
   const uid = account === null ? parseId(user) : Number(account[2]);
   if (uid === null) throw unknownOwner(text, `there is no user ${JSON.stringify(user)}`);
   if (group === '') {
-    if (account === null) throw unknownOwner(text, `user ${user} has no group on this machine`);
+    if (account === null)
+      throw unknownOwner(text, `user ${user} has no account here, so a group is required`);
     return { uid, gid: Number(account[3]) };
   }
   const found = await findEntry('group', group);
@@ -88,10 +89,10 @@ function otherOwnerNote(place: OutputPlace, owner: FileOwner, uid: number | unde
   const existingPath = place.found === null ? path.dirname(place.path) : place.path;
   return (
     `the restored files belong to user ${uid}, but ${existingPath} belongs to user ${owner.uid}; ` +
-    `if etcd runs as the latter, run chown -R ${owner.uid}:${owner.gid} ${place.path}`
+    `if etcd runs as user ${owner.uid}, run chown -R ${owner.uid}:${owner.gid} ${place.path}`
   );
 }
 
 function inheritedOwnerNote({ path: name }: OutputPlace, { uid, gid }: FileOwner): string {
-  return `${name} belongs to user ${uid}, group ${gid}, like its parent directory; use --owner to change this`;
+  return `${name} inherits its owner (user ${uid}, group ${gid}) from the parent directory; use --owner to change this`;
 }

@@ -25,9 +25,13 @@ export async function openOrderKey(
     if (!hasCode(error, 'ENOENT')) throw unusable(file, error);
   }
   if (!options.mayCreate) {
-    throw new StartError('order-key-missing', `the order key ${file} is missing, but a cluster exists`, {
-      hint: 'The members only accept orders that are signed with this key. Restore the file, or set --order-key-file to a copy.',
-    });
+    throw new StartError(
+      'order-key-missing',
+      `the order key ${file} is missing, but the existing cluster needs it`,
+      {
+        hint: 'The members only accept orders that are signed with this key. Restore the file, or set --order-key-file to a copy.',
+      },
+    );
   }
   const { key, pem } = createOrderKey();
   try {

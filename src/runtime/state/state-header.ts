@@ -29,7 +29,7 @@ export function decodeStateFile(content: Uint8Array, path: string): StateFile {
   const [, version, sizeBytes, digest] = header;
   const bytes = content.subarray(end + 1);
   if (bytes.byteLength !== Number(sizeBytes)) {
-    throw corrupt(path, `it has ${bytes.byteLength} bytes after the header instead of ${sizeBytes}`);
+    throw corrupt(path, `expected ${sizeBytes} bytes after the header, but found ${bytes.byteLength}`);
   }
   if (sha256(bytes) !== digest) throw corrupt(path, 'its checksum is wrong');
   return { version: Number(version), bytes };
@@ -37,7 +37,9 @@ export function decodeStateFile(content: Uint8Array, path: string): StateFile {
 
 function corrupt(path: string, problem: string): StateStoreError {
   return new StateStoreError('corrupt', `the state file ${path} is damaged: ${problem}`, {
-    hint: 'Restore the file from a copy or, if the members are running, move it aside and use --bootstrap=adopt.',
+    hint:
+      'Restore the file from a copy. If the members are still running, you can instead ' +
+      'move the file aside and start the scheduler with --bootstrap=adopt.',
   });
 }
 

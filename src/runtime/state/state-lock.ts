@@ -57,7 +57,7 @@ export async function takeStateLock(path: string): Promise<StateLock> {
     }
     closeSync(file);
   }
-  throw new StateStoreError('unavailable', `the lock ${path} keeps being replaced`, {
+  throw new StateStoreError('unavailable', `another process keeps replacing the lock file ${path}`, {
     hint: 'Several schedulers are starting with the same state directory. Start only one.',
   });
 }
@@ -91,10 +91,14 @@ async function lockFile(file: number, path: string): Promise<boolean> {
 }
 
 function withoutFlock(path: string, cause: Error): StateStoreError {
-  return new StateStoreError('unavailable', `${path} cannot be locked: flock cannot be started`, {
-    cause,
-    hint: 'Install flock. It is part of util-linux and of BusyBox.',
-  });
+  return new StateStoreError(
+    'unavailable',
+    `${path} cannot be locked because the flock command failed to start`,
+    {
+      cause,
+      hint: 'Install flock. It is part of util-linux and of BusyBox.',
+    },
+  );
 }
 
 /** Whether `path` still refers to the open file. A lock on a file that has since been removed protects nothing. */
