@@ -58,7 +58,9 @@ async function confirmedMembers(client: EtcdClient, signal: AbortSignal): Promis
 function assertVoters(members: readonly EtcdMember[], expected: readonly string[]): void {
   const found = members.filter((member) => !member.isLearner).map((member) => member.id);
   if (found.length === expected.length && found.every((id) => expected.includes(id))) return;
-  throw new VotersError(`the voters are ${found.join(', ')}, not ${expected.join(', ')}`);
+  throw new VotersError(
+    `the voters are ${found.join(', ')}, but the scheduler expected ${expected.join(', ')}`,
+  );
 }
 
 /** The voters have changed since the scheduler issued the order. */

@@ -96,7 +96,7 @@ function prepare(view: MemberView, order: Order & { kind: 'prepare' }): Work {
     // Never overwrite the data of a cluster that has already formed (invariant S5).
     return refuse(
       'already-started',
-      `epoch ${identity.epoch} has already formed a cluster, so its data cannot be overwritten`,
+      `cannot overwrite the data on this volume because the cluster has already formed (epoch ${identity.epoch})`,
     );
   }
   if (identity.token !== order.args.token) {
@@ -117,7 +117,7 @@ function start(view: MemberView, order: Order & { kind: 'start' }): Work {
   const { args } = order;
   if (identity === null) {
     if (args.mode !== 'resume') return refuse('not-prepared', 'no data directory was prepared');
-    return refuse('data-missing', 'the volume holds no data to resume from', 'data-missing');
+    return refuse('data-missing', 'cannot restart etcd because the volume holds no data', 'data-missing');
   }
   if (order.epoch !== identity.epoch || order.attempt !== identity.attempt) return wrongEpoch(identity);
   if (identity.removed)
@@ -148,14 +148,21 @@ function resume(
   if (!identity.started) {
     // etcd has never run on this volume. If the member once reported a Raft log position, it has lost its data.
     const lost = floor === null ? null : 'data-missing';
-    return refuse('data-missing', 'etcd was never started on this volume’s data', lost);
+    return refuse('data-missing', 'cannot restart etcd because it has never run on this volume', lost);
   }
   if (view.data !== 'present') {
-    return refuse('data-missing', 'etcd has run here before, but its WAL is missing', 'data-missing');
+    return refuse(
+      'data-missing',
+      'etcd has run on this volume before, but its WAL is missing',
+      'data-missing',
+    );
   }
   if (floor !== null && isBehind(view.floor, floor)) {
-    const known = view.floor === null ? 'no position' : `term ${view.floor.term}, index ${view.floor.index}`;
-    const message = `the volume records ${known}, but the member had reached term ${floor.term}, index ${floor.index}`;
+    const known =
+      view.floor === null ? 'no Raft position' : `term ${view.floor.term}, index ${view.floor.index}`;
+    const message =
+      `the data was rolled back: the volume records ${known}, ` +
+      `but the member had reached Raft term ${floor.term}, index ${floor.index}`;
     return refuse('data-rolled-back', message, 'data-rolled-back');
   }
   if (view.dataProblem !== null) {
@@ -205,14 +212,18 @@ function foreignTo(identity: StoredIdentity, args: StartArgs): string | null {
   if (identity.token !== args.token) return 'the data was prepared with another cluster token';
   for (const key of ['clusterId', 'memberId'] as const) {
     if (args[key] !== null && identity[key] !== null && args[key] !== identity[key]) {
-      return `the data has ${key} ${identity[key]}, not ${args[key]}`;
+      return `the data on the volume has ${key} ${identity[key]}, but the scheduler expects ${args[key]}`;
     }
   }
   return null;
 }
 
 function wrongEpoch(identity: StoredIdentity): Work {
-  return refuse('wrong-epoch', `the volume holds epoch ${identity.epoch}, attempt ${identity.attempt}`);
+  return refuse(
+    'wrong-epoch',
+    `the order does not match the volume, ` +
+      `which belongs to epoch ${identity.epoch}, bootstrap attempt ${identity.attempt}`,
+  );
 }
 
 function refuse(problem: OrderProblem, message: string, dataProblem: DataProblem | null = null): Work {
@@ -299,7 +310,7 @@ export function checkPollResult(
   const position = { term: status.raftTerm, index: status.raftIndex };
   if (look.confirmed && floor !== null && isBehind(position, floor)) {
     const message =
-      `term ${position.term}, index ${position.index} is behind the previously reported ` +
+      `etcd is at Raft term ${position.term}, index ${position.index}, but it had already reached ` +
       `term ${floor.term}, index ${floor.index}`;
     return { kind: 'rolled-back', message };
   }

@@ -101,7 +101,7 @@ function createOffersSink(lengthBytes: number, shell: Uint8Array): RecordSink<Sc
     if (rest.length > OFFER_BYTES_MAX) {
       throw new MesosError(
         'malformed-record',
-        `received an OFFERS event with an offer of more than ${OFFER_BYTES_MAX} bytes`,
+        `received an OFFERS event in which one offer exceeds the limit of ${OFFER_BYTES_MAX} bytes`,
       );
     }
   };

@@ -24,6 +24,6 @@ export function redirectedBase(base: string, path: string, location: string | un
 
 function notMesos(base: string, location: string | undefined): MesosError {
   const where =
-    location === undefined ? 'without a location' : `to ${JSON.stringify(location.slice(0, 200))}`;
+    location === undefined ? 'without a Location header' : `to ${JSON.stringify(location.slice(0, 200))}`;
   return new MesosError('not-mesos', `${base} redirected ${where}, so it is probably not a Mesos master`);
 }

@@ -156,7 +156,7 @@ function noLeader(path: string, names: readonly string[]): MesosError {
 function notReadable(path: string, cause: ZooKeeperError): MesosError {
   return new MesosError(
     'no-master',
-    `the leading master at ${path} cannot be read from ZooKeeper: ${describeError(cause)}`,
+    `cannot look up the leading Mesos master at ${path} in ZooKeeper: ${describeError(cause)}`,
     {
       cause,
       ...(cause.hint === undefined ? {} : { hint: cause.hint }),

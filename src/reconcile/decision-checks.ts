@@ -55,16 +55,17 @@ function firstOf<T>(values: readonly T[], problemOf: (value: T) => string | null
 
 const missingReason: Check = ({ decision: { actions, wants, blocked, record } }) => {
   const withoutReason = [...actions, ...wants].find(({ reason }) => reason.trim() === '');
-  if (withoutReason !== undefined) return `the action ${withoutReason.kind} has no reason`;
+  if (withoutReason !== undefined) return `the ${withoutReason.kind} action has an empty reason field`;
   const unexplained = blocked.find(({ code, message }) => code === '' || message.trim() === '');
   if (unexplained !== undefined) return `${JSON.stringify(unexplained)} has no message`;
-  return record.intent?.reason.trim() === '' ? `the intent ${record.intent.id} has no reason` : null;
+  return record.intent?.reason.trim() === '' ? `intent ${record.intent.id} has an empty reason field` : null;
 };
 
 const unsafeChange = checkEachOrder(({ body }, { decision: { listed, record } }) => {
   if (body.kind !== 'member-add' && body.kind !== 'member-remove' && body.kind !== 'member-promote')
     return null;
-  if (listed === null) return `${body.kind} would be sent without a member list confirmed by a quorum`;
+  if (listed === null)
+    return `a ${body.kind} order would be sent before a quorum has confirmed the member list`;
   if (body.kind === 'member-add') return null;
   const { memberId } = body.args;
   const objection =
@@ -77,20 +78,20 @@ const unsafeChange = checkEachOrder(({ body }, { decision: { listed, record } })
   const successor = record.seats.find(({ id }) => id === add.seat);
   return successor?.lost === null
     ? null
-    : `${memberId} would be removed although its replacement has no seat`;
+    : `member ${memberId} would be removed although its replacement has no seat`;
 });
 
 const secondChange: Check = ({ decision: { actions } }) => {
   const changes = actions.flatMap((action) =>
     action.kind === 'order' && isClusterChange(action.body) ? [action.body.kind] : [],
   );
-  return changes.length > 1 ? `${changes.join(' and ')} would be sent at the same time` : null;
+  return changes.length > 1 ? `the orders ${changes.join(' and ')} would be sent at the same time` : null;
 };
 
 const unexplainedChange = checkEachOrder(({ body }, { decision: { record } }) =>
   isExplained(body, record)
     ? null
-    : `${body.kind} ${JSON.stringify(body.args)} does not match any change in the cluster record`,
+    : `the order ${body.kind} ${JSON.stringify(body.args)} is not part of any operation in the cluster record`,
 );
 
 function isExplained(body: OrderBody, { intent, disruption }: ClusterRecord): boolean {
@@ -125,18 +126,20 @@ const earlyPromotion = checkEachOrder(({ body }, { decision: { listed }, seen })
   const isCaughtUp = appliedBy(body.args.memberId).some((own) =>
     leader.some((leaderIndex) => compareUint64(own, leaderIndex) >= 0),
   );
-  return isCaughtUp ? null : `${body.args.memberId} would be promoted before catching up with the leader`;
+  return isCaughtUp
+    ? null
+    : `learner ${body.args.memberId} would be promoted before catching up with the leader`;
 });
 
 const startOfNonMember = checkEachOrder(({ body, seat }, { decision: { listed } }) => {
   if (body.kind !== 'start' || body.args.mode === 'bootstrap') return null;
   if (listed !== null && memberOf(listed, seat) === undefined)
-    return `etcd would be started on ${seat.id}, whose member is not in the member list`;
+    return `etcd would be started on seat ${seat.id}, which does not belong to any current etcd member`;
   if (body.args.mode === 'join') return null;
   if (consequencesOf(seat)?.mayStartAgain === false)
     return `etcd would be started on ${seat.id}, which is permanently lost`;
   return body.args.floor === null && seat.data?.floor != null
-    ? `etcd would be started on ${seat.id} without checking its log position`
+    ? `etcd would be started on seat ${seat.id} without checking whether its data was rolled back`
     : null;
 });
 
@@ -165,7 +168,9 @@ const forgottenStart: Check = ({ before, after }) => {
   const seats = new Map(seatsOf(after).map((seat) => [seat.id, seat]));
   return firstOf(before.seats, ({ id, data }) => {
     const isForgotten = data?.started === true && seats.has(id) && seats.get(id)?.data?.started !== true;
-    return isForgotten ? `the record would no longer show that etcd was started on ${id}` : null;
+    return isForgotten
+      ? `seat ${id} would no longer be marked as started, although etcd has run there`
+      : null;
   });
 };
 
@@ -173,7 +178,7 @@ const forgottenCluster: Check = ({ before: { epoch: old }, after: { epoch } }) =
   if (epoch.number < old.number) return `the epoch would decrease from ${old.number} to ${epoch.number}`;
   if (old.phase !== 'formed' || epoch.number > old.number) return null;
   const isSame = epoch.phase === 'formed' && epoch.clusterId === old.clusterId;
-  return isSame ? null : `the record would no longer show that the cluster ${old.clusterId} has formed`;
+  return isSame ? null : `cluster ${old.clusterId} would no longer be marked as formed in the cluster record`;
 };
 
 const revivedSeat: Check = ({ before, after }) =>
@@ -181,7 +186,7 @@ const revivedSeat: Check = ({ before, after }) =>
     const isFinal = consequencesOf(seat)?.takenBackOn === null;
     const isTakenBack = after.seats.some(({ id, lost }) => id === seat.id && lost === null);
     return isFinal && isTakenBack
-      ? `${seat.id} would be reinstated although it is permanently lost: ${seat.lost?.message}`
+      ? `seat ${seat.id} would be used again although it is permanently lost: ${seat.lost?.message}`
       : null;
   });
 
@@ -192,16 +197,17 @@ const earlyRelease: Check = ({ before, seen, decision: { listed }, after }) => {
     const leaving = after.leaving.find(({ seat: { id } }) => id === seat.id)?.seat;
     const isNothingLeft = seen.mesos.agentsGone.has(seat.agentId) || seat.storage === 'sandbox';
     if (leaving === undefined && !isNothingLeft)
-      return `${seat.id} would be dropped from the record although it still has a reservation`;
+      return `seat ${seat.id} would be dropped from the cluster record before its reservation is released`;
     if (listed !== null && memberOf(listed, seat) !== undefined)
       return `${seat.id} would be released although it still has a member`;
     if (seat.data?.started !== true) return null;
-    if (listed === null) return `${seat.id} would be released without a member list confirmed by a quorum`;
+    if (listed === null)
+      return `seat ${seat.id} would be released before a quorum has confirmed the member list`;
     const isSurplus = leaving?.lost?.cause === 'surplus' || slotIndexOf(seat.slot) >= after.size;
     const isReplaced = after.seats.some((other) => other.slot === seat.slot && isServing(listed, other));
     return isSurplus || isReplaced
       ? null
-      : `${seat.id} would be released before the replacement for ${seat.slot} is a voter`;
+      : `seat ${seat.id} would be released before the replacement for ${seat.slot} has become a voter`;
   });
 };
 
@@ -210,7 +216,7 @@ const spareSeat: Check = ({ before, after }) =>
     const isNew = before.seats.every((seat) => seat.id !== id);
     const usable = after.seats.find((seat) => seat.id !== id && seat.slot === slot && seat.lost === null);
     return isNew && usable !== undefined
-      ? `${slot} would get the new seat ${id} although ${usable.id} is still usable`
+      ? `${slot} would get the new seat ${id} although its current seat ${usable.id} is still usable`
       : null;
   });
 
@@ -225,7 +231,7 @@ const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
     if (disruption?.seat !== seat.id && seat.paused === null)
       return `${seat.slot} would be stopped although no pause or disruption is recorded for it`;
     const member = listed === null ? undefined : memberOf(listed, seat);
-    if (listed === null) return `${seat.slot} would be stopped without a member list confirmed by a quorum`;
+    if (listed === null) return `${seat.slot} would be stopped before a quorum has confirmed the member list`;
     const objection = member === undefined ? null : objectionToStoppingVoter(listed.set, member.id);
     return objection === null ? null : `${seat.slot} would be stopped unsafely: ${objection}`;
   });

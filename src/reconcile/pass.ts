@@ -71,7 +71,7 @@ export function order(pass: Pass, seat: DraftSeat, body: OrderBody, reason: stri
 export function objectionToOrder(pass: Pass, seat: DraftSeat, kind: OrderKind): Objection {
   const status = freshStatus(pass, seat);
   if (status === null || status.protocol >= protocolOf(kind)) return null;
-  const rollOut = 'upgrade the supervisor to this release first with etcd-mesos update start';
+  const rollOut = 'to upgrade the supervisor, run etcd-mesos update start';
   return `the supervisor of ${seat.slot} (build ${status.build}) is too old to support ${kind} requests; ${rollOut}`;
 }
 

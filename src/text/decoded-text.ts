@@ -26,7 +26,7 @@ function decode(bytes: Uint8Array): Decoded {
   const text = encoding === null ? null : decodeStrictly(encoding, bytes);
   if (text === null) {
     return {
-      problem: encoding === 'utf-8' ? firstInvalid(bytes) : 'damaged UTF-16, or data that is not text',
+      problem: encoding === 'utf-8' ? firstInvalid(bytes) : 'invalid UTF-16 or binary data',
     };
   }
   const zero = text.indexOf('\0');
@@ -69,7 +69,7 @@ function firstInvalid(bytes: Uint8Array): string {
     offset += 3;
   }
   const value = (bytes[offset] ?? 0).toString(16).toUpperCase().padStart(2, '0');
-  return `the byte 0x${value} in ${positionAfter(before)}, which is not UTF-8`;
+  return `an invalid UTF-8 byte (0x${value}) in ${positionAfter(before)}`;
 }
 
 /** Returns the position just after the end of `text`, such as `line 3, column 7`. */

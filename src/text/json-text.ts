@@ -74,14 +74,14 @@ function assertOneLine({ loc }: StringNode, text: string): void {
   const where = `line ${loc.start.line} column ${loc.start.column + at}`;
   throw new JsonError(
     'malformed',
-    `it is not JSON: ${where} has a control character, such as a line break, in a string`,
+    `it is not JSON: the string at ${where} contains a line break or another control character`,
   );
 }
 
 function duplicateKey(key: string, first: number, second: number): JsonError {
   const where = first === second ? `line ${first}` : `lines ${first} and ${second}`;
   const name = JSON.stringify(key.slice(0, KEY_CHARACTERS_SHOWN));
-  return new JsonError('key-twice', `it contains ${name} twice, in ${where}`, {
+  return new JsonError('key-twice', `it contains the key ${name} twice, in ${where}`, {
     hint: 'Remove the duplicate key.',
   });
 }

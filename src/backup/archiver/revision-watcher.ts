@@ -89,7 +89,8 @@ export class RevisionWatcher {
       try {
         const sources = await members(signal);
         const source = sources[turn % Math.max(1, sources.length)];
-        if (source === undefined) throw new EtcdError('unavailable', 'no member is known');
+        if (source === undefined)
+          throw new EtcdError('unavailable', 'there is no known member to read revisions from');
         await this.#follow(source, AbortSignal.any([signal, this.#watch.signal]));
       } catch (error) {
         if (signal.aborted) return;
@@ -154,7 +155,7 @@ export class RevisionWatcher {
     else if (revision < this.#next - 1n) {
       throw new EtcdError(
         'other',
-        `the member is at revision ${revision}, but the archive is at ${this.#next - 1n}`,
+        `the member is only at revision ${revision}, but the archive has already reached revision ${this.#next - 1n}`,
       );
     }
   }

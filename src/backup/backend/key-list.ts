@@ -43,7 +43,7 @@ export async function* recordsUpTo(
   if (revision < backend.compactRevision) {
     throw new BackendError(
       'compacted',
-      `revision ${revision} is unavailable because the backend was compacted at ${backend.compactRevision}`,
+      `revision ${revision} is unavailable because the database was compacted at revision ${backend.compactRevision}`,
       { hint: 'Use a full backup that was taken before the compaction.' },
     );
   }

@@ -128,7 +128,8 @@ function keyAt(page: Buffer, element: number, layout: ElementLayout): Buffer {
 /** Validates a page's elements and returns how many bytes of the page are used. */
 function checkElements(page: Buffer, count: number, layout: ElementLayout, name: string): number {
   const dataStart = elementAt(count);
-  if (dataStart > page.length) throw corrupt(`${name} has no room for its ${count} elements`);
+  if (dataStart > page.length)
+    throw corrupt(`${name} is too small for the ${count} elements that its header declares`);
   let [lastStart, lastEnd, dataEnd] = [0, 0, dataStart];
   for (let index = 0; index < count; index += 1) {
     const element = elementAt(index);
@@ -136,7 +137,7 @@ function checkElements(page: Buffer, count: number, layout: ElementLayout, name:
     const end = start + page.readUInt32LE(element + layout.keyBytes);
     const valueBytes = layout.valueBytes === null ? 0 : page.readUInt32LE(element + layout.valueBytes);
     if (end === start || end - start > KEY_BYTES_MAX) {
-      throw corrupt(`element ${index} of ${name} has a key of ${end - start} bytes`);
+      throw corrupt(`element ${index} of ${name} has an invalid key length of ${end - start} bytes`);
     }
     if (start < dataEnd || end + valueBytes > page.length) {
       throw corrupt(`element ${index} of ${name} is out of bounds`);

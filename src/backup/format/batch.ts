@@ -48,7 +48,7 @@ export function encodeBatch(batch: Batch): Buffer {
   for (const [index, { revision, events }] of batch.revisions.entries()) {
     assert(
       revision === first + BigInt(index),
-      `revision ${revision} is out of sequence in the batch that starts at ${first}`,
+      `revision ${revision} is out of sequence in the batch that starts at revision ${first}`,
     );
     offset = bytes.writeUInt32LE(events.length, offset);
     for (const event of events) {

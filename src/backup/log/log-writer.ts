@@ -148,7 +148,7 @@ export class LogWriter {
     }
     throw new ArchiveStoreError(
       'unavailable',
-      `${this.#keyOf(this.#nextSequence)}: other schedulers keep taking over the log`,
+      `cannot write ${this.#keyOf(this.#nextSequence)} because other schedulers keep taking over the revision log`,
     );
   }
 
@@ -275,6 +275,7 @@ function assertNotFenced(key: string, header: SegmentHeader, generation: number,
 function fenced(key: string, header: SegmentHeader, generation: number): ArchiveError {
   return new ArchiveError(
     'fenced',
-    `another scheduler has taken over: ${key} was written by generation ${header.generation} (ours is ${generation})`,
+    `another scheduler has taken over: ${key} was written by generation ${header.generation} ` +
+      `(this scheduler is generation ${generation})`,
   );
 }

@@ -54,7 +54,7 @@ export async function planRestore(
   const { epoch = null, nowMs, signal } = options;
   if (target.kind === 'time' && target.atMs > nowMs) {
     throw new RestoreError('bad-target', `${timeText(target.atMs)} is in the future`, {
-      hint: `The current time is ${timeText(nowMs)}. Specify head to restore the latest revision.`,
+      hint: `The current time is ${timeText(nowMs)}. To restore the latest revision, specify "head".`,
     });
   }
   const ancestry = await findAncestry(archive, epoch, signal);
@@ -175,9 +175,9 @@ function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
   const shown = candidates.map((each) => `${each.revision} (archived at ${timeText(each.atMs)})`).join(', ');
   return new RestoreError(
     'bad-target',
-    `${timeText(atMs)} is ambiguous: the clock of the scheduler that wrote the archive jumped around that time`,
+    `${timeText(atMs)} is ambiguous because the scheduler's clock jumped at about that time`,
     {
-      hint: `Specify a revision instead of a time. The revision at that time was one of these or in between: ${shown}.`,
+      hint: `Specify a revision instead of a time. The revisions closest to that time are ${shown}.`,
     },
   );
 }
@@ -206,18 +206,18 @@ function whyUnreachable(ancestry: Ancestry, target: RestoreTarget, revision: big
     const reasons = damaged.map(({ error }) => error.message).join('; ');
     return reasons === '' ? 'there is no full backup' : `no full backup can be used: ${reasons}`;
   }
-  if (revision === null) return 'nothing was archived by then';
+  if (revision === null) return 'nothing had been archived yet at that time';
   if (revision > head) return `the archive ends at revision ${head}`;
   if (target.kind === 'time' && fullsFor(ancestry, revision).length > 0) {
     return (
-      `the cluster was at revision ${revision} at that time, ` +
-      'but all usable full backups started after that time, so their users and roles may differ'
+      `all usable full backups started after that time, so they may contain later changes to users and roles. ` +
+      `To restore anyway, specify revision ${revision}`
     );
   }
   const at = target.kind === 'time' ? ` (the time corresponds to revision ${revision})` : '';
   return isLogged(ancestry, revision)
-    ? `no full backup has a complete log leading up to that revision${at}`
-    : `the log is missing that revision, and no full backup was taken at that revision${at}`;
+    ? `the archive has no continuous log from a full backup to that revision${at}`
+    : `the archive has neither a log entry nor a full backup for that revision${at}`;
 }
 
 /** Formats a range, for example `11 (2026-03-01T09:30:00.000Z) to 60 (…)`. */

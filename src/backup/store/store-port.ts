@@ -102,10 +102,16 @@ export function assertKey(key: string): void {
 /** @throws {@link ArchiveStoreError} `not-found` if the range ends beyond the object */
 export function assertWithin(key: string, range: ReadOptions['range'], sizeBytes: number): void {
   if (range === undefined) return;
-  assert(range.offset >= 0 && range.length >= 0, `invalid range of ${range.length} bytes at ${range.offset}`);
+  assert(
+    range.offset >= 0 && range.length >= 0,
+    `invalid range of ${range.length} bytes at offset ${range.offset}`,
+  );
   if (range.offset + range.length <= sizeBytes) return;
   const end = range.offset + range.length;
-  throw new ArchiveStoreError('not-found', `${key} has ${sizeBytes} bytes, but the range ends at ${end}`);
+  throw new ArchiveStoreError(
+    'not-found',
+    `${key} has ${sizeBytes} bytes, but the requested range ends at byte ${end}`,
+  );
 }
 
 /**
@@ -124,7 +130,7 @@ export async function readWhole(
     if (sizeBytes > limits.bytesMax) {
       throw new ArchiveStoreError(
         'unsuitable',
-        `${key} in ${store.place} has more than ${limits.bytesMax} bytes`,
+        `${key} in ${store.place} exceeds the limit of ${limits.bytesMax} bytes`,
       );
     }
     parts.push(part);

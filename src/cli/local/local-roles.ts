@@ -64,7 +64,7 @@ function registerMaster(command: Command): void {
     .addOption(
       durationOption(
         '--zk-session-timeout',
-        'How long until a standby master takes over from a failed leader',
+        'Time before a standby master takes over from a failed leader',
         '10s',
       ),
     )

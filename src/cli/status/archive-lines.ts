@@ -69,7 +69,7 @@ function lastTestOf({ lastVerification }: PublishedArchive, atMs: number, paint:
   const result =
     problems.length === 0
       ? paint(
-          `revision ${revision} is correct, ${countOf(proofsCompared, 'hash', 'hashes')} compared`,
+          `revision ${revision} restored correctly (${countOf(proofsCompared, 'hash', 'hashes')} compared)`,
           'green',
         )
       : paint(problems.join('; '), 'red');

@@ -33,7 +33,7 @@ function summaryLines(entry: DebugOffers['summary'][number], paint: Paint): read
   return [
     `${paint(entry['pod-instance-name'], 'bold')}: ${countOf(looked, 'offer')} ` +
       `from ${timeOf(since)} to ${timeOf(last)}, ${verdict}`,
-    ...failed.map(({ requirement, offers }) => `  ${offers} of ${looked} do not fit: ${requirement}`),
+    ...failed.map(({ requirement, offers }) => `  ${offers} of ${looked} offers do not fit: ${requirement}`),
   ];
 }
 

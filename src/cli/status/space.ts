@@ -40,7 +40,7 @@ export function renderSpace(answer: SpaceAnswer): string {
 }
 
 function prefixLines(prefixes: SpaceAnswer['prefixes']): readonly string[] {
-  if ('problem' in prefixes) return [`the largest prefixes are unknown: ${prefixes.problem}`];
+  if ('problem' in prefixes) return [`cannot list the largest key prefixes: ${prefixes.problem}`];
   const { report, slot } = prefixes;
   const total = `${report.keys} keys totalling ${formatBytes(report.bytes)}, read from ${slot}`;
   const cut = report.complete ? '' : `; the scan timed out at key ${report.lastKey ?? ''}`;

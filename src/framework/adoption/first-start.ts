@@ -50,7 +50,8 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
   }
   const findings = await findInMesos(input, signal);
   if (findings === null) {
-    const text = 'not authorized to search the master for an existing cluster; checking offers instead';
+    const text =
+      'not authorized to query the Mesos master, so checking offers for signs of an existing cluster';
     return { record: fresh(null), text };
   }
   rejectRival(findings, config);
@@ -59,7 +60,8 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
     const { endedSandboxes } = findings;
     if (endedSandboxes.length > 0) {
       throw notFirstStart(
-        `only terminated tasks, whose data was lost with their sandboxes: ${endedSandboxes.join(', ')}`,
+        `terminated tasks of an earlier cluster. ` +
+          `These tasks stored their data in sandboxes, so it is lost: ${endedSandboxes.join(', ')}`,
       );
     }
     const frameworkId = frameworkIdOf(findings);
@@ -167,7 +169,7 @@ function rejectRival(findings: Findings, config: SchedulerConfig): void {
   if (rival === undefined) return;
   throw new SchedulerError(
     'already-running',
-    `a scheduler of framework '${config.framework.name}' is connected as ${rival.id}`,
+    `another scheduler of framework '${config.framework.name}' is connected to Mesos (framework ID ${rival.id})`,
     { hint: 'Stop that scheduler first, or choose another --framework-name.' },
   );
 }
@@ -184,6 +186,6 @@ function noMaster(cause: MesosError, waitedMs: number): SchedulerError {
   return new SchedulerError(
     'no-master',
     `no Mesos master has responded in ${Math.round(waitedMs / 1000)} s: ${cause.message}`,
-    { cause, hint: 'Check --master, or wait longer with --master-timeout.' },
+    { cause, hint: 'Check --master, or increase --master-timeout.' },
   );
 }

@@ -55,7 +55,7 @@ export function createStandbyApi(options: StandbyApiOptions): Hono<ApiEnvironmen
     if (inFlight >= RELAYED_MAX) {
       return retryLater(
         context,
-        `${RELAYED_MAX} requests are already being forwarded`,
+        `this standby scheduler is already forwarding the maximum of ${RELAYED_MAX} requests`,
         'Try again in a moment.',
       );
     }

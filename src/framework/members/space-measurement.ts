@@ -20,7 +20,8 @@ export async function measureSpace(
 ): Promise<SpaceMeasurement> {
   const seat = record === null || decision === null ? undefined : measuringSeat(record, decision);
   if (record === null || seat === undefined) {
-    const problem = 'no available member runs a release of etcd-mesos that can measure key prefixes';
+    const problem =
+      'every member is either unavailable or on an etcd-mesos release too old to measure key prefixes';
     return { slot: null, problem };
   }
   const { slot } = seat;

@@ -65,7 +65,10 @@ export function createStatusWatch(options: {
     );
     // A different task's supervisor may be listening on the same address.
     if (status.task !== watch.target.task) {
-      throw new MembersError('malformed', `${watch.target.url} is the supervisor of ${status.task}`);
+      throw new MembersError(
+        'malformed',
+        `the supervisor at ${watch.target.url} belongs to a different task (${status.task})`,
+      );
     }
     watch.status = status;
     watch.answeredAtMs = clock.monotonicMs();
@@ -97,7 +100,9 @@ export function createStatusWatch(options: {
   };
 
   const end = (seat: string): void => {
-    watches.get(seat)?.ended.abort(new MembersError('aborted', 'the supervisor is not watched any more'));
+    watches
+      .get(seat)
+      ?.ended.abort(new MembersError('aborted', 'the scheduler has stopped watching this supervisor'));
     watches.delete(seat);
   };
 

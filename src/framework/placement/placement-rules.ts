@@ -204,7 +204,7 @@ function groupVerdict(field: string, groups: number, count: number, tally: Tally
   if (tally.slots.size < groups) {
     return {
       ok: count === 0,
-      needed: `a ${nameOf(field)} without a member (members must span ${groups} groups)`,
+      needed: `a ${nameOf(field)} without a member (members must span ${groups} different ${nameOf(field)} values)`,
     };
   }
   return { ok: count === 0 || count === least, needed: fewest(field, least) };
@@ -222,8 +222,8 @@ function openGroupCheck(constraint: PlacementConstraint, tally: Tally, seen: Rea
 
 const fewest = (field: string, least: number): string =>
   least === 0
-    ? `a ${nameOf(field)} without a member (at least one exists)`
-    : `a ${nameOf(field)} with at most ${least} members (at least one exists)`;
+    ? `a ${nameOf(field)} without a member (to spread members evenly)`
+    : `a ${nameOf(field)} with at most ${least} members (to spread members evenly)`;
 
 /**
  * Checks a CLUSTER constraint. Without a parameter, the agent must have the same field value as all existing members.
@@ -240,7 +240,7 @@ function clusterVerdict(
   const unknown = tally.without.length === 0 ? '' : ` (unknown for ${tally.without.join(', ')})`;
   const [common] = tally.slots.keys();
   const needed =
-    common === undefined ? `the ${nameOf(field)} of the other members` : `${nameOf(field)} ${common}`;
+    common === undefined ? `the same ${nameOf(field)} as the other members` : `${nameOf(field)} ${common}`;
   return { ok: count === others, needed: needed + unknown };
 }
 

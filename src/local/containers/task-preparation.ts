@@ -64,7 +64,7 @@ function assertVolumes(volumes: ContainerSpec['volumes']): void {
   for (const { containerPath, hostPath } of volumes) {
     const path = normalize(containerPath);
     if (path.startsWith('/') || path.startsWith('..') || path === '.') {
-      const message = `the volume's container path '${containerPath}' leaves the sandbox`;
+      const message = `the volume's container path '${containerPath}' is not inside the sandbox`;
       throw new ContainerError('bad-volume', message);
     }
     if (statSync(hostPath, { throwIfNoEntry: false })?.isDirectory() === true) continue;

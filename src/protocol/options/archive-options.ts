@@ -85,7 +85,7 @@ export const ARCHIVE_OPTIONS = {
     kind: textKind(/^[A-Za-z0-9-]{1,100}$/, 'an archive ID, as printed by the scheduler'),
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'the scheduler accepts only the archive recorded in its state',
+    otherwise: 'the scheduler refuses to replace a lost archive with a new one',
     about: 'ID of a permanently lost archive. Setting this allows the scheduler to create a new archive.',
     changes: 'restart',
   }),
@@ -182,7 +182,7 @@ export const ARCHIVE_OPTIONS = {
     kind: sizeKind('B', MIB, 1024 * GIB),
     initial: GIB,
     about:
-      'Maximum size of the buffer in --state-dir that is used while the archive is unavailable. ' +
+      'Maximum disk space in --state-dir for buffering revisions while the archive is unavailable. ' +
       'If the buffer fills up, archiving pauses. Revisions that etcd compacts during the pause are not archived.',
     changes: 'restart',
   }),
@@ -198,7 +198,8 @@ export const ARCHIVE_OPTIONS = {
     kind: durationKind(HOUR_MS),
     initial: 30 * DAY_MS,
     about:
-      'How far back you can restore. Older backups are deleted, unless --archive-keep-fulls retains them.',
+      'How far back you can restore. Older backups are deleted, ' +
+      'but at least --archive-keep-fulls full backups are kept.',
     changes: 'restart',
   }),
 } as const;

@@ -9,7 +9,8 @@ export const RECORD_BYTES_MAX = 256 * 1024;
 /** The cluster record cannot be read or stored. */
 export class RecordError extends CodedError<'corrupt' | 'newer-schema' | 'too-large'> {}
 
-const CORRUPT_HINT = 'Restore the record from a copy, or move it away and start with --bootstrap=adopt.';
+const CORRUPT_HINT =
+  'Restore the record from a copy, or move the damaged record aside and start with --bootstrap=adopt.';
 
 /** Parses a stored cluster record. Throws a {@link RecordError} rather than repairing an invalid record. */
 export function parseRecord(bytes: Uint8Array): ClusterRecord {
@@ -27,7 +28,7 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
     throw new RecordError(
       'newer-schema',
       `the stored cluster record has schema ${version}, but this release only supports schemas up to ${RECORD_SCHEMA_VERSION}`,
-      { hint: 'Start the newer release of etcd-mesos again.' },
+      { hint: 'Run the newer release of etcd-mesos that wrote this record.' },
     );
   }
   const parsed = recordSchema.safeParse(migrated(json, version));

@@ -39,7 +39,7 @@ function prepareSuccessors(pass: Pass, membership: Membership): void {
       seat.data = { epoch, attempt, started: true, memberId: member.id, floor: null };
       abandonSeat(seat, {
         cause: 'data',
-        message: 'the member is in the member list, but its volume is empty',
+        message: 'the member belongs to the etcd cluster, but its volume is empty',
       });
     }
   }

@@ -123,13 +123,15 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
   if (offered?.complete === true) return;
   wakeWithin(pass, 1000);
   if (offered !== undefined) {
-    const message = `${seat.hostname} offers only part of the reservation, or no longer has the address ${seat.host}`;
+    const message =
+      `cannot relaunch on ${seat.hostname}: either the offer lacks some reserved resources, ` +
+      `or the agent's address is no longer ${seat.host}`;
     block(pass, 'place-incomplete', seat.slot, message);
   } else if (end.reason === 'REASON_AGENT_DRAINING') {
     const message = `${seat.hostname} is being drained and will not offer the volume until the agent is reactivated`;
     block(pass, 'agent-draining', seat.slot, message);
   } else {
-    const message = `waiting for ${seat.hostname} to offer the reservation: ${reason}`;
+    const message = `waiting for ${seat.hostname} to offer the reserved resources for a relaunch; ${reason}`;
     block(pass, 'waits-for-volume', seat.slot, message);
   }
 }
@@ -211,7 +213,7 @@ function startFounder(pass: Pass, seat: DraftSeat): void {
         floor: null,
       },
     },
-    `start with ${epoch.members.length} founding members`,
+    `bootstrap a new cluster with ${epoch.members.length} members`,
   );
 }
 
@@ -246,10 +248,14 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
       const { killGraceMs: graceMs } = pass.spec;
       pass.actions.push({ kind: 'kill', task: seat.task, agentId: seat.agentId, graceMs, reason });
     } else if (consequencesOf(seat)?.keepsVolume === true && !isUninstalling(pass.record)) {
-      const message = `the volume ${seat.volumeId} on ${seat.hostname} is kept: ${seat.lost?.message ?? reason}`;
+      const message =
+        `the volume ${seat.volumeId} on ${seat.hostname} is kept ` +
+        `because it holds unexpected data: ${seat.lost?.message ?? reason}`;
       block(pass, 'foreign-volume', seat.slot, message);
     } else if (!mayDestroyVolume(membership, seat) && !isUninstalling(pass.record)) {
-      const message = `volume ${seat.volumeId} on ${seat.hostname} is kept until all members are healthy: ${reason}`;
+      const message =
+        `volume ${seat.volumeId} on ${seat.hostname} is no longer used (${reason}), ` +
+        `but is kept until all members are healthy`;
       block(pass, 'surplus-kept', seat.slot, message);
     } else if (offered.has(seat.id) && isNameTaskOver(pass, seat)) {
       pass.wants.push({ kind: 'release', seat: seat.id, reason });

@@ -53,7 +53,7 @@ function answerPlanCommand(pass: Pass, command: PlanCommand): CommandAnswer {
   if (plan === 'update') return answerUpdateCommand(pass, command);
   const request = pendingRequest(record);
   if (plan === 'deploy' && request !== null) {
-    return refused('a plan command cannot be used to confirm that the data may be destroyed', request);
+    return refused('an uninstall cannot be confirmed with a plan command', request);
   }
   if (verb === 'continue') return already(`the ${plan} plan is not paused`);
   if (verb === 'start') {
@@ -63,8 +63,8 @@ function answerPlanCommand(pass: Pass, command: PlanCommand): CommandAnswer {
     );
   }
   return refused(
-    `steps of the ${plan} plan cannot be forced or restarted because they only report the cluster's state`,
-    'Pause the plan to prevent new steps from starting, or use pod replace to move a member to another agent.',
+    `cannot force or restart steps of the ${plan} plan; only the update plan supports this`,
+    'To keep new steps from starting, pause the plan. To move a member, run `etcd-mesos pod replace`.',
   );
 }
 
@@ -191,7 +191,7 @@ function restartStep(pass: Pass, { step }: PlanCommand): CommandAnswer {
     const names = forced.map((one) => one.step).join(', ');
     return done(`${names}: no longer skipped`);
   }
-  return already('there is no failed or skipped step to retry; up-to-date members are not restarted');
+  return already('nothing to restart: only failed or skipped update steps can be restarted');
 }
 
 /** Marks an update step as complete without updating the member. */
@@ -202,9 +202,10 @@ function forceComplete(pass: Pass, command: PlanCommand): CommandAnswer {
   if (step === FULL_STEP && rollout !== null) return skipFullBackup(pass, command);
   const slot = slotsOf(record.size).find((one) => stepName(one) === step);
   if (rollout === null) {
-    return refused('no update is in progress', 'Run etcd-mesos plan show update to see the plan.');
+    return refused('no update is in progress', 'Run `etcd-mesos plan show update` to see the plan.');
   }
-  if (slot === undefined) return refused('cannot force the entire plan', 'Specify the phase and the step.');
+  if (slot === undefined)
+    return refused('cannot force-complete the entire plan', 'Specify the phase and the step.');
   const isBehind = seatsToUpdate(record, rollout.target, rollout.scope).some((seat) => seat.slot === slot);
   const isCurrentStep = rollout.step?.slot === slot || rollout.failed?.slot === slot;
   if (forcedStep(record, slot) !== undefined || (!isBehind && !isCurrentStep)) {

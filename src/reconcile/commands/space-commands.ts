@@ -65,7 +65,7 @@ function defragment(
       return done(`defragmenting ${rest} even if the cluster temporarily loses quorum`);
     }
     if (isCovered) return already(`${round.by} has already requested defragmentation of ${rest}`);
-    return reject(`an earlier request by ${round.by} is still pending for ${rest}`);
+    return reject(`an earlier defragmentation of ${rest} is still pending (requested by ${round.by})`);
   }
   for (const seat of seats) {
     const objection = objectionToOrder(pass, seat, 'defragment');
@@ -101,7 +101,7 @@ function disarm(pass: Pass, membership: Membership | null, { alarm, by }: Disarm
     return already(`no ${alarm} alarm is active`);
   }
   if (space?.disarm?.alarm === alarm) {
-    return already(`${alarm} is being disarmed, as requested by ${space.disarm.by}`);
+    return already(`the ${alarm} alarm is being disarmed, as requested by ${space.disarm.by}`);
   }
   const objection = objectionToOrder(pass, membership.contact.seat, 'disarm');
   if (objection !== null) return reject(objection);

@@ -15,12 +15,16 @@ export function removeUnknown(pass: Pass, membership: Membership | null): void {
   const reason = 'the reservation is not in the cluster record';
   for (const { seat } of idle) pass.wants.push({ kind: 'release', seat, reason });
   for (const { seat, slot } of current ? strays.filter((stray) => !idle.includes(stray)) : []) {
-    const message = `${seat} is not in the cluster record and will be released once ${slot} has a healthy voter`;
+    const message =
+      `reservation ${seat} is not in the cluster record ` +
+      `and will be released once ${slot} has a healthy voter`;
     block(pass, 'volume-may-be-needed', slot, message);
   }
   if (!current && strays.length > 0) {
     const names = strays.map(({ seat }) => seat).join(', ');
-    const message = `${names}: reserved by this framework but not in the cluster record, which may be an old copy`;
+    const message =
+      `the cluster record may be out of date ` +
+      `because it lacks some of this framework's reservations: ${names}`;
     block(pass, 'unknown-reservations', null, message);
   }
   // Kill unknown member tasks only if the cluster record is up to date and every voter is healthy.

@@ -51,7 +51,8 @@ export function handleCorruption(pass: Pass, membership: Membership, space: Spac
       pass,
       'corrupt',
       null,
-      `${describeProblem(alarms, refusing)}; cannot identify the corrupt member until a majority of the hashes match`,
+      `${describeProblem(alarms, refusing)}; cannot identify the corrupt member ` +
+        `until a majority of the voters report the same data hash`,
     );
     if (haveAllHashes(pass, membership, space)) startUnchecked(pass, membership, refusing);
     return;
@@ -70,7 +71,9 @@ export function handleCorruption(pass: Pass, membership: Membership, space: Spac
   const allVotersAgree = [...set.voters].every((id) => verdict.sound.has(id));
   if (gone !== undefined && allVotersAgree) {
     const args = { memberId: gone.memberId, alarm: 'CORRUPT' } as const;
-    const reason = `member ${gone.memberId} was removed, and all voters have identical data at revision ${revision}`;
+    const reason =
+      `the alarm refers to removed member ${gone.memberId}, ` +
+      `and all remaining voters have identical data at revision ${revision}`;
     order(pass, membership.contact.seat, { kind: 'disarm', args }, reason);
   } else if (allVotersAgree && alarms.length > 0) {
     const text = `a CORRUPT alarm is active, but all voters have identical data at revision ${revision}`;
@@ -103,7 +106,7 @@ function startUnchecked(pass: Pass, membership: Membership | null, refusing: rea
     if (seat.lost !== null || !mayResume(pass, membership, seat)) continue;
     const { kind, args } = resumptionOf(pass, seat);
     const reason =
-      'skipping the startup corruption check because the mismatch may be caused by a corrupt peer';
+      'restarting etcd without its startup corruption check, which also fails if a peer is corrupt';
     order(pass, seat, { kind, args: { ...args, unchecked: true } }, reason);
   }
 }

@@ -61,8 +61,8 @@ const WRONG_TIME =
   'Correct the clock of this machine. S3 rejects requests if the clock is more than 15 minutes off.';
 const WRONG_LOCATION = 'Check the name and the region of the bucket.';
 const NOT_TRUSTED =
-  'Set --s3-ca-file (--archive-s3-ca-file for the scheduler) to the CA that signed the server’s certificate, ' +
-  'and use a host name that is in the certificate.';
+  'Specify the CA of the S3 server with --s3-ca-file (--archive-s3-ca-file for the scheduler). ' +
+  'Also check that the host name matches the server’s certificate.';
 /** Errors that indicate a wrong bucket name or region. */
 const LOCATION_ERRORS: ReadonlySet<string> = new Set([
   'NoSuchBucket',

@@ -36,7 +36,7 @@ export async function findRestoreProgram(given: NamedPrograms['etcdutl']): Promi
   }
   if (found === null) {
     const what =
-      given === undefined ? 'neither etcdutl nor etcdctl is in PATH' : `there is no program ${given}`;
+      given === undefined ? 'neither etcdutl nor etcdctl is in PATH' : `the program ${given} was not found`;
     throw new EtcdBinaryError('not-found', `etcdutl is missing: ${what}`, { hint: HINT });
   }
   let output: string;
@@ -62,7 +62,7 @@ export async function findRestoreProgram(given: NamedPrograms['etcdutl']): Promi
   if (name === 'etcdctl' && minor > LAST_ETCDCTL_MINOR) {
     throw new EtcdBinaryError(
       'refused',
-      `${found} cannot restore snapshots: etcdctl ${version} is newer than 3.5`,
+      `${found} cannot restore snapshots: it is etcdctl ${version}, and etcdctl 3.6 removed that feature`,
       {
         hint: HINT,
       },

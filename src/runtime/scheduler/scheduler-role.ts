@@ -121,7 +121,7 @@ async function assertFitForNewCluster(
   if (refusal === null || bootstrap === 'adopt' || uninstall === 'true') return;
   if ((await store.load()) !== null) return;
   throw new EtcdBinaryError('refused', `${path} cannot be used for a new cluster: ${refusal}`, {
-    hint: 'Use another etcd with --etcd-binary. If the cluster is running and its record was lost, add --bootstrap=adopt.',
+    hint: 'Set --etcd-binary to another etcd version. To take over an existing cluster instead, add --bootstrap=adopt.',
   });
 }
 
@@ -187,7 +187,8 @@ async function serve(
       front.endElection();
       const removals = await Promise.allSettled([state.removeRest(), removeArchivingFiles(options)]);
       for (const removal of removals) {
-        if (removal.status === 'rejected') log.warn('failed to remove state', { error: removal.reason });
+        if (removal.status === 'rejected')
+          log.warn('failed to remove scheduler state after the uninstall', { error: removal.reason });
       }
       await keepServing(log, signal);
     }

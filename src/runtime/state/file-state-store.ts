@@ -54,7 +54,8 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
   let isClosed = false;
   const inOrder = <T>(work: () => Promise<T>): Promise<T> =>
     queue(async () => {
-      if (isClosed) throw new StateStoreError('unavailable', `the state directory ${directory} was closed`);
+      if (isClosed)
+        throw new StateStoreError('unavailable', `the state store in ${directory} is already closed`);
       return await withStateErrors(directory, work);
     });
 
@@ -180,7 +181,10 @@ function unusable(directory: string, cause: unknown): StateStoreError {
 
 function conflict(path: string, expected: string | null, found: string | null): StateStoreError {
   const name = (version: string | null): string => (version === null ? 'no record' : `version ${version}`);
-  return new StateStoreError('conflict', `${path} has ${name(found)}, but ${name(expected)} was expected`);
+  return new StateStoreError(
+    'conflict',
+    `${path} changed unexpectedly: expected ${name(expected)}, found ${name(found)}`,
+  );
 }
 
 function tooLarge(sizeBytes: number): StateStoreError {

@@ -123,7 +123,7 @@ async function withStateErrors<T>(work: () => Promise<T>): Promise<T> {
   } catch (error) {
     if (!(error instanceof ZooKeeperError)) throw error;
     if (isTransient(error)) {
-      const message = `the order key in ZooKeeper cannot be reached: ${describeError(error)}`;
+      const message = `cannot access the order key in ZooKeeper: ${describeError(error)}`;
       throw new StateStoreError('unavailable', message, { cause: error });
     }
     throw new StartError(
@@ -142,7 +142,7 @@ async function withStateErrors<T>(work: () => Promise<T>): Promise<T> {
 function missing(nodes: FrameworkNodes): StartError {
   return new StartError(
     'order-key-missing',
-    `the order key ${nodes.orderKey} is missing from ZooKeeper, but a cluster exists`,
+    `the existing cluster's order key ${nodes.orderKey} is missing from ZooKeeper`,
     {
       hint: 'The members only accept orders that are signed with this key. Set --order-key-file to a copy of it.',
     },
