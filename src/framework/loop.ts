@@ -28,7 +28,10 @@ export async function runPasses(parts: LoopParts, signal: AbortSignal): Promise<
       if (!(error instanceof StateStoreError)) throw error;
       const problem = describeError(error);
       monitor.onStoreFailure(problem);
-      log.error('the cluster record could not be stored; pausing until a write succeeds', { error: problem });
+      log.error(
+        'the cluster record could not be stored; the scheduler takes no action until a retry succeeds',
+        { error: problem },
+      );
       waitMs = STORE_RETRY_MS;
       await clock.sleep(STORE_RETRY_MS, signal);
     }

@@ -51,6 +51,6 @@ async function startOf(
   const instead = await adoptedInstead(input, stored, signal);
   if (instead !== null) return { ...instead, reason: 'the stored cluster record is out of date' };
   const record = { ...stored, generation: stored.generation + 1 };
-  const text = `scheduler generation ${record.generation} takes over`;
-  return { record, text, reason: 'a cluster record is stored' };
+  const text = `this scheduler is taking over as generation ${record.generation}`;
+  return { record, text, reason: 'an existing cluster record was found' };
 }

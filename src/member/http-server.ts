@@ -124,7 +124,8 @@ function waitOf(query: URLSearchParams): { after: number | null; waitMs: number 
   const after = query.get('after');
   if (after === null) return { after: null, waitMs: 0 };
   const waitMs = query.get('waitMs') ?? '0';
-  if (!/^\d{1,15}$/.test(after)) return { error: `after=${after} is not a sequence number` };
+  if (!/^\d{1,15}$/.test(after))
+    return { error: `the query parameter after=${after} is not a sequence number` };
   if (!/^\d{1,5}$/.test(waitMs) || Number(waitMs) > STATUS_WAIT_MS_MAX) {
     return { error: `waitMs=${waitMs} must be an integer from 0 to ${STATUS_WAIT_MS_MAX}` };
   }

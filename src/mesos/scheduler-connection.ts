@@ -116,7 +116,10 @@ export class SchedulerConnection {
   async call(call: Call): Promise<void> {
     const subscription = this.#subscription;
     if (subscription === null) {
-      throw new MesosError('not-subscribed', `${call.type} was not sent: there is no subscription`);
+      throw new MesosError(
+        'not-subscribed',
+        `${call.type} was not sent because the scheduler is not subscribed to a Mesos master`,
+      );
     }
     await subscription.send(call);
     if (call.type !== 'TEARDOWN') return;
@@ -208,7 +211,7 @@ export class SchedulerConnection {
       return;
     }
     if (event.type === 'UNKNOWN') {
-      const { name, problem = 'its type is unknown' } = event;
+      const { name, problem = 'the event type is unknown' } = event;
       log.warn('unknown event', { name, problem });
     }
     onEvent({ kind: 'event', event });

@@ -119,13 +119,13 @@ function decodeAll(
 function firstRecordError(error: unknown, base: string): unknown {
   if (!(error instanceof MesosError)) return error;
   if (error.code !== 'malformed-record' && error.code !== 'record-too-large') return error;
-  return new MesosError('not-mesos', `${base} does not send Mesos events: ${error.message}`, {
+  return new MesosError('not-mesos', `${base} sent data that is not a valid Mesos event: ${error.message}`, {
     cause: error,
     hint: NOT_A_MASTER_HINT,
   });
 }
 
 function stuckRecord(base: string): MesosError {
-  const message = `${base} did not finish sending a record within ${RECORD_MS_MAX} ms`;
+  const message = `${base} did not finish sending an event within ${RECORD_MS_MAX} ms`;
   return new MesosError('connection-lost', message);
 }

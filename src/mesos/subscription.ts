@@ -112,7 +112,7 @@ export class Subscription {
   #releaseOffers(call: Call, error: unknown): void {
     if (call.type !== 'ACCEPT' && call.type !== 'DECLINE') return;
     if (!(error instanceof MesosError) || error.code === 'bad-call' || error.code === 'aborted') return;
-    const message = `${this.#master} may not have received our response to its offers (${call.type}: ${error.message})`;
+    const message = `${this.#master} may not have received the scheduler’s ${call.type} call: ${error.message}`;
     this.drop(new MesosError('connection-lost', message, { cause: error }));
   }
 }

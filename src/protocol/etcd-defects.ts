@@ -29,7 +29,7 @@ export interface PatchRange {
 export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   {
     issue: 20340,
-    effect: 'members cannot restart after a promoted member was replaced',
+    effect: 'members cannot restart once a voter that joined as a learner has been replaced',
     affected: { 6: { fixedIn: 4 } },
     answer: 'refuse',
   },
@@ -72,7 +72,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 14382,
-    effect: 'if the power fails after alarms were listed, a member may be unable to restart',
+    effect: 'if the power fails after a client has listed the alarms, a member may be unable to restart',
     affected: { 5: { fixedIn: 5 } },
     answer: 'warn',
   },
@@ -103,7 +103,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 15220,
-    effect: 'a watch may receive a requested progress notification before the events that it covers',
+    effect: 'a watch that requests a progress notification may receive it ahead of earlier events',
     affected: { 4: { fixedIn: 25 }, 5: { fixedIn: 8 } },
     answer: 'warn',
   },
@@ -136,7 +136,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 18799,
-    effect: 'a transaction that fails may be partially applied',
+    effect: 'a transaction that ends with an error may be partially applied',
     affected: { 5: { fixedIn: 17 } },
     answer: 'warn',
     affectsWatches: true,
@@ -162,13 +162,13 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   },
   {
     issue: 20793,
-    effect: 'an upgrade to 3.6 may fail on promoted members, or bring back removed members',
+    effect: 'an upgrade to 3.6 may fail if members joined as learners, and removed members may reappear',
     affected: { 5: { fixedIn: 26 } },
     answer: 'warn',
   },
   {
     issue: 20418,
-    effect: 'a linearizable read may return old data after the process was paused',
+    effect: 'a linearizable read may return stale data after the etcd process was suspended',
     affected: { 4: { from: 20, fixedIn: 42 }, 5: { fixedIn: 28 }, 6: { fixedIn: 9 } },
     answer: 'warn',
   },

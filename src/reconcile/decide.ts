@@ -50,7 +50,12 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   // Suspend membership changes while etcd requires authentication, because etcd would reject the requests.
   const changeable = objection === null ? membership : null;
   if (objection !== null)
-    block(pass, 'needs-user', null, `${objection}; membership changes are suspended until then`);
+    block(
+      pass,
+      'needs-user',
+      null,
+      `${objection}. Membership changes are suspended until authentication is disabled`,
+    );
   if (!isRecordStale) applySize(pass, changeable);
   if (!forming) {
     moveFromMaintenance(pass, changeable);

@@ -81,7 +81,7 @@ export function createJuteReader(frame: Uint8Array): JuteReader {
       const count = reader.int();
       // Every item takes at least four bytes. Reject an impossible count before allocating the array.
       if (count > reader.left / 4)
-        throw malformed(`a list of ${count} items cannot fit in ${reader.left} bytes`);
+        throw malformed(`a list of ${count} items cannot fit in the remaining ${reader.left} bytes`);
       return Array.from({ length: Math.max(count, 0) }, () => item(reader));
     },
   };

@@ -94,7 +94,11 @@ export class FullTaker {
     this.#lastFull = newest === undefined ? null : { ...newest, verifiedAtMs: null };
     const isMet = (full: Full): boolean => revisionOf(full) >= base;
     if (fulls.some(isMet)) return;
-    this.#need({ reason: 'the log needs a base backup', verify: false, isMet });
+    this.#need({
+      reason: 'the revision log cannot be restored without a new full backup',
+      verify: false,
+      isMet,
+    });
   }
 
   /** Schedules a full backup to cover revisions that are missing from the log. */
@@ -109,7 +113,7 @@ export class FullTaker {
   /** Schedules a full backup after a change to users or roles, because the log does not record those changes. */
   needAfterAuthChange(authRevision: bigint): void {
     this.#need({
-      reason: `users or roles were changed: auth revision ${authRevision}`,
+      reason: `users or roles were changed (the auth revision is now ${authRevision})`,
       verify: false,
       isMet: ({ document }, isLater) =>
         document.authRevision === null ? isLater : BigInt(document.authRevision) >= authRevision,
@@ -240,7 +244,7 @@ export class FullTaker {
   async #takeFromMember(reason: string, signal: AbortSignal): Promise<Full> {
     const { archive, epoch, generation, clock, member, connect } = this.#options;
     const url = await member(signal);
-    if (url === null) throw new ArchiveError('missing', 'no member is known');
+    if (url === null) throw new ArchiveError('missing', 'no member is available to take a snapshot from');
     const client = connect(url);
     try {
       return await takeFull({ archive, epoch, generation, client, clock, reason }, signal);

@@ -34,8 +34,8 @@ export async function hashKv(
   if (revision < asked || asked < backend.compactRevision) {
     throw new BackendError(
       'compacted',
-      `cannot hash revision ${revision} with compact revision ${asked}: ` +
-        `the backend was compacted at ${backend.compactRevision}`,
+      `cannot hash revision ${revision} as if compacted at revision ${asked}. That compaction must lie between ` +
+        `the database’s last compaction (revision ${backend.compactRevision}) and the revision to hash`,
     );
   }
   const skips = await skippedRecords(backend, revision, asked);

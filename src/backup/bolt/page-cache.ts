@@ -39,7 +39,9 @@ export class PageCache {
    */
   page(id: number): TreePage | Promise<TreePage> {
     if (!(id >= 2 && id < this.#meta.highWater)) {
-      throw corrupt(`page ${id} is referenced, but the file has ${this.#meta.highWater} pages`);
+      throw corrupt(
+        `page ${id} is referenced but is out of range (the file has ${this.#meta.highWater} pages)`,
+      );
     }
     const block = this.#blocks.get(this.#blockOf(id));
     return block === undefined ? this.#load(id) : this.#inBlock(id, block);
@@ -61,7 +63,7 @@ export class PageCache {
     const { pageSizeBytes, highWater } = this.#meta;
     const start = (id * pageSizeBytes) % BLOCK_BYTES;
     const header = readPageHeader(block.subarray(start, start + pageSizeBytes));
-    if (header.id !== id) throw corrupt(`page ${id} has ID ${header.id} in its header`);
+    if (header.id !== id) throw corrupt(`page ${id} has the wrong ID (${header.id}) in its header`);
     if (header.flags !== PAGE_FLAG.branch && header.flags !== PAGE_FLAG.leaf) {
       throw corrupt(`page ${id} is neither a branch nor a leaf (flags ${header.flags})`);
     }
@@ -70,7 +72,10 @@ export class PageCache {
     }
     const sizeBytes = (header.overflow + 1) * pageSizeBytes;
     if (sizeBytes > PAGE_BYTES_MAX) {
-      throw new BoltError('page-too-large', `page ${id} has ${sizeBytes} bytes, more than ${PAGE_BYTES_MAX}`);
+      throw new BoltError(
+        'page-too-large',
+        `page ${id} has ${sizeBytes} bytes, but the limit is ${PAGE_BYTES_MAX} bytes`,
+      );
     }
     if (start + sizeBytes <= block.length) {
       return { header, bytes: block.subarray(start, start + sizeBytes) };

@@ -97,7 +97,7 @@ export function createFrameDecoder(name: string): (bytes: Uint8Array) => Generat
   };
   const drop = (count: number): void => {
     const [first = Buffer.alloc(0), ...others] = waiting;
-    assert(first.byteLength >= count, 'only peeked bytes may be dropped');
+    assert(first.byteLength >= count, 'cannot drop more bytes than the first buffered chunk contains');
     waiting = [first.subarray(count), ...others];
     waitingBytes -= count;
     endBytes += count;

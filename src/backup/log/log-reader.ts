@@ -179,7 +179,8 @@ async function* readOpen(
   if (before !== null && (previous.hash !== before.hash || previous.sequence !== before.sequence)) {
     throw new ArchiveError(
       'corrupt',
-      `${key} links to segment ${previous.sequence} with hash ${previous.hash}, which does not match the log`,
+      `${key} links to segment ${previous.sequence} with hash ${previous.hash}, ` +
+        'but the preceding segment has a different number or hash',
     );
   }
   yield { kind: 'segment', header };
@@ -203,7 +204,7 @@ async function* readOpen(
   if (endHash !== null && position.hash !== endHash) {
     throw new ArchiveError(
       'corrupt',
-      `${key} ends after ${segment.readBytes} bytes, but the log refers to a later frame in this segment`,
+      `${key} ends after ${segment.readBytes} bytes, without the frame that the next segment links to`,
     );
   }
   return position;

@@ -121,7 +121,10 @@ export async function replay(
     }
   }
   if (revision < to) {
-    throw new BackendError('future-revision', `the archive ends at revision ${revision}, before ${to}`);
+    throw new BackendError(
+      'future-revision',
+      `the archive ends at revision ${revision}, but revision ${to} was requested`,
+    );
   }
   return { revision, events: count, unknownLeases: [...unknown] };
 }

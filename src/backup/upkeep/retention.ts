@@ -78,7 +78,7 @@ export async function planRemovals(
     const held =
       all.length === 0
         ? 'there is no full backup'
-        : 'the newest epoch has no full backup that can restore its latest revision';
+        : 'the latest revision of the newest epoch cannot be restored from any full backup';
     return { fulls: [], logs: [], epochs: [], leftovers, fullsKept: all.length, wayBack: null, held };
   }
   const removed = all.filter((full) => !keeping.fulls.has(full));

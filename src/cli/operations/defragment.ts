@@ -58,7 +58,7 @@ function resultSince(
     if (view.space?.defragment != null) return null;
     const missing = slots.filter((name) => !done.has(name));
     if (isNew && missing.length > 0 && view.framework.generation === before.framework.generation) {
-      return { isDone: false, text: `${missing.join(', ')} not defragmented: see etcd-mesos status` };
+      return { isDone: false, text: `could not defragment ${missing.join(', ')}: see etcd-mesos status` };
     }
     const sizes = slots.map((name) => `${name} ${sizeIn(before, name)} → ${sizeIn(view, name)}`);
     return { isDone: true, text: `defragmented: ${sizes.join(', ')}` };

@@ -117,7 +117,10 @@ function resultIn(name: string, { plans }: PublishedView): Result {
   if (plan.status === 'ERROR')
     return { isDone: false, text: `the plan ${name} has failed: ${plan.errors.join('; ')}` };
   if (plan.status !== 'WAITING') return null;
-  return { isDone: false, text: `the plan ${name} is waiting: ${next?.message ?? 'it was not started'}` };
+  return {
+    isDone: false,
+    text: `the plan ${name} is waiting: ${next?.message ?? 'the plan has not been started'}`,
+  };
 }
 
 const PATHS: Readonly<Record<Verb, string>> = {

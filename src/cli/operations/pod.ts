@@ -101,7 +101,9 @@ const RESULTS: Readonly<Record<Verb, (change: Change, view: PublishedView) => Re
     const isNew = member !== undefined && !before.some(({ task }) => task === member.task);
     // Wait until the restarted member is healthy, which also requires the cluster to have a quorum.
     if (isNew && more.length === 0) return isServing(member) ? done(`${slot} was restarted`) : null;
-    return disruption === null ? null : failed(`${slot} was not restarted, or is being replaced`);
+    return disruption === null
+      ? null
+      : failed(`either ${slot} was not restarted, or it is now being replaced`);
   },
   replace: ({ slot, before }, view) => {
     const [member, ...more] = membersAt(view, slot);

@@ -25,5 +25,8 @@ or is waiting for confirmation.`,
 const VERBS = [
   { verb: 'start', about: 'Apply the scheduler’s current options to the members, one at a time' },
   { verb: 'pause', about: 'Pause the update after the current member' },
-  { verb: 'resume', about: 'Continue an update after a pause, a failure or the canary step' },
+  {
+    verb: 'resume',
+    about: 'Continue an update that is paused, has failed or is waiting after the canary member',
+  },
 ] as const;

@@ -4,10 +4,7 @@ import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-f
 
 export function register(command: Command): void {
   addQueryOptions(command)
-    .argument(
-      '[kind]',
-      'client, peer, or etcd-servers (for kube-apiserver); default: client and peer addresses',
-    )
+    .argument('[kind]', 'client, peer, or etcd-servers (for kube-apiserver); default: both client and peer')
     .addHelpText('after', '\nExit code: 1 if the cluster has not formed yet, otherwise 0.')
     .action(async (kind: string | undefined, flags: QueryFlags) => {
       const client = await connect(flags);

@@ -50,7 +50,12 @@ export function withView(
   return (context) => {
     const current = view();
     if (current !== null) return handler(context, current);
-    return problem(context, 503, 'the scheduler has just started', 'Try again in a moment.');
+    return problem(
+      context,
+      503,
+      'the scheduler has just started and is not ready yet',
+      'Try again in a moment.',
+    );
   };
 }
 

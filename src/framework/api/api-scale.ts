@@ -5,7 +5,7 @@ import { type ApiRoute, change, problem } from './api-routes.ts';
 export function scaleRoute(source: CommandSource): ApiRoute {
   return change(
     '/v1/scale',
-    'change the number of members; body {"size": …} with 1, 3, 5 or 7',
+    'change the number of members to 1, 3, 5 or 7, with a body such as {"size": 5}',
     async (context) => {
       const body: unknown = await context.req.json().catch(() => null);
       const size = (body as { size?: unknown } | null)?.size;

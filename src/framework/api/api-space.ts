@@ -33,7 +33,7 @@ export function spaceRoutes(source: SpaceSource): readonly ApiRoute[] {
     ),
     change(
       '/v1/defragment',
-      'defragment all members, one at a time; slot=<slot> selects a single member; force=true skips the quorum check',
+      'defragment all members, one at a time. Use slot=<slot> for one member, and force=true to skip the quorum check',
       withView(view, async (context, current) => {
         const slot = context.req.query('slot') ?? null;
         if (slot !== null && !slotsOf(current).includes(slot)) return unknownPod(context, current, slot);
@@ -51,7 +51,7 @@ export function spaceRoutes(source: SpaceSource): readonly ApiRoute[] {
         const name = context.req.param('alarm') ?? '';
         const alarm = ALARMS.find((known) => known === name.toUpperCase());
         if (alarm === undefined)
-          return problem(context, 404, `there is no alarm ${name}`, `Use ${ALARMS.join(' or ')}.`);
+          return problem(context, 404, `unknown alarm type ${name}`, `Use ${ALARMS.join(' or ')}.`);
         const command = { kind: 'disarm', alarm, by: operatorOf(context) } as const;
         return await submitAndRespond(context, source, command, bodyOf);
       }),

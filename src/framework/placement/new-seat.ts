@@ -183,6 +183,6 @@ function diskRequirements(offer: AgentOffer, need: SeatNeed): readonly OfferRequ
     return amountRequirement(name, { needed: diskMb, offered, unit: 'MB' });
   });
   if (amounts.length === 1 || !isMet(amounts) || cutDisks(offer, need, '') !== null) return amounts;
-  const both = { ok: false, needed: 'room for both', offered: 'room for only one' };
+  const both = { ok: false, needed: 'room for both volumes', offered: 'room for only one' };
   return [...amounts, ruleRequirement('disk and log disk', both)];
 }

@@ -61,7 +61,8 @@ function describeReachedLimit(view: QuotaView, { role, need }: NewMember): strin
 function describePossibleCause(view: QuotaView, { role }: NewMember): string | null {
   if (view.kind === 'unknown') return null;
   const isShown = view.kind === 'shown' && view.roles.some(({ name }) => name === role);
-  if (!isShown) return `role '${role}' may have reached its quota, which the scheduler cannot view`;
+  if (!isShown)
+    return `role '${role}' may have reached its quota, but the master does not show this quota to the scheduler`;
   const guaranteed = view.roles
     .filter(({ name }) => name !== role)
     .flatMap(({ name, quota }) => {

@@ -93,14 +93,14 @@ function seatChanges(before: Seat | undefined, seat: Seat): readonly Activity[] 
   const parts: Activity[] = [];
   if (seat.taskEnd !== null && before?.taskEnd === null && before.task === seat.task) {
     const { state, message } = seat.taskEnd;
-    const what = seat.taskEnd.standing === 'asserted' ? 'is reported as lost' : 'has ended';
+    const what = seat.taskEnd.standing === 'asserted' ? 'is reported as lost' : 'has terminated';
     parts.push({ slot: seat.slot, text: `its task ${what}`, reason: join(state, message) });
   }
   if (seat.nameTask === null && before !== undefined && before.nameTask !== null) {
     parts.push({
       slot: seat.slot,
       text: 'its client DNS name was removed',
-      reason: 'the name task terminated',
+      reason: 'the task that provided the DNS name has terminated',
     });
   }
   if (seat.paused !== null && before !== undefined && before.paused === null) {
@@ -120,7 +120,7 @@ function seatChanges(before: Seat | undefined, seat: Seat): readonly Activity[] 
     parts.push({
       slot: seat.slot,
       text: `its reservation on ${seat.hostname} is back in use`,
-      reason: 'the problem is resolved',
+      reason: 'the reason for abandoning it no longer applies',
     });
   }
   return parts;
@@ -188,7 +188,7 @@ function leavingChanges(before: ClusterRecord, after: ClusterRecord): readonly A
       .filter((entry) => !is.has(entry.seat.id))
       .map(({ seat, reason }) => ({
         slot: seat.slot,
-        text: `its reservation on ${seat.hostname} is released`,
+        text: `its reservation on ${seat.hostname} was released`,
         reason,
       })),
   ];
@@ -255,8 +255,8 @@ function concentrationChanges(before: ClusterRecord, after: ClusterRecord): read
       .filter((one) => !has.has(keyOf(one)))
       .map((one) => ({
         slot: null,
-        text: 'a zone or host no longer has a majority of the members',
-        reason: `before: ${one.message}`,
+        text: 'the zone or host that had a majority of the members no longer does',
+        reason: `previous warning: ${one.message}`,
       })),
   ];
 }

@@ -9,7 +9,7 @@ const LATE_MS = 3_600_000;
 export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly ViewWarning[] {
   if (archive === null) {
     const message =
-      'no archive is configured (--archive): there are no backups to restore if data is lost or deleted';
+      'no archive is configured (--archive), so there are no backups to restore if data is lost or deleted';
     return [{ code: 'no-archive', message }];
   }
   return [
@@ -18,7 +18,7 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
       .slice(-1)
       .map(({ reason, from, to }) => ({
         code: 'archive-gap',
-        message: `revisions ${from} to ${to} are missing from the archive's log (${reason}): you cannot restore to any point between the start of this gap and the next full backup`,
+        message: `revisions ${from} to ${to} are missing from the archive's log (${reason}). You cannot restore to any point from revision ${from} until the next full backup`,
       })),
     ...verificationWarnings(archive),
     ...fullWarnings(archive, nowMs),
@@ -60,6 +60,6 @@ function fullWarnings(archive: PublishedArchive, nowMs: number): readonly ViewWa
   }
   if (nextFullAtMs === null || nowMs - nextFullAtMs < LATE_MS) return [];
   const age = formatAge(nowMs - lastFull.startedAtMs);
-  const message = `a full backup was due at ${new Date(nextFullAtMs).toISOString()}; the latest full backup is ${age} old`;
+  const message = `a full backup is overdue (due at ${new Date(nextFullAtMs).toISOString()}); the latest full backup is ${age} old`;
   return [{ code: 'archive-full-old', message }];
 }

@@ -81,7 +81,13 @@ function backupStep(record: ClusterRecord, { pass, target, waits }: PlanContext)
   const { rollout } = record;
   const atMs = rollout?.scope === 'all' ? fullBackupTimeOf(pass, rollout) : null;
   if (atMs !== null)
-    return [step(FULL_STEP, 'COMPLETE', `keeping the full backup from ${new Date(atMs).toISOString()}`)];
+    return [
+      step(
+        FULL_STEP,
+        'COMPLETE',
+        `a full backup was taken at ${new Date(atMs).toISOString()} and is being kept`,
+      ),
+    ];
   if (rollout?.scope === 'all' && waits === null) {
     return [step(FULL_STEP, 'STARTING', 'waiting for a verified full backup')];
   }
@@ -123,7 +129,8 @@ function errorsOf(record: ClusterRecord, pass: Pass | null, target: Target): str
     failed === null
       ? []
       : [
-          `${failed.slot}: ${failed.message} (${new Date(failed.atMs).toISOString()}); no further members will be updated`,
+          `${failed.slot}: ${failed.message} (failed at ${new Date(failed.atMs).toISOString()}); ` +
+            'no further members will be updated',
         ];
   if (pass === null || record.epoch.phase !== 'formed') return errors;
   const objection = objectionToTarget(pass, target);

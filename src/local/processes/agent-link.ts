@@ -136,7 +136,11 @@ async function connectToMaster(masterUrl: string, clock: Clock, closed: AbortSig
       });
       attempt.once('response', (response) => {
         response.resume();
-        reject(new Error(`${masterUrl} is not a leading local Mesos master (HTTP ${response.statusCode})`));
+        reject(
+          new Error(
+            `${masterUrl} returned HTTP ${response.statusCode}, so it is not the leading master of local Mesos`,
+          ),
+        );
       });
       attempt.on('error', reject);
       attempt.end();

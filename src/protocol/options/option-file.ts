@@ -44,7 +44,7 @@ export function readOptionFile(
         code: 'bad-value',
         where,
         message: `${where} must be ${name === '' ? 'a JSON object' : 'a string, a number, true or false'}, not ${excerpt(JSON.stringify(value))}`,
-        hint: 'The file is a JSON object with option names as keys, such as {"cluster-size": 3}.',
+        hint: 'The file must contain a JSON object with option names as keys, such as {"cluster-size": 3}.',
       });
       continue;
     }

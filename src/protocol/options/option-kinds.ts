@@ -191,7 +191,7 @@ export function urlKind(schemes: readonly string[]): OptionKind<string> {
 export const zooKeeperKind: OptionKind<string> = {
   name: 'zk:// address',
   accepts:
-    'a ZooKeeper ensemble with a path, such as zk://10.0.0.1:2181,10.0.0.2:2181/etcd-mesos, without credentials',
+    'a ZooKeeper URL with a path but no credentials, such as zk://10.0.0.1:2181,10.0.0.2:2181/etcd-mesos',
   parse: (text) => {
     const url = parseZooKeeperUrl(text);
     return url === null ? null : { value: formatZooKeeperUrl(url) };

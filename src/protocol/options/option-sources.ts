@@ -122,7 +122,7 @@ function pick(optionKey: OptionKey, layers: readonly (readonly Entry[])[], findi
       findings.problems.push({
         code: 'conflict',
         where: first.where,
-        message: `${describeEntry(first)} but ${describeEntry(other)}, and both set --${optionSpec(optionKey).name}`,
+        message: `--${optionSpec(optionKey).name} is set twice: ${describeEntry(first)} but ${describeEntry(other)}`,
         hint: `Set --${optionSpec(optionKey).name} only once.`,
       });
     }

@@ -36,8 +36,8 @@ function zooKeeperWarnings({ zkState }: SchedulerOptions): readonly string[] {
   const { path = '' } = zkState === null ? {} : (parseZooKeeperUrl(zkState) ?? {});
   if (!path.includes(',')) return [];
   return [
-    `--zk-framework-persist has the path ${path}, which contains a comma: ` +
-      'put the path once, after the last server, as in zk://host1:2181,host2:2181/path',
+    `--zk-framework-persist has the path ${path}, which contains a comma. ` +
+      'Specify the path only once, after the last server, as in zk://host1:2181,host2:2181/path',
   ];
 }
 
@@ -47,7 +47,7 @@ function placementWarnings(options: SchedulerOptions): readonly string[] {
     .filter((field) => field !== 'hostname' && field.toLowerCase() === 'hostname')
     .map(
       (field) =>
-        `--placement uses an attribute "${field}"; to match the agent’s host name, use lower-case "hostname"`,
+        `--placement treats "${field}" as an agent attribute; to match the host name, use lower-case "hostname"`,
     );
   return [...sharedHostWarnings(options), ...misspelled];
 }

@@ -40,12 +40,15 @@ export function parsePlacement(
 ): { readonly value: readonly PlacementConstraint[] } | { readonly problem: string } {
   try {
     if (text.length > TEXT_CHARS_MAX)
-      throw new ConstraintError(`it has more than ${TEXT_CHARS_MAX} characters`);
+      throw new ConstraintError(`the value has more than ${TEXT_CHARS_MAX} characters`);
     const invisible = invisibleIn(text);
-    if (invisible !== null) throw new ConstraintError(`it contains an invisible character, ${invisible}`);
+    if (invisible !== null)
+      throw new ConstraintError(`the value contains an invisible character, ${invisible}`);
     const parts = text.trim().startsWith('[') ? fromJson(text) : fromWords(text.trim());
     if (parts.length > CONSTRAINTS_MAX) {
-      throw new ConstraintError(`it has ${parts.length} constraints; the maximum is ${CONSTRAINTS_MAX}`);
+      throw new ConstraintError(
+        `the value has ${parts.length} constraints; the maximum is ${CONSTRAINTS_MAX}`,
+      );
     }
     return { value: parts.map(constraintOf) };
   } catch (error) {
@@ -76,7 +79,7 @@ function fromJson(text: string): readonly (readonly string[])[] {
   try {
     json = JSON.parse(text);
   } catch (cause) {
-    throw new ConstraintError(`it starts with [ but is not JSON: ${(cause as Error).message}`);
+    throw new ConstraintError(`the value starts with "[" but is not JSON: ${(cause as Error).message}`);
   }
   const list = json as readonly unknown[];
   const isFlat = list.length > 0 && list.every((item) => !Array.isArray(item));
@@ -120,7 +123,7 @@ function constraintOf(words: readonly string[]): PlacementConstraint {
   };
   if (words.length < 2 || words.length > 3) {
     return complain(
-      `it has ${words.length} parts; it must have a field, an operator and, for most operators, a parameter`,
+      `expected field:operator or field:operator:parameter, but the number of parts is ${words.length}`,
     );
   }
   const [field = '', operatorText = '', parameterText = ''] = words;
@@ -141,8 +144,9 @@ type Complain = (problem: string) => never;
 
 function fieldOf(text: string, complain: Complain): string {
   if (text === '@hostname') return 'hostname';
-  if (text === '') return complain('its field is empty');
-  if (text.length > FIELD_CHARS_MAX) return complain(`its field has more than ${FIELD_CHARS_MAX} characters`);
+  if (text === '') return complain('the field name is empty');
+  if (text.length > FIELD_CHARS_MAX)
+    return complain(`the field name has more than ${FIELD_CHARS_MAX} characters`);
   if (text.startsWith('@') && text !== '@zone' && text !== '@region') {
     return complain(`"${text}" is not a field; use hostname, @zone, @region or the name of an attribute`);
   }
@@ -173,7 +177,7 @@ function parameterOf(operator: PlacementOperator, text: string, complain: Compla
 
 function patternOf(text: string, complain: Complain): string {
   if (text.length > PATTERN_CHARS_MAX) {
-    return complain(`its regular expression has more than ${PATTERN_CHARS_MAX} characters`);
+    return complain(`the regular expression has more than ${PATTERN_CHARS_MAX} characters`);
   }
   try {
     RE2JS.compile(text);

@@ -20,10 +20,10 @@ export function parseSchedule(
   if (trimmed.toLowerCase() === NO_SCHEDULE) return { value: null };
   const fields = trimmed.split(/\s+/).length;
   const isNamed = /^@[a-z]+$/i.test(trimmed);
-  if (fields !== 5 && !isNamed) return { problem: `it must have 5 fields, not ${fields}` };
+  if (fields !== 5 && !isNamed) return { problem: `a cron expression must have 5 fields, not ${fields}` };
   try {
     const cron = new Cron(trimmed, { mode: '5-part', timezone: 'UTC' });
-    if (cron.nextRun(new Date(0)) === null) return { problem: 'it never matches any day' };
+    if (cron.nextRun(new Date(0)) === null) return { problem: 'the schedule never matches any day' };
     return { value: { nextMs: cached((afterMs) => nextOf(cron, afterMs)) } };
   } catch (error) {
     return { problem: describeError(error).replace(/^CronPattern: /, '') };

@@ -50,7 +50,7 @@ function prepareMembers(pass: Pass): void {
   const complete = ready.length >= size;
   if (!complete && (ready.length < quorumOf(size) || epoch.waitedMs < pass.spec.bootstrapWindowMs)) {
     wakeWithin(pass, BUSY_WAKE_MS);
-    block(pass, 'forming', null, `${ready.length} of ${size} members are prepared`);
+    block(pass, 'forming', null, `${ready.length} of ${size} members are ready to start`);
     return;
   }
   epoch.phase = 'go';
@@ -102,7 +102,7 @@ function awaitFormation(pass: Pass): void {
   if (alive.length < quorumOf(epoch.members.length)) {
     startNextAttempt(
       pass,
-      `${founders.length - alive.length} of ${founders.length} founding members are lost`,
+      `${founders.length - alive.length} of ${founders.length} initial members were lost before the cluster formed`,
     );
     return;
   }

@@ -44,9 +44,9 @@ const NAME_MS_MAX = 10_000;
 /** Returns an error message if the cluster size is invalid, or `null` if it is valid. */
 export function sizeProblem(size: number): Objection {
   if (CLUSTER_SIZES.some((one) => one === size)) return null;
-  const sizes = 'a cluster has 1, 3, 5 or 7 members';
+  const sizes = 'a cluster must have 1, 3, 5 or 7 members';
   if (!Number.isInteger(size) || size < 1 || size > 7) return `invalid cluster size ${size}; ${sizes}`;
-  return `invalid cluster size ${size}; ${sizes} (${size} members tolerate no more failures than ${size - 1})`;
+  return `invalid cluster size ${size}; ${sizes} (${size} members tolerate no more failures than ${size - 1} would)`;
 }
 
 export function objectionToSize(pass: Pass, membership: Membership | null, size: number): Objection {
@@ -74,7 +74,7 @@ function objectionToShrink(pass: Pass, { set, ...rest }: Membership, size: numbe
   if (staying.length >= quorum) return null;
   const [first, last] = [slotsOf(size)[0], slotsOf(size).at(-1)];
   const remaining = first === last ? first : `${first} to ${last}`;
-  return `only ${remaining} would remain (${staying.length} healthy), but a quorum needs ${quorum} of ${size}`;
+  return `only ${remaining} would remain, with ${staying.length} of ${size} members healthy; a quorum needs ${quorum}`;
 }
 
 export function scalingFrom(record: ClusterRecord, by: string, atMs: number): ClusterRecord['scaling'] {

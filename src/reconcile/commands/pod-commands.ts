@@ -155,7 +155,7 @@ function objectionTo(
 
 function costOf(membership: Membership | null, seat: DraftSeat, verb: PodVerb): string {
   const until = verb === 'pause' ? 'until the member is resumed' : 'until the member has restarted';
-  const relaunchNote = 'A terminated task restarts only after Mesos offers its volume';
+  const relaunchNote = 'A terminated task cannot restart until Mesos offers the member’s volume';
   if (membership === null) {
     return `The cluster may be unavailable ${until}. ${relaunchNote} and a majority of the supervisors respond`;
   }
@@ -201,7 +201,7 @@ function replace(
   }
   if (isSurplus(pass, slot)) {
     return refused(
-      `cannot replace ${slot}: it is being removed to scale down to ${record.size} members`,
+      `cannot replace ${slot}: it is being removed because the cluster is scaling down to ${record.size} members`,
       WAIT_HINT,
     );
   }
@@ -212,7 +212,7 @@ function replace(
   if (authObjection !== null) return refused(`cannot replace ${slot}: ${authObjection}`, WAIT_HINT);
   if (membership === null) {
     return refused(
-      `cannot replace ${slot}: no quorum is confirmed, so this member may hold data that the others lack`,
+      `cannot replace ${slot}: the quorum cannot be confirmed, and this member may hold data that the others lack`,
       'Bring the other members back first. Membership cannot be changed without a quorum.',
     );
   }

@@ -38,8 +38,8 @@ export function requestUninstall(
     return { record: next, answer: { ...answer(message), hint: HOW_TO_CONFIRM } };
   }
   const message =
-    'the service is being uninstalled: its members are stopped, then their data is destroyed. All other commands are ' +
-    'blocked meanwhile';
+    'the service is being uninstalled: its members will be stopped and their data destroyed. ' +
+    'All other commands are blocked during the uninstall';
   return { record: next, answer: { ...answer(message), hint: nextStep(next) } };
 }
 

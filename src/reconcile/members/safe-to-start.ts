@@ -19,7 +19,7 @@ export function mayResume(pass: Pass, membership: Membership | null, seat: Draft
   if (!mayHaveBeenRemoved(pass, seat)) return true;
   const obstacle = obstacleTo(pass, seat);
   if (obstacle === null) return true;
-  const message = `the cluster may have removed the member on ${seat.hostname}: ${obstacle}`;
+  const message = `not starting etcd, because the cluster may have removed the member on ${seat.hostname}: ${obstacle}`;
   block(pass, 'member-in-doubt', seat.slot, message);
   wakeWithin(pass, 1000);
   return false;
@@ -88,7 +88,7 @@ function obstacleTo(pass: Pass, seat: DraftSeat): string | null {
   }
   const second = prospects.some(({ other, hope }) => other.id === rival?.id && hope === 'leaderless');
   return second && isTooMany(pass)
-    ? 'other members may also have been removed, and together they could form a false quorum'
+    ? 'other members may also have been removed, and the removed members could form a quorum of their own'
     : null;
 }
 

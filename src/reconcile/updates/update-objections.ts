@@ -43,8 +43,9 @@ function objectionToMixing(pass: Pass, etcd: string | null): Objection {
   if (!isFirst || authenticationObstacle(pass) === null) return null;
   const on = 'etcd authentication is enabled, ';
   return wanted
-    ? `${on}and passwords changed in a mixed 3.4/3.5 cluster become empty. Disable authentication ` +
-        '(`etcdctl auth disable`), update all members without changing any users, then enable it again'
-    : `${on}and passwords set under etcd 3.5 become empty in 3.4. Disable authentication ` +
+    ? `${on}and 3.4 members store an empty password if a password is changed through a 3.5 member. ` +
+        'Disable authentication (`etcdctl auth disable`), update all members without changing any users, ' +
+        'then re-enable authentication'
+    : `${on}and etcd 3.4 treats passwords that were set under 3.5 as empty. Disable authentication ` +
         '(`etcdctl auth disable`), delete all users, run the update, then recreate the users';
 }

@@ -56,7 +56,8 @@ export function objectionToVersion(step: EtcdStep): string | null {
   if (from === null) return null;
   const cluster = readEtcdVersion(step.cluster) ?? from;
   const name = (minor: number): string => `${to.major}.${minor}`;
-  if (to.major !== from.major) return `etcd cannot be updated from ${step.from} to ${step.to}`;
+  if (to.major !== from.major)
+    return `etcd cannot be updated from ${step.from} to ${step.to} because the major versions differ`;
   if (to.minor < cluster.minor) {
     if (step.isUpdate && canDowngrade(cluster, to)) return null;
     if (step.isUpdate && to.minor < cluster.minor - 1) {

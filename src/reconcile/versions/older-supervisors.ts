@@ -19,15 +19,18 @@ export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: Memb
   const { artifact } = pass.spec;
   const [before, present] = [etcdVersionOf(pass, seat), readPin(artifact).etcd];
   if (!mayStandIn(before, present)) {
-    const other = `${describeArtifact(artifact)} cannot replace etcd ${before ?? '(unknown)'}`;
-    return `the supervisor is from an older release that mistakes some etcd files for corruption, and ${other}`;
+    const other = `${describeArtifact(artifact)} cannot replace the member’s etcd ${before ?? '(unknown)'}`;
+    return (
+      'the supervisor is from an older release that can wrongly report intact data as corrupt. ' +
+      `The supervisor was not updated because ${other}`
+    );
   }
   const isDue =
     !isSameArtifact(seat.pinned.artifact, artifact) || pass.seen.wallMs - seat.launchedAtMs >= RETRY_MS;
   if (isDue && evidenceOf(pass, seat.task)?.kind === 'alive') {
     seat.pinned.artifact = artifact;
     const { killGraceMs: graceMs } = pass.spec;
-    const reason = 'the supervisor is from an older release that mistakes some etcd files for corruption';
+    const reason = 'the supervisor is from an older release that can wrongly report intact data as corrupt';
     pass.actions.push({ kind: 'kill', task: seat.task, agentId: seat.agentId, graceMs, reason });
   }
   return 'restarting the supervisor with the current release to check the data again';

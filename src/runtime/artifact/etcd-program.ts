@@ -40,6 +40,6 @@ export async function findEtcdProgram(given: string, option = '--etcd-binary'): 
   const { unsupported, refusal, warnings } = judgeVersion(version);
   if (unsupported === null) return { path: program, version: version.text, refusal, warnings };
   throw new EtcdBinaryError('refused', `${program} is not supported: ${unsupported}`, {
-    hint: `Install a newer etcd, or set its path with ${option}.`,
+    hint: `Install a newer etcd, or point ${option} at a newer etcd binary.`,
   });
 }

@@ -79,7 +79,11 @@ function forwardLines(stream: Readable | null, onLine: (line: string) => void): 
 function startErrorOf(spec: ProcessSpec, cause: NodeJS.ErrnoException): ProcessError {
   if (cause.code === 'ENOENT') {
     // ENOENT can also mean that the working directory is missing.
-    return new ProcessError('not-found', `${spec.command} was not found (started in ${spec.cwd})`, { cause });
+    return new ProcessError(
+      'not-found',
+      `${spec.command} was not found, or the working directory ${spec.cwd} does not exist`,
+      { cause },
+    );
   }
   if (cause.code === 'EACCES') {
     return new ProcessError('not-executable', `${spec.command} is not executable`, { cause });

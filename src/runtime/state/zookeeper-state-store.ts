@@ -108,7 +108,7 @@ async function loadRecord(
     if (life === undefined || others.length > 0)
       throw corrupt(
         path,
-        `it has ${others.length + (life === undefined ? 0 : 1)} life-* children instead of one`,
+        `expected one child node named life-*, but found ${others.length + (life === undefined ? 0 : 1)}`,
       );
     return { bytes: decodeStateFile(data, path).bytes, version: `${life}.${stat.version}` };
   } catch (error) {
@@ -264,10 +264,13 @@ const NEVER = new AbortController().signal;
 function stateStoreError(path: string, error: unknown): unknown {
   if (!(error instanceof ZooKeeperError)) {
     return error instanceof DeadlineError
-      ? new StateStoreError('unavailable', `${path} in ZooKeeper: no response within ${DEADLINE_MS / 1000} s`)
+      ? new StateStoreError(
+          'unavailable',
+          `a ZooKeeper request for ${path} got no response within ${DEADLINE_MS / 1000} s`,
+        )
       : error;
   }
-  const message = `${path} in ZooKeeper cannot be used: ${describeError(error)}`;
+  const message = `the ZooKeeper node ${path} cannot be used: ${describeError(error)}`;
   if (isCode(error, 'no-auth', 'auth-failed')) {
     return new StateStoreError('unreadable', message, {
       cause: error,
@@ -282,15 +285,20 @@ function stateStoreError(path: string, error: unknown): unknown {
 
 function conflict(path: string, expected: string | null, cause?: unknown): StateStoreError {
   const name = expected === null ? 'no record' : `version ${expected}`;
-  return new StateStoreError('conflict', `${path} has changed: ${name} was expected`, { cause });
+  return new StateStoreError('conflict', `${path} has changed since it was last read (expected ${name})`, {
+    cause,
+  });
 }
 
 function corrupt(path: string, problem: string): StateStoreError {
   return new StateStoreError('corrupt', `the node ${path} is damaged: ${problem}`, {
-    hint: 'Remove the node and its children, then start with --bootstrap=adopt while the members are running.',
+    hint: 'Remove the node and its children, then start the scheduler with --bootstrap=adopt. Keep the members running.',
   });
 }
 
 function tooLarge(sizeBytes: number): StateStoreError {
-  return new StateStoreError('too-large', `${sizeBytes} bytes exceed the size limit`);
+  return new StateStoreError(
+    'too-large',
+    `cannot store ${sizeBytes} bytes in ZooKeeper: the value is too large`,
+  );
 }

@@ -90,7 +90,7 @@ async function assertRoomFor(members: number, directory: string): Promise<void> 
   if (free >= needed) return;
   throw new LocalTrialError(
     'no-room',
-    `the disk of ${directory} has ${sizeText(free)} free, but ${members} etcd members need ${sizeText(needed)}`,
+    `the disk containing ${directory} has ${sizeText(free)} free, but ${members} etcd members need ${sizeText(needed)}`,
     { hint: 'Free some space, or set --dir to a directory on another disk.' },
   );
 }
