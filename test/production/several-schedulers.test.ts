@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { frameworkInfoOf } from '../../src/framework/config.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
@@ -51,6 +52,9 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
       await until(`${instance.name} knows the leader`, SETTLE_MS, async () => {
         return (await instance.liveness()).leader === first.url();
       });
+      await until(`${instance.name} has a copy of the order key`, SETTLE_MS, () =>
+        existsSync(instance.orderKeyFile),
+      );
     }
     return formed;
   }
@@ -167,7 +171,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     const outsider = subscribeOutside(before.record);
     const { code, stderr } = await first.ended;
     expect(code).toBe(6);
-    expect(stderr).toContain('Only one scheduler can be subscribed at a time');
+    expect(stderr).toContain('Only one can be subscribed at a time');
     await world.awaitLeader(others);
     expect(await outsider).toMatchObject({ code: 'failed-over' });
     await expectUnchanged(before, sinceMs);
