@@ -60,7 +60,7 @@ export async function planRestore(
   const ancestry = await findAncestry(archive, epoch, signal);
   const revision = await revisionFor(archive, ancestry, target, { nowMs, signal });
   const fulls =
-    revision === null ? [] : fullsFor(ancestry, revision).filter((full) => hasUsersOf(full, target));
+    revision === null ? [] : fullsFor(ancestry, revision).filter((full) => startedByTarget(full, target));
   const [newest] = fulls;
   if (revision === null || newest === undefined) {
     throw unreachable(ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
@@ -152,7 +152,7 @@ function fullsFor({ runs, fulls }: Ancestry, revision: bigint): readonly Full[] 
  * Whether the backup's users and roles are old enough for a restore to `target`. etcd keeps no history of users and
  * roles, so a point-in-time restore cannot use a backup that started after the target time.
  */
-function hasUsersOf(full: Full, target: RestoreTarget): boolean {
+function startedByTarget(full: Full, target: RestoreTarget): boolean {
   return target.kind !== 'time' || usersReadAtMs(full) <= target.atMs;
 }
 

@@ -136,7 +136,11 @@ function unstartedParts(
       openedAtMs: wallMs,
     }),
     seats: kept,
-    leaving: spare.map((seat) => ({ seat, reason: 'its slot has another seat', sinceMs: wallMs })),
+    leaving: spare.map((seat) => ({
+      seat,
+      reason: 'the member already has another reservation',
+      sinceMs: wallMs,
+    })),
   };
 }
 

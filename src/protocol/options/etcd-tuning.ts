@@ -5,7 +5,7 @@ const SECOND_MS = 1000;
 
 /**
  * Options for tuning etcd and maintaining its database. If you add an option that must be passed to etcd, also update
- * `etcdOptions` in `launch.ts`, `src/etcd/arguments.ts` and `schedulerConfigOf`.
+ * `etcdOptions` in `launch.ts`, `src/etcd/arguments.ts` and `src/runtime/scheduler/scheduler-config.ts`.
  */
 export const ETCD_TUNING = {
   heartbeatIntervalMs: option({
