@@ -42,7 +42,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   recordEvidence(pass);
   if (isUninstalling(pass.record)) return decideUninstall(pass);
   const forming = pass.record.epoch.phase !== 'formed';
-  // If members are running that the cluster record does not list, the record may be stale, so do not bootstrap.
+  // Do not bootstrap if a running member is missing from the cluster record. The record may be stale.
   const isRecordStale = forming && unknownMembers(pass).length > 0;
   if (forming && !isRecordStale) formOrAdopt(pass);
   const membership = membershipOf(pass);

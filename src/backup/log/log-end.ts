@@ -21,7 +21,7 @@ export interface TornTail {
   readonly damage: string | null;
 }
 
-/** The maximum number of segments at the end of the log to search for a readable header. */
+/** How many segments to check for a readable header, backwards from the end of the log. */
 export const SEGMENTS_LOOKED_BACK = 16;
 
 /** Finds the end of an epoch's log and reads the last segment. Takes about 40 requests even for a very long log. */

@@ -18,7 +18,7 @@ export interface LogRun {
 
 /**
  * Lists the log's contiguous revision ranges up to `end`, oldest first. A range ends at a gap or at an unreadable
- * segment header. Reads only a few headers per range, even in a long log.
+ * segment header. This function reads only a few headers per range, even in a long log.
  */
 export async function listRuns(
   archive: Archive,

@@ -66,8 +66,8 @@ export async function findAncestry(
 }
 
 /**
- * Reads the logs of all epochs in order, starting at the segment that contains revision `from`. An ancestor's log is
- * read only up to the revision from which the next epoch was restored.
+ * Reads the logs of all epochs in order, starting at the segment that contains revision `from`. If an epoch was
+ * restored from revision R of an earlier epoch, the earlier log is read only up to R.
  */
 export async function* readLogs(
   archive: Archive,

@@ -139,7 +139,7 @@ function liveNameTask(onSeat: readonly OwnTask[]): OperatorTask | null {
   return onSeat.find(({ kind, isOver }) => kind === 'name' && !isOver)?.task ?? null;
 }
 
-/** Builds a seat from a task that has no known reservation, because of sandbox storage or an unreachable agent. */
+/** Builds a seat from a task alone. Used if the task stores its data in the sandbox or its agent is unreachable. */
 function unreservedSeat(
   { task, owner }: OwnTask,
   { agents }: OperatorAgents,

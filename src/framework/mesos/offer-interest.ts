@@ -80,7 +80,7 @@ function whileWanted(state: InterestState, input: InterestInput, unused: readonl
     state: {
       ...state,
       suppressed: state.suppressed && !due,
-      // Store new keys only when their REVIVE call is sent. Otherwise, a postponed REVIVE would never be sent.
+      // Remember a new need for offers only once its REVIVE is sent. Otherwise, a postponed REVIVE would never be sent.
       keys: due ? wanted : new Set([...state.keys].filter((key) => wanted.has(key))),
       revivedAtMs: due ? nowMs : state.revivedAtMs,
       idleSinceMs: null,

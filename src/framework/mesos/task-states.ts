@@ -46,7 +46,7 @@ const RECONCILE =
   'Otherwise, the member is replaced after `--unreachable-timeout`. ' +
   'The scheduler never re-creates the cluster based on this update alone';
 
-/** Covers every task state in Mesos 1.12 and every source that can send it. The first matching row wins. */
+/** Covers every task state in Mesos 1.12, from each possible sender. The first matching row wins. */
 export const TASK_STATE_ROWS: readonly TaskStateRow[] = [
   ...rowsOf('TASK_STAGING', [
     [M, 'REASON_RECONCILIATION', 'alive', 'the task has not reached the executor yet', WAITS],

@@ -34,7 +34,7 @@ export function needOf({ spec, storage, ports, framework }: SchedulerConfig): Se
   return { resources: spec.resources, storage, ports, preReservedRole: framework.preReservedRole };
 }
 
-/** One offered resource that is allocated to a seat. */
+/** The part of an offered resource that a new seat will use. */
 export interface Piece {
   /** The task that uses the resource. */
   readonly task: 'member' | 'name';

@@ -39,7 +39,7 @@ export interface PlacedMember extends AgentTraits {
   readonly slot: string;
 }
 
-/** Maps each GROUP_BY field, such as `zone`, to the values seen in recent offers that were otherwise suitable. */
+/** Maps each GROUP_BY field, such as `zone`, to the values in recent offers that met all other requirements. */
 export type SeenValues = ReadonlyMap<string, ReadonlySet<string>>;
 
 /** Checks candidate agents against the constraints, given where the other members are placed. */

@@ -31,7 +31,7 @@ export function resizedSeat(
     const pieces = held.filter((resource) => resource.name === name);
     const reservations = pieces[0]?.reservations ?? [];
     const top = reservations.at(-1);
-    // Skip resources that were pre-reserved for the role rather than for this seat. `fillSeat` allocates them later.
+    // The seat has no reservation of its own for a pre-reserved resource. `fillSeat` allocates that resource later.
     if (top === undefined) continue;
     const missing = missingOf(name, { seat, wanted, held: sumOf(pieces, name) });
     if (missing < 0) {

@@ -21,7 +21,7 @@ import { handleCorruption, startMajorityUnchecked } from './corruption.ts';
  * defragments and compacts it. If that frees too little space, the scheduler reports the problem to operators.
  */
 
-/** The fraction of the quota above which database usage triggers a warning. Below it, NOSPACE alarms are disarmed. */
+/** Database usage above this fraction of the quota triggers a warning, and keeps a NOSPACE alarm armed. */
 export const QUOTA_WARNING_RATIO = 0.8;
 /** Defragmentation is worthwhile only if at least this fraction of the database file is free. */
 const FRAGMENTED = 0.2;

@@ -10,8 +10,9 @@ import { ensureNode } from '../../zookeeper/tree.ts';
 const NODE_PREFIX = 'json.info_';
 /** An extra ZooKeeper node that real Mesos masters create next to their election nodes. Clients must ignore it. */
 const OTHER_NODE = 'log_replicas';
-/** The delay between attempts to open a ZooKeeper session, and the timeout of each attempt. */
+/** The delay between attempts to open a ZooKeeper session. */
 const RETRY_MS = 200;
+/** The timeout for opening a ZooKeeper session. */
 const SESSION_MS = 250;
 
 export interface LocalElectionOptions {
