@@ -443,10 +443,20 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     options.record()?.epoch.clusterId === clusterId ||
     [...options.acknowledged().values()].some((one) => one.clusterId === clusterId);
 
+  /** The scheduler cannot see an etcd that outlives its supervisor. Once that member is removed, S8 frees its volume. */
+  const isRemovedOrphan = ({ data, commandLine }: EtcdProcess): boolean => {
+    const leaving = options
+      .record()
+      ?.leaving.find(({ seat }) => commandLine.dataDirectory.includes(`/${seat.volumeId}/`));
+    const isRemoved = clusters.get(data.clusterId)?.members.has(data.memberId) === false;
+    return isRemoved && leaving !== undefined && !options.supervised(leaving.seat.id);
+  };
+
   const removingVolume = (host: string, path: string) => {
     for (const process of options.etcd().running) {
       const there = process.host === host && process.commandLine.dataDirectory.startsWith(`${path}/`);
-      require(!there, 'S8', () => `the volume of ${nameOf(process)} is destroyed while it runs`);
+      require(!there || isRemovedOrphan(process), 'S8', () =>
+        `the volume of ${nameOf(process)} is destroyed while it runs`);
     }
     const data = options.etcd().dataUnder(host, path)[0];
     if (data === undefined || !isProtected(data.clusterId) || isUninstallConfirmed()) return;

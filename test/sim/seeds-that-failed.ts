@@ -66,4 +66,8 @@ export const SEEDS_THAT_FAILED: readonly { readonly seed: number; readonly showe
     seed: 801131678,
     showed: 'after the clock was set back, an old full backup was accepted for a new etcd upgrade',
   },
+  {
+    seed: 120013,
+    showed: 'the S8 check objected to destroying the volume of a removed member whose etcd had no supervisor',
+  },
 ];
