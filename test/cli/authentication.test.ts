@@ -85,7 +85,10 @@ describe.skipIf(lacks('openssl'))('if the master has a certificate from a privat
   test('a scheduler without this CA exits with code 3 and suggests --master-ca-file', async () => {
     master = await startSecureMaster(certificates, RSA.privateKey);
     const { code, stderr } = await runCli(scheduler(master.base));
-    expect([code, stderr]).toEqual([3, expect.stringContaining('set --master-ca-file to the issuing CA')]);
+    expect([code, stderr]).toEqual([
+      3,
+      expect.stringContaining('set --master-ca-file to the certificate of the issuing CA'),
+    ]);
     expect(master.seen).toEqual([]);
   });
 

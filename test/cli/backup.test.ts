@@ -81,7 +81,7 @@ describe('backup', () => {
         stdout: expect.stringContaining(`full backup ${names[0]} of epoch 1`),
       });
       expect(shown.stdout).toMatch(
-        /1 full backup \(.*\) to delete; keeping 2 full backups and every revision of the last 1h\nnothing was deleted; use --yes to delete\n$/,
+        /1 full backup \(.*\) to delete; keeping 2 full backups and all revisions from the last 1h\nnothing was deleted; use --yes to delete\n$/,
       );
       const done = await runCli([...prune, '--key-file', keyFile, '--yes']);
       expect(done.stdout).toContain('2 objects deleted');
@@ -107,7 +107,9 @@ describe('backup', () => {
     const { code, stdout, stderr } = await runCli(['backup', 'verify', '--archive', directory]);
     expect(stdout).toContain('epoch 1: 54 revisions');
     expect(stdout).toContain('missing from the log: revisions 61 to 70 (compacted)');
-    expect(stdout).toContain(`full backup ${full} and its log: revisions 11 to 60; no hash to compare`);
+    expect(stdout).toContain(
+      `full backup ${full} and the log cover revisions 11 to 60; no recorded hash to check them against`,
+    );
     expect(stdout).toContain('the newest revision: revision 75 of epoch 1 cannot be restored');
     expect(stdout).toContain('1 problem found');
     expect(stderr).toContain('reading the log of epoch 1: 54 revisions\n');
@@ -128,7 +130,7 @@ describe('backup', () => {
     const log = join(directory, 'epochs', '00000001', 'log', '000000000');
     const [segment = ''] = (await readdir(log)).slice(2);
     for (const [file, message] of [
-      [data, 'has an invalid trailing hash'],
+      [data, 'does not end with a valid checksum'],
       [join(log, segment), 'frame hash mismatch'],
     ] as const) {
       const bytes = await readFile(file);

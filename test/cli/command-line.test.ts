@@ -75,7 +75,7 @@ describe('an invalid command line exits with code 2 and one message', () => {
     [['scheduler', '--master', 'zk://u:p@a:2181/mesos'], '--zk-auth-file'],
     [
       ['scheduler', '--master', 'm', '--zk-framework-persist', 'zk://a:99999/b'],
-      'a ZooKeeper ensemble with a path',
+      'a ZooKeeper URL with a path',
     ],
     [
       ['scheduler', '--master', 'm', '--config', '/nowhere/at/all.json'],

@@ -34,8 +34,8 @@ test('prints a summary, then each offer with the reason why it does not fit', ()
   expect(renderOffers(answer(2), plain)).toBe(
     [
       'etcd-2: 412 offers from 03:04:05Z to 03:05:06Z, none fits',
-      '  400 of 412 do not fit: cpus',
-      '  12 of 412 do not fit: hostname UNIQUE',
+      '  400 of 412 offers do not fit: cpus',
+      '  12 of 412 offers do not fit: hostname UNIQUE',
       '  03:05:06Z fail agent-0 in z1 O0',
       '    cpus: 1 needed, 0.5 free, 0.5 missing',
       '  03:05:06Z fail agent-1 O1',

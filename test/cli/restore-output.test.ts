@@ -148,7 +148,9 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     const { code, stdout } = await restore(target);
     expect([code, stdout]).toEqual([
       0,
-      expect.stringContaining(`belongs to user ${ETCD_USER}, group ${ETCD_USER}, like its parent directory`),
+      expect.stringContaining(
+        `inherits its owner (user ${ETCD_USER}, group ${ETCD_USER}) from the parent directory`,
+      ),
     ]);
     for (const name of ['.', 'member', 'member/snap/db']) {
       expect(await stat(path.join(target, name)), name).toMatchObject({ uid: ETCD_USER, gid: ETCD_USER });

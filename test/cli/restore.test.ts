@@ -142,7 +142,7 @@ describe('restore', () => {
       7,
       'is version 3.4.40, but the backup is from etcd 3.5.30',
     ],
-    [['--data-dir', 'x', '--etcdutl', 'none'], 7, 'there is no program'],
+    [['--data-dir', 'x', '--etcdutl', 'none'], 7, 'none was not found'],
     [['--snapshot-file', 'no/where/x'], 2, 'there is no directory'],
     [['--snapshot-file', 'x', '--to', '2026-03-01T09:30:20'], 2, 'has no time zone'],
     [['--snapshot-file', 'x', '--to', 'yesterday'], 2, 'is not a valid restore target'],
@@ -157,7 +157,7 @@ describe('restore', () => {
     [
       ['--data-dir', 'x', '--initial-cluster', 'm0=http://a:2380,m1=http://[::1]:2380'],
       2,
-      'has no member default: add it, or change --name',
+      'has no member named default. Add that member, or change --name',
     ],
     [
       ['--snapshot-file', 'x', '--to', '41'],

@@ -46,5 +46,5 @@ test('prints the reason if there are no prefixes', () => {
     members: [member('etcd-0')],
     prefixes: { slot: null, problem: 'nobody serves' },
   });
-  expect(text).toContain('the largest prefixes are unknown: nobody serves\n');
+  expect(text).toContain('cannot list the largest key prefixes: nobody serves\n');
 });

@@ -5,7 +5,7 @@ import { createVirtualClock } from '../sim/virtual-clock.ts';
 test.for([
   [
     'not subscribed with a Mesos master: not connected yet',
-    /may still take effect: not subscribed with a Mesos/,
+    /may still take effect\. Cause of the delay: not subscribed with a Mesos/,
   ],
   [null, /it was not stored within 6 s, but may still take effect$/],
 ] as const)('a command that times out reports the reason: %s', async ([obstacle, message]) => {

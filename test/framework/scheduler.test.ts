@@ -290,7 +290,7 @@ describe('a first start', () => {
     expect(store.history).toEqual([]);
     expect(scheduler.snapshot().archive).toMatchObject({
       state: 'away',
-      problem: 'cannot check the archive for an earlier cluster: no route',
+      problem: 'cannot check whether the archive holds data from an earlier cluster: no route',
     });
     isThere = true;
     await clock.runUntil(isSubscribed(scheduler), 60_000);

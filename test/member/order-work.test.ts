@@ -96,7 +96,7 @@ describe('orders', () => {
     expect(await supervisor.give(add)).toMatchObject({
       outcome: 'failed',
       problem: 'membership-changed',
-      message: 'the voters are f1, not f1, f2',
+      message: 'the voters are f1, but the scheduler expected f1, f2',
     });
     expect(
       await supervisor.give({ kind: 'member-remove', args: { memberId: 'f1', voters: [] } }),

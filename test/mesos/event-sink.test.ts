@@ -148,6 +148,6 @@ describe('a large OFFERS event', () => {
     const takeAll = () => {
       for (const piece of pieces) sink.take(piece, () => {});
     };
-    expect(takeAll).toThrow('with an offer of more than');
+    expect(takeAll).toThrow('one offer exceeds the limit of');
   });
 });

@@ -83,16 +83,16 @@ describe('parseEvent', () => {
   });
 
   it.each([
-    ['nothing', '', 'a record is not JSON'],
-    ['half an object', '{"type":"HEART', 'a record is not JSON'],
-    ['null', 'null', 'a record is not an event'],
-    ['a list', '[]', 'a record is not an event'],
+    ['nothing', '', 'an event that is not JSON'],
+    ['half an object', '{"type":"HEART', 'an event that is not JSON'],
+    ['null', 'null', 'an event that is not a JSON object'],
+    ['a list', '[]', 'an event that is not a JSON object'],
   ])('rejects %s', (_what, text, message) => {
     expect(problemOf(new TextEncoder().encode(text))).toContain(message);
   });
 
   it.each([
-    [{ type: 'SUBSCRIBED' }, 'SUBSCRIBED, subscribed is missing'],
+    [{ type: 'SUBSCRIBED' }, 'SUBSCRIBED event: subscribed is missing'],
     [{ type: 'SUBSCRIBED', subscribed: {} }, 'subscribed.framework_id is missing'],
     [
       { type: 'SUBSCRIBED', subscribed: { framework_id: { value: 7 } } },
@@ -110,7 +110,7 @@ describe('parseEvent', () => {
     expect(parse(event)).toEqual({
       type: 'UNKNOWN',
       name: event.type,
-      problem: `in an event of type ${event.type}, ${message}`,
+      problem: `the master sent a malformed ${event.type} event: ${message}`,
     });
   });
 });

@@ -56,7 +56,7 @@ describe('in a cluster with an archive', () => {
     expect(world.last?.fullWanted).toBe('before the upgrade to etcd 3.6.16');
     const messages = world.last?.blocked.find(({ code }) => code === 'artifact-missing')?.message;
     expect(messages).toContain('a minor version upgrade requires a verified full backup first');
-    expect(messages).toContain('copy the artifacts directory');
+    expect(messages).toContain('copy artifacts/ from its state directory');
     const atMs = world.nowMs;
     world.archive = { archivedRevision: '90', verifiedFull: { finishedAtMs: atMs, rollout: null } };
     world.until(() => world.seat('etcd-1').launches === 2);
@@ -99,7 +99,7 @@ test('a member is not launched with a tarball that skips a minor version or is a
     for (let steps = 0; steps < 20; steps += 1) world.step();
     expect(world.seat('etcd-1').launches).toBe(1);
     expect(world.last?.blocked.find(({ code }) => code === 'artifact-missing')?.message).toContain(
-      'copy the artifacts directory',
+      'copy artifacts/ from its state directory',
     );
   }
 });

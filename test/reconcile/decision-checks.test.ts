@@ -100,7 +100,11 @@ describe('a decision', () => {
       planted({ actions: [removal, promotion], record: { intent } }),
       /^S2: .* at the same time/,
     ],
-    ['removes a member without a matching intent', planted({ actions: [removal] }), /^S2: member-remove/],
+    [
+      'removes a member without a matching intent',
+      planted({ actions: [removal] }),
+      /^S2: the order member-remove/,
+    ],
     [
       'promotes a learner that lags behind the leader',
       {
@@ -115,7 +119,7 @@ describe('a decision', () => {
     [
       'starts a member that was removed',
       planted({ actions: [start({}, stranger)] }),
-      /^S4: .* not in the member list/,
+      /^S4: .* does not belong to any current etcd member/,
     ],
     [
       'starts a permanently lost member',
@@ -148,7 +152,7 @@ describe('a decision', () => {
       { ...sound, before: { ...sound.before, ...seats((seat) => ({ ...seat, lost })) } },
       /^seats: /,
     ],
-    ['forgets a seat', planted({ record: seats(() => []) }), /^S8: .* dropped from the record/],
+    ['forgets a seat', planted({ record: seats(() => []) }), /^S8: .* dropped from the cluster record/],
     [
       'releases the seat of a member',
       planted({ record: { ...seats(() => []), leaving: [{ seat: first, reason: 'a bug', sinceMs: 0 }] } }),

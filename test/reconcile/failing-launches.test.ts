@@ -98,7 +98,7 @@ describe('a member with data whose tasks end soon after each launch', () => {
     failAlways(world, 'etcd-1', 'Command exited with status 7');
     world.until(() => blockOf(world, 'launch-backs-off') !== undefined, 50, 500);
     expect(blockOf(world, 'launch-backs-off')).toMatch(
-      /^the task terminated \d times shortly after launch on host-2: Command exited with status 7; retrying in \d+ s; the member moves to another host after 8 failures$/,
+      /^the task terminated \d times shortly after launch on host-2: Command exited with status 7; retrying in \d+ s; the member will be moved to another host if the number of failed launches reaches 8$/,
     );
     const sinceMs = world.nowMs;
     world.until(() => world.isWhole(), 400, 1_000);
@@ -140,7 +140,7 @@ describe('a member with data whose tasks end soon after each launch', () => {
     failAlways(world, 'etcd-1', 'Command exited with status 7');
     for (let step = 0; step < 600; step += 1) world.step(1_000);
     expect(world.record.seats.every(({ lost }) => lost === null)).toBe(true);
-    expect(blockOf(world, 'launch-backs-off')).toContain('its tarball is not running on any other host');
+    expect(blockOf(world, 'launch-backs-off')).toContain('no other host is running that tarball');
   });
 });
 
@@ -173,7 +173,7 @@ describe('a member whose etcd cannot run on its data', () => {
     expect(world.record.seats.every(({ lost }) => lost === null)).toBe(true);
     for (let step = 0; step < 5; step += 1) world.step(5_000);
     expect(world.record.seats.find(({ slot }) => slot === 'etcd-1')?.lost).toMatchObject({
-      message: expect.stringMatching(/^etcd could not run on host-2 for 12\d s/),
+      message: expect.stringMatching(/^etcd has been unable to run on host-2 for 12\d s/),
     });
   });
 });

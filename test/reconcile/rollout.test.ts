@@ -154,7 +154,7 @@ describe('an update to another tarball', () => {
     run(world, () => world.record.rollout?.failed != null);
     expect(world.record.rollout?.failed).toMatchObject({
       slot: 'etcd-1',
-      message: expect.stringContaining('the task terminated 5 times shortly after launch'),
+      message: expect.stringContaining('the task terminated 5 times, each time shortly after launch'),
     });
     idle(world, 300);
     expect(artifacts(world)).toEqual([OLD, NEW, OLD]);
@@ -313,7 +313,7 @@ describe('a downgrade to the previous minor version of etcd', () => {
     const world = downgrading();
     world.knowsProgram = false;
     idle(world);
-    expect(blockedBy(world, 'update-waits')).toContain('first update the members to this etcd-mesos');
+    expect(blockedBy(world, 'update-waits')).toContain('First update the members to this etcd-mesos');
     expect(downgrades(world)).toBe(0);
   });
 });
@@ -336,7 +336,7 @@ describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {
     expect(tell(world, 'start')).toMatchObject({
       outcome: 'refused',
       message: expect.stringMatching(
-        /passwords changed in a mixed 3\.4\/3\.5 cluster become empty.*etcdctl auth disable/,
+        /3\.4 members store an empty password if a password is changed through a 3\.5 member.*etcdctl auth disable/,
       ),
     });
     idle(world, 300);
@@ -355,7 +355,7 @@ describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {
     world.asksForUser = 'for-changes';
     idle(world, 300);
     expect(killed(world)).toEqual([]);
-    expect(blockedBy(world, 'update-refused')).toContain('become empty');
+    expect(blockedBy(world, 'update-refused')).toContain('store an empty password');
   });
 
   it('is completed if a member is already upgraded, because mixed versions can lose passwords', () => {

@@ -67,7 +67,7 @@ describe('a command to change the cluster size', () => {
     world.step();
     expect(scaled(world, 3)).toMatchObject({
       outcome: 'refused',
-      message: expect.stringContaining('(1 healthy), but a quorum needs 2 of 3'),
+      message: expect.stringContaining('with 1 of 3 members healthy; a quorum needs 2'),
     });
   });
 

@@ -361,7 +361,7 @@ describe('the handling of corrupt data', () => {
     for (let step = 0; step < 30; step += 1) world.step(1_000);
     expect(world.record.seats.every(({ lost }) => lost === null)).toBe(true);
     expect(blocked(world).join()).toMatch(
-      /corrupt: a CORRUPT alarm was raised for member .* until a majority of the hashes match/,
+      /corrupt: a CORRUPT alarm was raised for member .* until a majority of the voters report the same data hash/,
     );
   });
 

@@ -75,7 +75,9 @@ describe('uninstall without --destroy-data', () => {
     world.record = { ...world.record, archive: known };
     world.archive = archivedRevision === null ? null : { archivedRevision, verifiedFull: null };
     world.tell(REQUEST);
-    expect(blockedBy(world, 'uninstall-waits')).toContain(`uninstalling destroys the data, and ${text}. To`);
+    expect(blockedBy(world, 'uninstall-waits')).toContain(
+      `the uninstall needs confirmation because it destroys the members’ data. Note that ${text}. To`,
+    );
   });
 
   it('can be confirmed later', () => {
@@ -102,7 +104,7 @@ describe('uninstall --destroy-data', () => {
     const world = wholeWorld({ nameShares: true });
     world.until(() => world.record.seats.every((seat) => seat.nameTask !== null));
     world.story.length = 0;
-    expect(world.tell(CONFIRMED).message).toContain('All other commands are blocked meanwhile');
+    expect(world.tell(CONFIRMED).message).toContain('All other commands are blocked during the uninstall');
     world.until(isGone(world));
     const kills = world.story.findLastIndex((line) => line.startsWith('kill'));
     expect(world.story.slice(0, kills + 1).filter((line) => !line.startsWith('kill'))).toEqual([]);

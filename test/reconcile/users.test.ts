@@ -48,7 +48,7 @@ describe('members that require a user even for their status', () => {
     expect(codes(world)).toEqual(['needs-user']);
     expect(reasonOf(world)).toBe(
       'etcd authentication is enabled (reported by etcd-0, etcd-1, etcd-2), but etcd-mesos has no credentials; ' +
-        'run `etcdctl auth disable`; membership changes are suspended until then',
+        'run `etcdctl auth disable`. Membership changes are suspended until authentication is disabled',
     );
     world.asksForUser = 'no';
     world.step();

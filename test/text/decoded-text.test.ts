@@ -30,13 +30,15 @@ describe('a text file', () => {
 
   it('is rejected with the position of the first byte that is not UTF-8', () => {
     const bytes = Buffer.concat([Buffer.from('first\r\nü\uFFFDé'), Buffer.from('K\u00f6ln', 'latin1')]);
-    expect(problemOf(bytes)).toBe('the file contains the byte 0xF6 in line 2, column 5, which is not UTF-8');
-    expect(problemOf(Buffer.from([0x61, 0xc3]))).toContain('the byte 0xC3 in line 1, column 2');
+    expect(problemOf(bytes)).toBe('the file contains an invalid UTF-8 byte (0xF6) in line 2, column 5');
+    expect(problemOf(Buffer.from([0x61, 0xc3]))).toContain(
+      'an invalid UTF-8 byte (0xC3) in line 1, column 2',
+    );
   });
 
   it('is rejected if it is not text', () => {
     expect(problemOf(Buffer.from('abc\nde\0f'))).toContain('a zero byte in line 2, column 3');
-    expect(problemOf(Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0]))).toContain('damaged UTF-16');
-    expect(problemOf(Buffer.from([0xff, 0xfe, 0x7b]))).toContain('damaged UTF-16');
+    expect(problemOf(Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0]))).toContain('invalid UTF-16');
+    expect(problemOf(Buffer.from([0xff, 0xfe, 0x7b]))).toContain('invalid UTF-16');
   });
 });

@@ -15,10 +15,10 @@ describe('hand-written JSON', () => {
   });
 
   it.each([
-    ['{"size": 3,\n"size": 5}', 'it contains "size" twice, in lines 1 and 2'],
-    ['{"node": {"a": 1, "a": 1}}', 'it contains "a" twice, in line 1'],
-    ['{"a": 1, "\\u0061": 2}', 'it contains "a" twice, in line 1'],
-    ['[{"a": 1}, {"a": 1, "a": 2}]', 'it contains "a" twice, in line 1'],
+    ['{"size": 3,\n"size": 5}', 'it contains the key "size" twice, in lines 1 and 2'],
+    ['{"node": {"a": 1, "a": 1}}', 'it contains the key "a" twice, in line 1'],
+    ['{"a": 1, "\\u0061": 2}', 'it contains the key "a" twice, in line 1'],
+    ['[{"a": 1}, {"a": 1, "a": 2}]', 'it contains the key "a" twice, in line 1'],
   ])('is rejected if it contains a key twice: %s', (text, message) => {
     expect(() => parseLenientJson(text)).toThrow(message);
   });
@@ -28,8 +28,8 @@ describe('hand-written JSON', () => {
     ['{"a": 1,, "b": 2}', 'line 1 column 9 has an unexpected ,'],
     ['{\u00a0"a": 1}', 'line 1 column 2 has an invisible character, U+00A0'],
     ['{"a": \u201cb\u201d}', 'line 1 column 7 has \u201c, but JSON requires straight double quotes (")'],
-    ['{"a": "b\nc"}', 'line 1 column 9 has a control character'],
-    ['{"a\nb": 1}', 'line 1 column 4 has a control character'],
+    ['{"a": "b\nc"}', 'the string at line 1 column 9 contains a line break or another control character'],
+    ['{"a\nb": 1}', 'the string at line 1 column 4 contains a line break or another control character'],
     ['{"a": 1', 'the text ends on line 1 with an unclosed'],
     ['\n', 'it is empty'],
   ])('is rejected with the position of the mistake: %j', (text, message) => {

@@ -148,14 +148,18 @@ test('a change of users or roles leads to a full backup, even if no archiver was
   await has(world, first, hasFull);
   world.member.authRevision = 4n;
   await world.clock.advance(MINUTE_MS);
-  expect((await world.fulls()).slice(1)).toEqual(['users or roles were changed: auth revision 4']);
+  expect((await world.fulls()).slice(1)).toEqual([
+    'users or roles were changed (the auth revision is now 4)',
+  ]);
   await world.clock.advance(10 * MINUTE_MS);
   expect(await world.fulls()).toHaveLength(2);
   await first.stop();
   world.member.authRevision = 6n;
   const second = world.begin({ generation: 2 });
   await world.clock.advance(MINUTE_MS);
-  expect((await world.fulls()).slice(2)).toEqual(['users or roles were changed: auth revision 6']);
+  expect((await world.fulls()).slice(2)).toEqual([
+    'users or roles were changed (the auth revision is now 6)',
+  ]);
   world.member.authRevision = null;
   await world.clock.advance(10 * MINUTE_MS);
   expect(await world.fulls()).toHaveLength(3);

@@ -260,7 +260,7 @@ describe.for([
     member.snapshot = earlier.snapshot;
     await expect(run.archiver.fullNow('test')).rejects.toMatchObject({
       code: 'corrupt',
-      message: expect.stringMatching(/has revision 1, but the member had already reported revision 4/),
+      message: expect.stringMatching(/ends at revision 1, but the member had already reported revision 4/),
     });
     expect(await listFulls(place.archive, place.epoch, never)).toHaveLength(1);
     member.snapshot = snapshot;
@@ -326,7 +326,7 @@ test('a member that is behind the archive is not followed', async () => {
   behind.write(3);
   const second = start(behind, place, { generation: 2 });
   await until('it says so', 5_000, () =>
-    second.archiver.status().problem?.includes('revision 4, but the archive is at 21'),
+    second.archiver.status().problem?.includes('revision 4, but the archive has already reached revision 21'),
   );
   expect(second.archiver.status().state).toBe('no-member');
   behind.write(20);

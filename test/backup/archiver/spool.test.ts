@@ -198,7 +198,7 @@ test('the spool of another archive is dropped', async () => {
   await level(other, run);
   expect(world.spool.objects.size).toBe(0);
   expect(run.archiver.status().problem).toContain(
-    'discarding 0000000001, which belongs to epoch 1 of archive a1',
+    'discarding 0000000001 because it is from another archive or epoch (archive a1, epoch 1)',
   );
   await run.stop();
 });

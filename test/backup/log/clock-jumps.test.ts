@@ -132,8 +132,10 @@ describe('restore --to', () => {
     const archive = await archiveOf([1, 2, 62, 63, 5, 6]);
     await expect(planned(archive, time(3))).rejects.toMatchObject({
       code: 'bad-target',
-      message: expect.stringContaining('2026-12-18T12:03:00.000Z is ambiguous: the clock'),
-      hint: expect.stringMatching(/: 13 \(archived at 2026-12-18T12:02:00.000Z\), 15 \(archived at .*13:03/),
+      message: expect.stringContaining("2026-12-18T12:03:00.000Z is ambiguous because the scheduler's clock"),
+      hint: expect.stringMatching(
+        / are 13 \(archived at 2026-12-18T12:02:00.000Z\), 15 \(archived at .*13:03/,
+      ),
     });
     for (const revision of [13n, 15n]) {
       expect(await planned(archive, { kind: 'revision', revision })).toMatchObject({ revision });

@@ -65,7 +65,8 @@ function flip(key: string): void {
 }
 
 describe('a full backup with a damaged full.json', () => {
-  const errorFor = (name: string) => `${fullKey(1, name)} is damaged: its trailing hash does not match`;
+  const errorFor = (name: string) =>
+    `${fullKey(1, name)} is damaged: its checksum does not match its contents`;
 
   test('leaves everything else usable', async () => {
     flip(fullKey(1, nameOf(1)));
@@ -113,7 +114,8 @@ describe('a full backup with a damaged full.json', () => {
 });
 
 describe('an epoch with a damaged epoch.json', () => {
-  const errorFor = (number: number) => `${epochKey(number)} is damaged: its trailing hash does not match`;
+  const errorFor = (number: number) =>
+    `${epochKey(number)} is damaged: its checksum does not match its contents`;
   const begin = async (epoch: number) => {
     const parent = { epoch: 1, forkRevision: '15', logEnd: null };
     await beginEpoch(archive, { epoch, clusterId: 'abc', parent, atMs: 3 }, never);
@@ -161,7 +163,7 @@ describe('a lost or damaged document is reconstructed from other objects', () =>
   const reopened = async () => await openArchive(store, { archiveId: 'a1', owner: 'etcd' }, never);
   const losses = [
     ['lost', (key: string) => void store.objects.delete(key), /^[a-z0-9/.]+ is missing; /],
-    ['damaged', flip, / trailing hash does not match; /],
+    ['damaged', flip, / checksum does not match its contents; /],
   ] as const;
   const documents = [ARCHIVE_KEY, epochKey(1)];
   const cases = losses.flatMap(([what, lose, why]) =>

@@ -99,7 +99,7 @@ describe.for([
     expect(await planned(place, time(60))).toMatchObject({ revision: 10n });
     await expect(planned(place, time(49))).rejects.toMatchObject({
       code: 'unreachable',
-      message: expect.stringContaining('nothing was archived by then'),
+      message: expect.stringContaining('nothing had been archived yet at that time'),
     });
     await expect(planned(place, time(NOW_MS + 1))).rejects.toMatchObject({ code: 'bad-target' });
   });
@@ -163,11 +163,11 @@ describe.for([
     expect(await planned(place, revision(25))).toMatchObject({ fulls: [25n] });
     expect(await planned(place, HEAD)).toMatchObject({ revision: 50n, fulls: [40n] });
     for (const [at, why] of [
-      [9, 'the log is missing that revision, and no full backup was taken at that revision'],
-      [21, 'the log is missing that revision'],
-      [32, 'no full backup has a complete log leading up to that revision'],
-      [35, 'the log is missing that revision'],
-      [39, 'no full backup has a complete log leading up to that revision'],
+      [9, 'the archive has neither a log entry nor a full backup for that revision'],
+      [21, 'neither a log entry nor a full backup for that revision'],
+      [32, 'the archive has no continuous log from a full backup to that revision'],
+      [35, 'neither a log entry nor a full backup for that revision'],
+      [39, 'the archive has no continuous log from a full backup to that revision'],
       [51, 'the archive ends at revision 50'],
     ] as const) {
       await expect(planned(place, revision(at)), `${at}`).rejects.toMatchObject({

@@ -193,7 +193,7 @@ test('a hash mismatch fails the restore and lists known etcd bugs, unless mismat
   ]);
   await expect(restored(place)).rejects.toMatchObject({
     code: 'disproved',
-    message: expect.stringMatching(/etcd 3\.4\.23 reported the hash 1 .* may miss a delete event .*#18089/),
+    message: expect.stringMatching(/etcd 3\.4\.23\) reported hash 1 .* may miss a delete event .*#18089/),
     hint: expect.stringContaining(`Restore to revision ${BASE + 10n}, the latest verified revision`),
   });
   await restored(place, { kind: 'revision', revision: BASE + 19n });
@@ -204,7 +204,7 @@ test('a hash mismatch fails the restore and lists known etcd bugs, unless mismat
     revision: String(HEAD),
     proofsCompared: 2,
     lost: { from: String(BASE + 11n), to: String(BASE + 20n) },
-    problems: [expect.stringContaining('reported the hash 1')],
+    problems: [expect.stringContaining('reported hash 1')],
   });
 });
 
@@ -310,8 +310,8 @@ test('verifying an archive test-restores every full backup to the end of its log
     { full: newer.name, toRevision: String(HEAD), proofs: { agreeing: 1 } },
   ]);
   expect(problems.map(({ problem }) => problem)).toEqual([
-    expect.stringContaining('reported the hash 1'),
-    expect.stringContaining('reported the hash 1'),
+    expect.stringContaining('reported hash 1'),
+    expect.stringContaining('reported hash 1'),
     expect.stringContaining(damaged.name),
   ]);
   const survey = await surveyArchive(place.archive, never);
@@ -333,7 +333,7 @@ test('an epoch without a full backup is verified using its parent’s backup', a
   await log.close();
   const work = createMemoryWorkDirectory();
   const { problems } = await verifyArchive(place.archive, { work, signal: never });
-  expect(problems).toMatchObject([{ problem: expect.stringContaining('reported the hash 2') }]);
+  expect(problems).toMatchObject([{ problem: expect.stringContaining('reported hash 2') }]);
 });
 
 async function verified({ archive }: Place) {

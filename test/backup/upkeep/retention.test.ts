@@ -221,7 +221,7 @@ describe('an unusable full backup', () => {
       if (to > 650n) await log.write({ atMs: 1, leases: [], revisions: sampleRevisions(651n, to) });
       const plan = await planRemovals(archive, policy, 60 * DAY_MS, never);
       expect([...removalsOf(plan)]).toEqual([]);
-      expect(plan.held).toContain('can restore its latest revision');
+      expect(plan.held).toContain('the latest revision of the newest epoch cannot be restored');
     }
     await putFull(archive, epoch, 650n, 60);
     expect((await planRemovals(archive, policy, 60 * DAY_MS, never)).fulls).toHaveLength(59);

@@ -264,7 +264,7 @@ describe('a cluster whose record was lost', () => {
         const [first, ...rest] = seats as [Seat, ...Seat[]];
         found({ agents: { agents: [...agents([first], 'cluster-2'), ...agents(rest)] }, tasks: {} });
       },
-      /2 clusters: cluster-2, cluster-1/,
+      /2 different clusters: cluster-2, cluster-1/,
     ],
     [
       'members of two etcd clusters',
@@ -310,7 +310,7 @@ describe('a cluster whose record was lost', () => {
         });
         serve(seats);
       },
-      /3 framework IDs/,
+      /3 different framework IDs/,
     ],
     [
       'a task on an unreachable agent, without a quorum',
@@ -324,7 +324,7 @@ describe('a cluster whose record was lost', () => {
         });
         serve(seats.slice(1), { probe: probe({ confirmedMembers: null }) });
       },
-      /cannot reach now: etcd-0 on agent S1/,
+      /on unreachable agents: etcd-0 on agent S1/,
     ],
   ])('is not adopted from %s', async (_what, arrange, message) => {
     const built = world();

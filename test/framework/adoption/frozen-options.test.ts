@@ -50,7 +50,9 @@ describe('options that cannot change', () => {
     ] as const) {
       await expect(start(store, changed)).rejects.toMatchObject({
         code: 'option-frozen',
-        message: expect.stringContaining(`${option} is "${now}" but was "${before}"`) as string,
+        message: expect.stringContaining(
+          `${option} cannot be changed from "${before}" to "${now}"`,
+        ) as string,
         hint: expect.stringContaining(`${option} ${before}`) as string,
       });
     }

@@ -103,7 +103,7 @@ describe('POST /v1/backup', () => {
     expect(await answerOf(await get(path))).toEqual([200, TAKEN]);
     expect(await answerOf(await get('/v1/backup/requests/5-1'))).toEqual([
       404,
-      problem('there is no request 5-1'),
+      problem('backup request 5-1 was not found'),
     ]);
   });
 

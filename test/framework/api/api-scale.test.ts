@@ -36,9 +36,9 @@ describe('POST /v1/scale', () => {
   test.each([
     [
       '{"size": 4}',
-      'invalid cluster size 4; a cluster has 1, 3, 5 or 7 members (4 members tolerate no more failures than 3)',
+      'invalid cluster size 4; a cluster must have 1, 3, 5 or 7 members (4 members tolerate no more failures than 3 would)',
     ],
-    ['{"size": 9}', 'invalid cluster size 9; a cluster has 1, 3, 5 or 7 members'],
+    ['{"size": 9}', 'invalid cluster size 9; a cluster must have 1, 3, 5 or 7 members'],
     ['{"size": "5"}', 'the body must contain a numeric size'],
     ['five', 'the body must contain a numeric size'],
   ])('rejects %s without submitting it', async (body, error) => {

@@ -123,7 +123,7 @@ describe('a standby', () => {
       'without the right token',
       'secret',
       401,
-      'Send the header "Authorization: Bearer <token>" (--token-file)',
+      'Use --token-file, set the header "Authorization: Bearer <token>"',
     ],
   ])('returns the address of the leader with a rejected change: %s', async (_what, token, status, advice) => {
     const leader = new Hono<ApiEnvironment>();

@@ -121,7 +121,7 @@ describe('a member that differs from the others', () => {
     expect(comparison.newest()?.differing).toEqual([]);
     expect(told).toEqual([
       'members differ: etcd-0 differs from the others at revision 7',
-      'members no longer differ: compared at revision 7',
+      'member data is consistent again: compared at revision 7',
     ]);
   });
 

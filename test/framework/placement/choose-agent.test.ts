@@ -83,7 +83,7 @@ describe('placement by constraints', () => {
     const seen = new Map([['rack', new Set(['r1', 'r2'])]]);
     const waiting = matchWith('rack:GROUP_BY', membersWanted(2), racks.slice(0, 2), { seenValues: seen });
     expect(hostsOf(waiting)).toEqual(['agent-1']);
-    expect(whyNot(waiting, 'agent-2')).toContain('needed a rack without a member (at least one exists)');
+    expect(whyNot(waiting, 'agent-2')).toContain('needed a rack without a member (to spread members evenly)');
   });
 
   it('does not wait for a group whose agents are too small anyway', () => {

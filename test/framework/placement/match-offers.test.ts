@@ -112,7 +112,7 @@ describe('the placement of new members', () => {
     const { accepts, judged } = match(wants.slice(0, 1), [offer({})], { launchFailures });
     expect(accepts).toEqual([]);
     expect(judged.map(({ requirements }) => describeRequirements(requirements))).toEqual([
-      'the pause after failed launches (port 31002 is held): needed an agent without failed launches, offered an agent in backoff for another 40 s',
+      'the pause after failed launches (port 31002 is held): needed an agent without recent launch failures, offered an agent that can be retried in 40 s',
     ]);
   });
 

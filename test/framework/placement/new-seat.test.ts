@@ -122,7 +122,7 @@ describe('a new seat', () => {
     const small = [mount('/big', 4000), mount('/small', 600)];
     expect(roots(placedWith(both, [offer({ more: small })]))).toEqual(['/small', '/big']);
     expect(why(placedWith(both, [offer({ more: [mount('/big', 4000)] })]))).toEqual([
-      'disk and log disk: needed room for both, offered room for only one',
+      'disk and log disk: needed room for both volumes, offered room for only one',
     ]);
     expect(why(placedWith(withLog, [offer({ disk: 1200 })]))[0]).toContain('disk and log disk');
   });

@@ -28,7 +28,8 @@ describe('the reason why a slot has no seat', () => {
   });
 
   it('mentions a hidden quota as a possible cause', () => {
-    const doubt = "role 'etcd-role' may have reached its quota, which the scheduler cannot view";
+    const doubt =
+      "role 'etcd-role' may have reached its quota, but the master does not show this quota to the scheduler";
     for (const quotas of [{ kind: 'hidden' }, shown()] as const) {
       expect(why(quotas)).toEqual({ ...byOffers, message: `${byOffers.message}; ${doubt}` });
     }

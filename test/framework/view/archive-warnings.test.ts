@@ -25,7 +25,7 @@ test('a healthy archive causes no warning', () => {
 test('a missing archive causes a warning', () => {
   expect(warningsFor(null)).toMatchInlineSnapshot(`
     [
-      "no-archive: no archive is configured (--archive): there are no backups to restore if data is lost or deleted",
+      "no-archive: no archive is configured (--archive), so there are no backups to restore if data is lost or deleted",
     ]
   `);
 });

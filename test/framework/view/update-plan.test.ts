@@ -108,7 +108,7 @@ test('shows the full backup before an upgrade if there is an archive', () => {
         "STARTING waiting for a verified full backup",
       ],
       [
-        "COMPLETE keeping the full backup from 1970-01-01T00:00:05.000Z",
+        "COMPLETE a full backup was taken at 1970-01-01T00:00:05.000Z and is being kept",
       ],
       [
         "COMPLETE skipped by bob at 10.0.0.9 at 1970-01-01T00:00:00.000Z",
@@ -148,7 +148,7 @@ test('shows a failure', () => {
        └─ etcd-2:[server] (PENDING): etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd 3.6.16 (sha256:bbbbbbbbbbbb); no full backup will be taken because no archive is configured
 
     Errors:
-    - etcd-1: it did not serve again in 600 s: broken (1970-01-01T00:00:00.000Z); no further members will be updated
+    - etcd-1: it did not serve again in 600 s: broken (failed at 1970-01-01T00:00:00.000Z); no further members will be updated
     "
   `);
   expect(planOf(ours).status).toBe('ERROR');

@@ -77,8 +77,8 @@ describe('the warning about the quota', () => {
     expect(warningsAt(49, 100)).toEqual([]);
     expect(warningsAt(50, 23)).toEqual([]);
     expect(warningsAt(50, 30)).toEqual([
-      'history-not-compacted: etcd-0 uses 50 % of its quota, and its history has not been compacted for 30 hours: ' +
-        'set --auto-compaction-retention',
+      'history-not-compacted: etcd-0 uses 50 % of its quota, and its history has not been compacted for 30 hours. ' +
+        'Set --auto-compaction-retention',
     ]);
   });
 
@@ -88,7 +88,7 @@ describe('the warning about the quota', () => {
     expect(warningsAt(79, 0)).toEqual([]);
     expect(warningsAt(80, 0)).toEqual([text]);
     expect(warningsAt(80, 30)).toEqual([
-      `${text}, and its history has not been compacted for 30 hours: set --auto-compaction-retention`,
+      `${text}, and its history has not been compacted for 30 hours. Set --auto-compaction-retention`,
     ]);
   });
 });

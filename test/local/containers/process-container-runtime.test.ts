@@ -66,7 +66,7 @@ test('volumes appear in the sandbox, and a missing volume fails the launch', asy
   runtime.launch(shell('c2', 'true', { volumes: [{ containerPath: 'data', hostPath: `${volume}-not` }] }));
   expect((await first('c2', 'fetch-failed')).message).toMatch(/^Failed to launch container: the volume '/);
   runtime.launch(shell('c3', 'true', { volumes: [{ containerPath: '../data', hostPath: volume }] }));
-  expect((await first('c3', 'fetch-failed')).message).toContain('leaves the sandbox');
+  expect((await first('c3', 'fetch-failed')).message).toContain('is not inside the sandbox');
 });
 
 test('a failed fetch reports the same message as Mesos', async () => {

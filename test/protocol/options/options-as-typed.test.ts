@@ -90,13 +90,13 @@ describe('an options file', () => {
 
 test('the second of two options files is read, with a warning', () => {
   const { warnings } = resolve(['--config=a.json', '--config=b.json']);
-  expect(warnings).toEqual(['--config is set twice: a.json is ignored']);
+  expect(warnings).toEqual(['--config is set twice, so the earlier value a.json is ignored']);
 });
 
 test('placement constraints are checked for likely mistakes', () => {
   expect(problemOf(['--placement=rack\u200b:GROUP_BY:3'])).toContain('an invisible character, U+200B');
   const { warnings } = resolve(['--placement=Hostname:UNIQUE']);
   expect(warnings).toContainEqual(
-    expect.stringContaining('to match the agent’s host name, use lower-case "hostname"'),
+    expect.stringContaining('to match the host name, use lower-case "hostname"'),
   );
 });

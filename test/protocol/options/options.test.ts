@@ -564,7 +564,7 @@ describe('sources', () => {
     const [problem] = problemsOf(() => resolve(MASTER, { CLUSTER_SIZE: '5', ETCD_MESOS_CLUSTER_SIZE: '3' }));
     expect(problem?.code).toBe('conflict');
     expect(problem?.message).toBe(
-      'CLUSTER_SIZE is "5" but ETCD_MESOS_CLUSTER_SIZE is "3", and both set --cluster-size',
+      '--cluster-size is set twice: CLUSTER_SIZE is "5" but ETCD_MESOS_CLUSTER_SIZE is "3"',
     );
     expect(problemsOf(() => resolve([...MASTER, '--mem=300', '--sandbox-mem-limit=400']))[0]?.code).toBe(
       'conflict',
@@ -595,7 +595,9 @@ describe('sources', () => {
       'See etcd-mesos scheduler --help.',
     );
     expect(problemsOf(() => resolve([...MASTER, 'quux']))[0]?.message).toBe('"quux" is not an option');
-    expect(resolve(MASTER, { ETCD_MESOS_SOMETHING_ELSE: 'x' }).warnings.join()).toContain('is not an option');
+    expect(resolve(MASTER, { ETCD_MESOS_SOMETHING_ELSE: 'x' }).warnings.join()).toContain(
+      'is not a known option',
+    );
     expect(resolve(MASTER, { ETCD_MESOS_TOKEN_FILE: 'x' }).warnings).toEqual(resolve(MASTER, {}).warnings);
   });
 
@@ -709,7 +711,11 @@ describe('rules between options', () => {
 
   test.for([
     ['--master', [], '--master is missing'],
-    ['--election-timeout', [...MASTER, '--heartbeat-interval=300'], 'at least 5 times --heartbeat-interval'],
+    [
+      '--election-timeout',
+      [...MASTER, '--heartbeat-interval=300'],
+      'at least 1500ms, which is 5 times the --heartbeat-interval',
+    ],
     [
       '--disk',
       [...MASTER, '--disk=1000', '--quota-backend-bytes=512MiB'],
@@ -750,7 +756,7 @@ describe('rules between options', () => {
     [
       '--archive-segment-interval',
       [...MASTER, ...IN_S3, '--archive-segment-interval=0'],
-      'only works with a directory',
+      'cannot be 0 for an S3 archive',
     ],
   ] as const)('%s with %s', ([where, argv, message]) => {
     const [problem] = problemsOf(() => resolve(argv));

@@ -161,7 +161,7 @@ describe('the options of the 2015 package', () => {
     const { options, warnings } = fromFile(OPTIONS_OF_2015);
     expect(options.port).toBe(23_400);
     expect(warnings).toContain(
-      'etcd.admin-port in options.json is "$PORT0" and has no effect: PORT0 is not set',
+      'etcd.admin-port in options.json is "$PORT0", which is ignored because the environment does not set PORT0',
     );
   });
 
@@ -201,7 +201,7 @@ describe('the options of the 2019 package', () => {
     {
       service: { virtual_network_enabled: true },
       named: 'service.virtual_network_enabled',
-      why: 'members use the network of their agents',
+      why: 'members always use host networking',
     },
   ])('are rejected if this release does not support them: $named', ({ named, why, ...file }) => {
     const message = `${named} in options.json is "true", which this release does not support: ${why}`;
@@ -216,7 +216,7 @@ describe('the options of the 2019 package', () => {
       ...MASTER,
     });
     expect(options).toMatchObject({ updateStrategy: 'serial', logLevel: 'debug' });
-    expect(warnings.join()).toContain('members are updated one at a time');
+    expect(warnings.join()).toContain('members are always updated one at a time');
   });
 });
 

@@ -69,7 +69,10 @@ describe('placement constraints are read in all formats', () => {
 
 describe('an invalid constraint is rejected with a reason', () => {
   test.for([
-    ['hostname', '"hostname": it has 1 parts; it must have a field, an operator'],
+    [
+      'hostname',
+      '"hostname": expected field:operator or field:operator:parameter, but the number of parts is 1',
+    ],
     [
       'rack:NEAR:r1',
       `"rack:NEAR:r1": "NEAR" is not an operator; the operators are ${PLACEMENT_OPERATORS.join(', ')}`,
@@ -82,18 +85,18 @@ describe('an invalid constraint is rejected with a reason', () => {
     ['hostname:MAX_PER:two', 'must be an integer from 1 to 1000'],
     ['rack:GROUP_BY:-1', 'must be an integer from 1 to 1000'],
     ['@rack:UNIQUE', '"@rack" is not a field; use hostname, @zone, @region or'],
-    [':UNIQUE', 'its field is empty'],
+    [':UNIQUE', 'the field name is empty'],
     ['rack:LIKE:r[1', '"r[1" is not a valid RE2 regular expression (error parsing regexp: missing closing ]'],
     ['rack:UNLIKE:(?=r)', 'look-around and back references are not supported'],
     ['rack:LIKE:(a{1000}){1000}', 'is not a valid RE2 regular expression'],
     [`rack:LIKE:${'a'.repeat(257)}`, 'more than 256 characters'],
-    ['[["rack","IS"', 'it starts with [ but is not JSON'],
+    ['[["rack","IS"', 'the value starts with "[" but is not JSON'],
     ['[["rack","IS",["a"]]]', '["rack","IS",["a"]] is not a list of strings'],
     ['[["a","IS","b"],"c"]', '"c" is not a list of strings'],
-    ['[["a","IS","b","c"]]', 'it has 4 parts'],
+    ['[["a","IS","b","c"]]', 'the number of parts is 4'],
     [
       Array.from({ length: 17 }, (_, at) => `a${at}:UNIQUE`).join(','),
-      'it has 17 constraints; the maximum is 16',
+      'the value has 17 constraints; the maximum is 16',
     ],
     ['x'.repeat(5000), 'more than 4096 characters'],
   ] as const)('%s', ([text, problem]) => {

@@ -17,9 +17,9 @@ test('none means no schedule', () => {
 test.for([
   ['61 * * * *', 'Invalid value for minute: 61'],
   ['a * * * *', 'contains illegal characters'],
-  ['0 0 30 2 *', 'it never matches any day'],
-  ['* * * * * *', 'it must have 5 fields, not 6'],
-  ['daily', 'it must have 5 fields, not 1'],
+  ['0 0 30 2 *', 'the schedule never matches any day'],
+  ['* * * * * *', 'a cron expression must have 5 fields, not 6'],
+  ['daily', 'a cron expression must have 5 fields, not 1'],
 ] as const)('%s is rejected with a reason', ([text, problem]) => {
   expect(parseSchedule(text)).toEqual({ problem: expect.stringContaining(problem) });
 });

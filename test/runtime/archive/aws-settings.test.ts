@@ -39,7 +39,7 @@ test('an unreadable file and an unknown profile are reported', async () => {
   vi.stubEnv('AWS_PROFILE', 'pord');
   await readAwsSettings();
   expect(problemsOfAwsSettings()).toEqual([
-    `${credentials} cannot be read: ${credentials} contains the byte 0xE9 in line 2, column 5, which is not UTF-8`,
+    `${credentials} cannot be read: ${credentials} contains an invalid UTF-8 byte (0xE9) in line 2, column 5`,
     'there is no AWS profile pord (AWS_PROFILE)',
   ]);
 });

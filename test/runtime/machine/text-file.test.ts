@@ -47,7 +47,7 @@ describe('a file passed as an option', () => {
   it('is named in the error if it is not text', async () => {
     writeFileSync(at('old'), Buffer.from('Zürich', 'latin1'));
     await expect(readTextFile(at('old'))).rejects.toThrow(
-      `${at('old')} contains the byte 0xFC in line 1, column 2`,
+      `${at('old')} contains an invalid UTF-8 byte (0xFC) in line 1, column 2`,
     );
   });
 });

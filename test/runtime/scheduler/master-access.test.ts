@@ -172,7 +172,9 @@ describe.skipIf(lacks('openssl'))('an https master', () => {
       kind: 'disconnected',
       error: {
         code: 'untrusted-master',
-        message: expect.stringMatching(/not trusted .*set --master-ca-file to the issuing CA/) as string,
+        message: expect.stringMatching(
+          /not trusted .*set --master-ca-file to the certificate of the issuing CA/,
+        ) as string,
       },
     });
     expect(master.seen).toEqual([]);
