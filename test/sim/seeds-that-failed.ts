@@ -70,4 +70,8 @@ export const SEEDS_THAT_FAILED: readonly { readonly seed: number; readonly showe
     seed: 120013,
     showed: 'the S8 check objected to destroying the volume of a removed member whose etcd had no supervisor',
   },
+  {
+    seed: 120087,
+    showed: 'a seat that was released right after its launch kept part of its reservation',
+  },
 ];

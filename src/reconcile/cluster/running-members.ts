@@ -258,6 +258,8 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
         `but is kept until all members are healthy`;
       block(pass, 'surplus-kept', seat.slot, message);
     } else if (offered.has(seat.id) && isNameTaskOver(pass, seat)) {
+      // A task that was just launched has no status yet, but holds its resources. Releasing the rest would leak them.
+      if (evidence === undefined && offered.get(seat.id)?.complete === false) continue;
       pass.wants.push({ kind: 'release', seat: seat.id, reason });
     }
   }
