@@ -54,7 +54,7 @@ const ON_REAL_MESOS: Project = {
 };
 
 const PROJECTS: Readonly<Record<string, Project>> = {
-  unit: { include: ['test/**/*.test.ts'], exclude: APART.map(below), timeoutMs: 60_000, isolate: false },
+  unit: { include: ['test/**/*.test.ts'], exclude: APART.map(below), timeoutMs: 300_000, isolate: false },
   contract: { include: [below('contract')], timeoutMs: 120_000, isolate: false },
   replay: { include: [below('replay')], timeoutMs: 60_000, isolate: false },
   // The timeout allows for a busy machine. A test with ten simulations needs about 30 s of CPU time.

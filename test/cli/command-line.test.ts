@@ -217,7 +217,7 @@ describe('during startup, the scheduler', () => {
     }
     const other = await runCli([...base(), '--etcd-binary', await program('not-etcd', 'hello')]);
     expect(other.code).toBe(7);
-  }, 60_000);
+  });
 
   test('exits with code 4 if its port is in use', async () => {
     const etcd = await program('etcd', 'etcd Version: 3.5.21');

@@ -39,7 +39,7 @@ test('every option mentioned in a message exists', async () => {
       ),
     );
   expect(unknown).toEqual([]);
-}, 120_000);
+});
 
 function optionsOf(command: Command): readonly string[] {
   const own = command.options.flatMap(({ long }) => long ?? []);

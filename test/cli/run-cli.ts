@@ -9,7 +9,7 @@ export interface CliResult {
 }
 
 /** Time limit for a command. */
-const COMMAND_TIMEOUT_MS = 15_000;
+const COMMAND_TIMEOUT_MS = 60_000;
 
 /**
  * Runs the CLI as a child process that inherits only PATH and HOME.

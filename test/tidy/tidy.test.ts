@@ -23,7 +23,7 @@ describe('the project', () => {
   it('breaks no rule', () => {
     const findings = findViolations(files, folders);
     expect(findings.map(({ path: file, line, message }) => `${file}:${line} ${message}`)).toEqual([]);
-  }, 120_000);
+  });
 
   it('has a row in docs/contributing/architecture.md for every folder of src', () => {
     const known = folders.map(({ folder }) => folder);

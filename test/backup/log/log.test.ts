@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { ArchiveError } from '../../../src/backup/errors.ts';
 import type { Proof } from '../../../src/backup/format/documents.ts';
 import { readEvent } from '../../../src/backup/format/events.ts';
@@ -36,10 +36,6 @@ const proof: Proof = {
   memberId: 'f',
   atMs: 3,
 };
-
-/** Corrupting each byte of a log in turn means reading several thousand logs. */
-const TEST_MS_MAX = 90_000;
-vi.setConfig({ testTimeout: TEST_MS_MAX });
 
 describe.for([
   ['with append support', true],

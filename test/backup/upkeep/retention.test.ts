@@ -325,7 +325,6 @@ function copyOf(store: MemoryArchiveStore): MemoryArchiveStore {
 
 test.for(Array.from({ length: 20 }, (_, seed) => seed))(
   'retained data in random archive %i remains restorable after every deletion',
-  { timeout: 120_000 },
   async (seed) => {
     const random = createChance(seed).stream('archive');
     const { store, archive, nowMs } = await randomArchive(random);
