@@ -70,7 +70,7 @@ export async function planRestore(
 }
 
 /**
- * Returns the plan without the full backups that `program` is too old to read, based on etcd minor versions. If no
+ * Removes from the plan all full backups that come from a newer etcd minor version than `program`. If no
  * backup remains, throws an {@link EtcdBinaryError} (`refused`) that states the required version.
  */
 export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): RestorePlan {
@@ -177,7 +177,7 @@ function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
     'bad-target',
     `${timeText(atMs)} is ambiguous because the scheduler's clock jumped at about that time`,
     {
-      hint: `Specify a revision instead of a time. The revisions closest to that time are ${shown}.`,
+      hint: `Specify a revision instead of a time. The cluster was at or between these revisions: ${shown}.`,
     },
   );
 }

@@ -70,7 +70,7 @@ export function pauseAfter(count: number): number {
 }
 
 export function describeRemoval({ frameworkId, pauseMs, count }: Removal): string {
-  const again = count === 1 ? '' : ` ${count} times within an hour`;
+  const again = count === 1 ? '' : ` (${count} removals within an hour)`;
   const seconds = Math.round(pauseMs / 1000);
   return `Mesos has removed framework ${frameworkId ?? '(unknown ID)'}${again}; registering again in ${seconds} s`;
 }

@@ -177,7 +177,7 @@ export function portsResource(
   };
 }
 
-/** Returns the largest amount in any single pool, because an allocation never spans several pools. */
+/** Returns the largest amount that one {@link Pool} holds. Amounts from different pools cannot be combined. */
 export function largestAmount(pools: readonly Pool[], name: ScalarName): number {
   return Math.max(0, ...pools.map((pool) => pool[name]));
 }

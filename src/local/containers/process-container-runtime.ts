@@ -29,7 +29,7 @@ export interface ProcessContainerRuntimeOptions
    */
   readonly workDirectory: string;
   readonly logger: Logger;
-  /** Called for each container event, after {@link ProcessContainerRuntime.handledEvents} has counted the event. */
+  /** Called for each container event. {@link ProcessContainerRuntime.handledEvents} already includes that event. */
   readonly onEvent: OnContainerEvent;
 }
 

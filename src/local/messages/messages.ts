@@ -28,7 +28,7 @@ export type AgentToMaster =
       readonly totalResources: readonly Resource[];
       /** The agent's tasks. A task is included until its terminal update has been acknowledged. */
       readonly tasks: readonly AgentTask[];
-      /** The frameworks of the agent's tasks, including their IDs. A restarted master learns of frameworks this way. */
+      /** The frameworks that have tasks on this agent. A restarted master learns of frameworks this way. */
       readonly frameworks: readonly FrameworkInfo[];
       readonly executors: readonly AgentExecutor[];
       /** The operations whose outcome has not been acknowledged yet. */

@@ -43,7 +43,7 @@ export function readCredentials(path: string): ReadonlyMap<string, string> {
   }
 }
 
-/** Checks tokens against a file with one token and principal per line. The file is re-read for every request. */
+/** Looks up tokens in a file, which is re-read for every request. Each line holds a token and its principal. */
 function createTokenFileAuthenticator(path: string): Authenticator {
   readAccessFile(path);
   return createTokenAuthenticator((token) => new Map(pairsIn(readAccessFile(path))).get(token) ?? null);

@@ -188,7 +188,7 @@ function acceptLink(
   });
 }
 
-/** This is a `Record` so that the compiler reports any missing message kind. */
+/** All kinds of agent messages. The `Record` type makes the compiler report a missing kind. */
 const AGENT_MESSAGES: Readonly<Record<AgentToMaster['kind'], true>> = {
   register: true,
   reregister: true,

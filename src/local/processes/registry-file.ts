@@ -42,7 +42,7 @@ export function createRegistryFile(directory: string): RegistryStore {
     store: (masterId, registry) => {
       const writer = readRegistry(path)?.writer;
       if (writer !== masterId) {
-        const message = `master ${writer ?? '(none)'} has taken over the registry '${path}' from master ${masterId}`;
+        const message = `master ${masterId} no longer owns the registry '${path}' (current owner: ${writer ?? 'none'})`;
         throw new LocalMesosError('registry-taken', message);
       }
       write({ writer: masterId, registry });

@@ -132,7 +132,7 @@ export const spaceSchema = z.strictObject({
     .nullable(),
   /** The consistency check in progress, which compares the hashes of all voters at `revision`. */
   hashes: z.strictObject({ revision: uint64Text, waitedMs: z.number().min(0) }).nullable(),
-  /** An operator's pending request to disarm all alarms of this type. */
+  /** An operator's pending request to disarm all NOSPACE or all CORRUPT alarms. */
   disarm: z
     .strictObject({ alarm: z.enum(['NOSPACE', 'CORRUPT']), by: operatorName, waitedMs: z.number().min(0) })
     .nullable(),

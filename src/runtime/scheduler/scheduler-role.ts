@@ -121,7 +121,7 @@ async function assertFitForNewCluster(
   if (refusal === null || bootstrap === 'adopt' || uninstall === 'true') return;
   if ((await store.load()) !== null) return;
   throw new EtcdBinaryError('refused', `${path} cannot be used for a new cluster: ${refusal}`, {
-    hint: 'Set --etcd-binary to another etcd version. To take over an existing cluster instead, add --bootstrap=adopt.',
+    hint: 'Set --etcd-binary to another etcd version. If a running cluster has lost its record, add --bootstrap=adopt.',
   });
 }
 
