@@ -22,7 +22,8 @@ const APART = [
   'e2e',
   'production',
   'operations',
-  'containers',
+  'docker',
+  'package',
   'archive',
   'real-mesos',
 ];
@@ -66,7 +67,14 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   crash: { include: [CRASH], timeoutMs: 900_000 },
   mesos: { include: [below('production')], exclude: [QUOTA], timeoutMs: 300_000 },
   operations: { include: [below('operations')], timeoutMs: 600_000 },
-  containers: { include: [below('containers')], timeoutMs: 300_000 },
+  docker: { include: [below('docker')], timeoutMs: 600_000 },
+  package: {
+    include: [below('package')],
+    exclude: [below('package/start')],
+    timeoutMs: 120_000,
+    isolate: false,
+  },
+  'package-start': { include: [below('package/start')], timeoutMs: 300_000 },
   archive: { include: [below('archive')], timeoutMs: 300_000 },
   'real-mesos': {
     include: ['test/real-mesos/main-job.test.ts'],

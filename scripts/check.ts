@@ -75,6 +75,7 @@ const STAGES: readonly Stage[] = [
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5 },
   tests('unit', 12, 3),
   tests('replay', 5),
+  tests('package', 5),
   tests('sim', 12),
   tests('mutants', 12),
   withProcesses('e2e', 20, 4),
@@ -88,6 +89,8 @@ const STAGES: readonly Stage[] = [
   { ...withProcesses('mesos', 40), onlyNamed: true },
   { ...withProcesses('archive', 30), onlyNamed: true },
   { ...withProcesses('operations', 40), onlyNamed: true },
+  { ...withProcesses('package-start', 30), onlyNamed: true },
+  { ...withProcesses('docker', 60, 1), onlyNamed: true },
 ];
 
 /** Functions that kill a running stage with all its processes. */

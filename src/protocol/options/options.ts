@@ -1,5 +1,6 @@
 import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
 import { ARCHIVE_OPTIONS } from './archive-options.ts';
+import { ARTIFACT_OPTIONS } from './artifact-options.ts';
 import { ETCD_TUNING } from './etcd-tuning.ts';
 import { MASTER_OPTIONS } from './master-options.ts';
 import {
@@ -353,74 +354,7 @@ export const OPTIONS = {
     ],
   }),
   ...ETCD_TUNING,
-  artifact: option({
-    name: 'artifact',
-    kind: choiceKind(['serve', 'checkout']),
-    initial: 'serve',
-    about:
-      'With `serve`, the scheduler provides agents with a tarball of Node.js, etcd-mesos and etcd. ' +
-      'With `checkout`, nothing is downloaded, so these programs must be installed on every agent at the ' +
-      'same paths as on the scheduler’s host.',
-    changes: 'update',
-  }),
-  artifactUri: option({
-    name: 'artifact-uri',
-    kind: urlKind(['http', 'https', 'file', 'hdfs']),
-    initial: null,
-    mayBeAbsent: true,
-    otherwise: 'the scheduler serves the tarball',
-    about: 'External URL from which agents download the tarball.',
-    changes: 'update',
-  }),
-  artifactSha256: option({
-    name: 'artifact-sha256',
-    kind: textKind(/^[0-9a-f]{64}$/, 'a SHA-256 as 64 lower-case hexadecimal digits'),
-    initial: null,
-    mayBeAbsent: true,
-    otherwise: 'computed from the file that the scheduler serves',
-    about: 'Checksum of the tarball. Members verify it before they run anything.',
-    changes: 'update',
-  }),
-  artifactEtcdVersion: option({
-    name: 'artifact-etcd-version',
-    kind: textKind(/^3\.\d+\.\d+([-+.][0-9A-Za-z.-]+)?$/, 'an etcd version, such as 3.5.30'),
-    initial: null,
-    mayBeAbsent: true,
-    otherwise: 'read from the tarball that the scheduler serves',
-    about:
-      'Version of etcd in the tarball at --artifact-uri. You must set this to update an existing cluster to ' +
-      'that tarball.',
-    changes: 'update',
-  }),
-  artifactFile: option({
-    name: 'artifact-file',
-    kind: pathKind,
-    initial: null,
-    mayBeAbsent: true,
-    otherwise: 'the scheduler builds the tarball',
-    about: 'An existing tarball for the scheduler to serve.',
-    changes: 'update',
-  }),
-  etcdBinary: option({
-    name: 'etcd-binary',
-    kind: pathKind,
-    initial: null,
-    mayBeAbsent: true,
-    otherwise: '`etcd` in PATH',
-    about: 'The etcd binary to include in the tarball.',
-    changes: 'update',
-    aliases: [flag('etcd-bin')],
-  }),
-  etcdctlBinary: option({
-    name: 'etcdctl-binary',
-    kind: pathKind,
-    initial: null,
-    mayBeAbsent: true,
-    otherwise: '`etcdctl` next to the etcd binary, or else in PATH',
-    about: 'The etcdctl binary to include in the tarball, for use in a member’s sandbox.',
-    changes: 'update',
-    aliases: [flag('etcdctl-bin')],
-  }),
+  ...ARTIFACT_OPTIONS,
   updateStrategy: option({
     name: 'update-strategy',
     kind: choiceKind(['serial', 'canary']),
