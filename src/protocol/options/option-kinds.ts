@@ -69,6 +69,13 @@ export const credentialKind: OptionKind<string> = {
   format: (value) => value,
 };
 
+/** A secret that is sent in an HTTP header. */
+export const tokenKind: OptionKind<string> = {
+  ...textKind(/^[!-~]{1,4096}$/, 'up to 4096 printable ASCII characters, without spaces'),
+  name: 'secret',
+  isSecret: () => true,
+};
+
 export function choiceKind<const T extends string>(choices: readonly T[]): OptionKind<T> {
   return {
     name: 'choice',

@@ -3,7 +3,7 @@ import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { nearest } from './near-name.ts';
 import { findOption, findRetired, namesOf, type Source } from './option-names.ts';
 import { defaultOf, isRequired, type OptionAlias } from './option-spec.ts';
-import { type OptionKey, optionSpec } from './options.ts';
+import { type OptionKey, optionSpec, variableOf } from './options.ts';
 
 /** An invalid option, or a conflict between several options. */
 export interface OptionProblem {
@@ -69,12 +69,14 @@ export function parseRawOption(given: Given, findings: Findings): Entry | null {
     findings.problems.push(withoutValue(where, kind.accepts));
     return null;
   }
-  if (source === 'flag' && kind.isSecret?.(written) === true) {
-    findings.problems.push(secretInFlag(where));
+  const isSecret = kind.isSecret?.(written) === true;
+  if (source === 'flag' && isSecret) {
+    findings.problems.push(secretInFlag(option, where));
     return null;
   }
   // Values from a file with Windows line endings may end with \r.
-  const text = withPorts({ ...given, text: written.replace(/[\r\n]+$/, '') }, findings);
+  const line = written.replace(/[\r\n]+$/, '');
+  const text = isSecret ? line : withPorts({ ...given, text: line }, findings);
   if (text === null || isUnfitDefault(alias, where, text, findings)) return null;
   const parsed = kind.parse(rewrite(text, alias, where, findings));
   const entry = { option, where, text, weak: alias?.weak === true };
@@ -196,7 +198,16 @@ export function withoutValue(where: string, accepts: string): OptionProblem {
 }
 
 /** Secrets are rejected in flags because every user on the machine can read the command line. */
-function secretInFlag(where: string): OptionProblem {
+function secretInFlag(option: OptionKey, where: string): OptionProblem {
+  const { kind, name } = optionSpec(option);
+  if (kind.name === 'secret') {
+    return {
+      code: 'bad-value',
+      where,
+      message: `${where} cannot be set on the command line, where other users can read it`,
+      hint: `Set the environment variable ${variableOf(name)} instead, or "${name}" in the options file.`,
+    };
+  }
   return {
     code: 'bad-value',
     where,
@@ -207,7 +218,8 @@ function secretInFlag(where: string): OptionProblem {
 
 function badValue(option: OptionKey, where: string, text: string, problem: string | null): OptionProblem {
   const spec = optionSpec(option);
-  if (isZooKeeperUrl(text) && text.includes('@')) {
+  const isSecret = spec.kind.isSecret?.(text) === true;
+  if (!isSecret && isZooKeeperUrl(text) && text.includes('@')) {
     return {
       code: 'bad-value',
       where,
@@ -215,10 +227,11 @@ function badValue(option: OptionKey, where: string, text: string, problem: strin
       hint: 'Write user:password to a file that only the scheduler can read, and set --zk-auth-file to its path.',
     };
   }
+  const shown = isSecret ? 'invalid' : `"${excerpt(text)}"`;
   return {
     code: 'bad-value',
     where,
-    message: `${where} is "${excerpt(text)}"; ${problem === null ? 'it' : `${problem}. It`} must be ${spec.kind.accepts}`,
+    message: `${where} is ${shown}; ${problem === null ? 'it' : `${problem}. It`} must be ${spec.kind.accepts}`,
     hint: isRequired(spec)
       ? `Correct ${where}.`
       : `Correct ${where}, or remove it to use the default: ${defaultOf(spec)}.`,

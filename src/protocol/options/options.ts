@@ -15,6 +15,7 @@ import {
   sizeKind,
   switchKind,
   textKind,
+  tokenKind,
   urlKind,
   zooKeeperKind,
 } from './option-kinds.ts';
@@ -226,6 +227,17 @@ export const OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'clients on other machines can only read the status',
     about: 'File with the API token. Clients on other machines need this token to make changes.',
+    changes: 'restart',
+  }),
+  apiToken: option({
+    name: 'api-token',
+    kind: tokenKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'the token is read from --api-token-file, if that is set',
+    about:
+      'The API token itself, for platforms that cannot provide --api-token-file. Set it in the environment or ' +
+      'the options file. It is rejected as a flag, because other users can read the command line.',
     changes: 'restart',
   }),
   cpus: option({

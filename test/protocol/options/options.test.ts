@@ -34,8 +34,12 @@ function problemsOf(action: () => unknown): OptionsError['problems'] {
   throw new Error('no OptionsError was thrown');
 }
 
+/** The API token cannot be a flag, so it has its own tests in `api-token.test.ts`. */
+type FlagKey = Exclude<OptionKey, 'apiToken'>;
+const FLAG_KEYS = OPTION_KEYS.filter((key) => key !== 'apiToken');
+
 /** Lists each option's valid inputs with their parsed values, its invalid inputs, and any flags it depends on. */
-const TABLE: Record<OptionKey, { good: [string, unknown][]; bad: string[]; with?: string[] }> = {
+const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: string[] }> = {
   masterUrls: {
     good: [
       ['10.0.0.1:5050', ['http://10.0.0.1:5050']],
@@ -434,7 +438,7 @@ const TABLE: Record<OptionKey, { good: [string, unknown][]; bad: string[]; with?
 };
 
 describe('every option', () => {
-  test.for(OPTION_KEYS.map((key) => [key, TABLE[key]] as const))('%s', ([key, row]) => {
+  test.for(FLAG_KEYS.map((key) => [key, TABLE[key]] as const))('%s', ([key, row]) => {
     const spec = optionSpec(key);
     const master = key === 'masterUrls' ? [] : MASTER;
     for (const [text, value] of row.good) {
