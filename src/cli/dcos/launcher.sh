@@ -1,0 +1,8 @@
+#!/bin/sh
+# For `dcos etcd ARGUMENTS`, the DC/OS CLI runs this script as `bin/dcos-etcd etcd ARGUMENTS`.
+set -eu
+lib=$(dirname "$(readlink -f "$0")")/../lib
+# The CLI of DC/OS 1.11 ignores the permissions in a zip, and makes only bin/dcos-* executable.
+if [ ! -x "$lib/node" ]; then chmod +x "$lib/node"; fi
+if [ "${1-}" = etcd ]; then shift; fi
+exec "$lib/node" "$lib/etcd-mesos.js" --as-dcos-subcommand "$@"
