@@ -2,6 +2,7 @@
 import module from 'node:module';
 import { join } from 'node:path';
 import { BUILD_ID } from '../base/build.ts';
+import { enterSandbox } from '../runtime/machine/enter-sandbox.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 
 /*
@@ -17,5 +18,6 @@ if (major < 22 || (major === 22 && minor < 22)) {
   process.exit(1);
 }
 keepNewSpaceSmall();
+enterSandbox();
 if (BUILD_ID !== 'source') module.enableCompileCache(join(import.meta.dirname, '.compile-cache'));
 await import('./main.ts');

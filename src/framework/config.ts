@@ -11,6 +11,7 @@ export interface SchedulerConfig {
   readonly storage: StorageConfig;
   readonly ports: FixedPorts;
   readonly spec: Spec;
+  /** What members run. If `spec.artifact` is an image, this is the tarball for agents that cannot start it, if any. */
   readonly artifact: Artifact;
   readonly bootstrap: BootstrapMode;
   /** The uninstall options, or `null` if no uninstall was requested. */
@@ -72,8 +73,18 @@ export interface FixedPorts {
 export type Artifact =
   /** A tarball that contains Node.js, etcd-mesos and etcd. The checksum is verified before unpacking. */
   | { readonly kind: 'uri'; readonly uri: string; readonly sha256: string }
+  | ImageArtifact
   /** Members run directly from a source checkout on the scheduler's machine. All paths are absolute. */
   | { readonly kind: 'checkout'; readonly node: string; readonly entry: string; readonly etcdBinary: string };
+
+/** A container image built from `docker/Dockerfile`. */
+export interface ImageArtifact {
+  readonly kind: 'image';
+  readonly image: string;
+  readonly containerizer: 'mesos' | 'docker';
+  /** The version of etcd that the image must contain, or `null` if it is unknown. */
+  readonly etcdVersion: string | null;
+}
 
 /**
  * Controls startup when no cluster record is stored. `auto` adopts an existing cluster or else creates a new cluster.

@@ -19,12 +19,13 @@ const LINES_MAX = 20;
 
 /**
  * Runs `etcd --version` through setpriv to check that both etcd and setpriv work. Rejects with an
- * {@link EtcdBinaryError} if either program cannot be run or the etcd version is unsupported.
+ * {@link EtcdBinaryError} if either program cannot be run or the etcd version is unsupported or unexpected.
  */
 export async function checkEtcd(
   ports: { readonly processes: Processes; readonly clock: Clock },
   run: {
     readonly program: string;
+    readonly expectedVersion?: string | undefined;
     readonly cwd: string;
     readonly env: Readonly<Record<string, string>>;
     readonly signal: AbortSignal;
@@ -32,6 +33,17 @@ export async function checkEtcd(
 ): Promise<Preflight> {
   const output = await printedVersion(ports, run);
   const version = parseEtcdVersion(output);
+  const { expectedVersion = version.text } = run;
+  // Starting another version would bypass the checks and the backup that precede an upgrade.
+  if (version.text !== expectedVersion) {
+    throw new EtcdBinaryError(
+      'refused',
+      `the image contains etcd ${version.text}, but the scheduler expects ${expectedVersion}`,
+      {
+        hint: 'Give every image its own tag. If its etcd differs from the scheduler’s, set --artifact-etcd-version.',
+      },
+    );
+  }
   // Reject only unsupported versions here. Rejecting versions with known bugs is the scheduler's job.
   const { unsupported, warnings } = judgeVersion(version);
   if (unsupported === null) return { version, warnings };

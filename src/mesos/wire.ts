@@ -229,6 +229,15 @@ export interface ContainerInfo {
     };
   }[];
   readonly network_infos?: readonly unknown[];
+  readonly mesos?: {
+    readonly image: { readonly type: 'DOCKER'; readonly docker: { readonly name: string } };
+  };
+  readonly docker?: {
+    readonly image: string;
+    readonly network: 'HOST';
+    /** Options for `docker run`. */
+    readonly parameters: readonly Label[];
+  };
 }
 
 /** The executor of a task group. Groups with identical `ExecutorInfo` share one executor. */

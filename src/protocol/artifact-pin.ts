@@ -6,12 +6,14 @@ import { jsonOf } from '../base/body.ts';
  * holds the details needed to relaunch the member. Earlier releases stored only the ID.
  */
 export interface ArtifactPin {
-  /** `sha256:<hex>` of a tarball, or `checkout:<version>-<build>`. */
+  /** `sha256:<hex>` of a tarball, `image:<name>`, or `checkout:<version>-<build>`. */
   readonly id: string;
   /** The etcd version in the artifact, such as `3.5.30`, or `null` if unknown. */
   readonly etcd: string | null;
   /** Where agents get the artifact from, or `null` if unknown. */
   readonly source: ArtifactSource | null;
+  /** Why the agent could not start the image. If set, the member's task runs the scheduler's tarball instead. */
+  readonly imageFailure?: string | undefined;
 }
 
 const sourceSchema = z.discriminatedUnion('from', [
@@ -19,6 +21,12 @@ const sourceSchema = z.discriminatedUnion('from', [
   z.strictObject({ from: z.literal('uri'), uri: z.string().min(1) }),
   /** Agents download the tarball from a scheduler. */
   z.strictObject({ from: z.literal('scheduler') }),
+  /** Agents pull a container image. */
+  z.strictObject({
+    from: z.literal('image'),
+    image: z.string().min(1),
+    containerizer: z.enum(['mesos', 'docker']),
+  }),
   /** The software is already installed on the agents, at these absolute paths. */
   z.strictObject({
     from: z.literal('checkout'),
@@ -29,7 +37,11 @@ const sourceSchema = z.discriminatedUnion('from', [
 ]);
 export type ArtifactSource = z.infer<typeof sourceSchema>;
 
-const detailsSchema = z.object({ etcd: z.string().min(1).nullable(), source: sourceSchema });
+const detailsSchema = z.object({
+  etcd: z.string().min(1).nullable(),
+  source: sourceSchema,
+  imageFailure: z.string().optional(),
+});
 
 /** Parses `<id> <JSON>` without throwing. The JSON part is ignored if it is invalid or in a newer format. */
 export function readPin(text: string): ArtifactPin {
@@ -40,8 +52,14 @@ export function readPin(text: string): ArtifactPin {
   return details.success ? { id, ...details.data } : { id, etcd: null, source: null };
 }
 
-export function writePin({ id, etcd, source }: ArtifactPin): string {
-  return source === null ? id : `${id} ${JSON.stringify({ etcd, source })}`;
+export function writePin({ id, etcd, source, imageFailure }: ArtifactPin): string {
+  return source === null ? id : `${id} ${JSON.stringify({ etcd, source, imageFailure })}`;
+}
+
+/** Sets or clears {@link ArtifactPin.imageFailure}. Anything other than an image is returned unchanged. */
+export function withImageFailure(text: string, imageFailure: string | undefined): string {
+  const pin = readPin(text);
+  return pin.source?.from === 'image' ? writePin({ ...pin, imageFailure }) : text;
 }
 
 export const tarballId = (sha256: string): string => `sha256:${sha256}`;
@@ -53,14 +71,16 @@ export function sha256Of({ id }: ArtifactPin): string | null {
 
 /** Whether two serialized `ArtifactPin` values identify the same software. For tarballs, only the checksum counts. */
 export function isSameArtifact(leftText: string, rightText: string): boolean {
+  if (leftText === rightText) return true;
   const [left, right] = [readPin(leftText), readPin(rightText)];
   if (left.id !== right.id) return false;
   if (sha256Of(left) !== null || left.source === null || right.source === null) return true;
-  return writePin(left) === writePin(right);
+  return left.etcd === right.etcd && JSON.stringify(left.source) === JSON.stringify(right.source);
 }
 
 export function describeArtifact(text: string): string {
-  const { id, etcd } = readPin(text);
-  const name = id.startsWith('sha256:') ? id.slice(0, 'sha256:'.length + 12) : id;
+  const { id, etcd, source } = readPin(text);
+  const shortId = id.startsWith('sha256:') ? id.slice(0, 'sha256:'.length + 12) : id;
+  const name = source?.from === 'image' && source.containerizer === 'docker' ? `${id} in Docker` : shortId;
   return etcd === null ? name : `etcd ${etcd} (${name})`;
 }

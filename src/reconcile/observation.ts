@@ -22,8 +22,10 @@ export interface Spec {
   readonly autoCompactionRetentionMs: number;
   /** Number of recent revisions to keep when compacting after a NOSPACE alarm. Default 10000. */
   readonly compactKeepRevisions: number;
-  /** The tarball that members should run, encoded as in the cluster record. See `ArtifactPin`. */
+  /** The tarball or image that members should run, encoded as in the cluster record. See `ArtifactPin`. */
   readonly artifact: string;
+  /** Set if {@link artifact} is an image and the scheduler has no tarball for agents that cannot start it. */
+  readonly isImageOnly?: boolean;
   /** URIs of all tarballs that this scheduler can serve, keyed by SHA-256 in lower-case hex. */
   readonly kept: ReadonlyMap<string, string>;
   readonly etcd: EtcdOptions;

@@ -40,7 +40,13 @@ export async function runMember(options: {
   const stop = new AbortController();
   const signal = AbortSignal.any([options.signal, stop.signal]);
   const env = etcdEnvironment(launch, environment);
-  const run = { program: launch.etcdBinary, cwd: workDirectory, env, signal };
+  const run = {
+    program: launch.etcdBinary,
+    expectedVersion: launch.etcdVersion,
+    cwd: workDirectory,
+    env,
+    signal,
+  };
   const { version, warnings } = await checkEtcd({ processes, clock }, run);
   for (const warning of warnings) log.warn('known defect', { warning });
   const volumePath = path.resolve(workDirectory, launch.volume.path);

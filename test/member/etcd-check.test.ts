@@ -5,10 +5,16 @@ import { createMemoryProcesses, type Program } from '../sim/memory-processes.ts'
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { untilEnded } from './model-member.ts';
 
-async function check(setpriv: Program | null) {
+async function check(setpriv: Program | null, expectedVersion?: string) {
   const clock = createVirtualClock({ settleTurns: 3 });
   const processes = createMemoryProcesses({ clock, programs: setpriv === null ? {} : { setpriv } });
-  const run = { program: '/opt/etcd', cwd: '/', env: { PATH: '/bin' }, signal: new AbortController().signal };
+  const run = {
+    program: '/opt/etcd',
+    expectedVersion,
+    cwd: '/',
+    env: { PATH: '/bin' },
+    signal: new AbortController().signal,
+  };
   const outcome = await clock.during(checkEtcd({ processes, clock }, run).catch((error: unknown) => error));
   return { outcome, processes };
 }
@@ -27,6 +33,14 @@ test('the version check runs etcd the same way as a real start', async () => {
 test('a member of a cluster that runs a version with a serious defect is started, with a warning', async () => {
   const { outcome } = await check(says('etcd Version: 3.6.2', 0));
   expect((outcome as { warnings: string[] }).warnings.join('\n')).toContain('20340');
+});
+
+test('an image whose tag was moved to another etcd version is not started', async () => {
+  const { outcome } = await check(says('etcd Version: 3.6.17', 0), '3.5.30');
+  expect(outcome).toMatchObject({
+    code: 'refused',
+    message: 'the image contains etcd 3.6.17, but the scheduler expects 3.5.30',
+  });
 });
 
 const says =

@@ -35,13 +35,15 @@ export function evidenceOf(status: ReceivedTaskStatus, receivedAtMs: number): Ta
 const EXIT_REASONS: ReadonlyMap<string, string> = new Map([
   ['2', 'the launch configuration is invalid'],
   ['4', 'a reserved port is already in use'],
-  ['7', 'etcd or setpriv is missing on the agent, fails to run, or has an unsupported version'],
+  ['7', 'etcd or setpriv is missing on the agent, fails to run, or has an unsupported or unexpected version'],
   ['9', 'the downloaded tarball has the wrong checksum'],
 ]);
 
 /** Appends an explanation of the exit code, because Mesos reports only the number. */
 function explainExitCode(message: string): string {
-  const explanation = EXIT_REASONS.get(/^Command exited with status (\d+)$/.exec(message)?.[1] ?? '');
+  const explanation = EXIT_REASONS.get(
+    /^(?:Command|Container) exited with status (\d+)$/.exec(message)?.[1] ?? '',
+  );
   return explanation === undefined
     ? message
     : `${message}: ${explanation}; see the task’s stderr for details`;

@@ -1,10 +1,12 @@
 import type { CommandInfo, Resource, TaskInfo } from '../../mesos/wire.ts';
 import { isSameArtifact, readPin, sha256Of } from '../../protocol/artifact-pin.ts';
+import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
 import { LAUNCH_VARIABLE, LAUNCH_VERSION, type Launch } from '../../protocol/launch.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Artifact, FrameworkConfig, SchedulerConfig } from '../config.ts';
 import { type Ownership, taskLabels } from '../mesos/labels.ts';
 import { DISCOVERY } from './dns-names.ts';
+import { containerOf, nodeCommandIn } from './member-container.ts';
 import { clientCheckOf } from './name-task.ts';
 
 /** The sandbox paths of the data volume and the optional WAL volume. */
@@ -27,13 +29,14 @@ export interface MemberTaskInput {
 
 /** Builds the TaskInfo for a member. The same input always produces byte-identical output. */
 export function memberTaskInfoOf(input: MemberTaskInput): TaskInfo {
-  const { seat } = input;
+  const { seat, artifact, framework } = input;
   return {
     name: DISCOVERY.server,
     task_id: { value: seat.task },
     agent_id: { value: seat.agentId },
     resources: input.resources,
     command: commandOf(input),
+    ...(artifact.kind === 'image' ? { container: containerOf(artifact, framework.user) } : {}),
     health_check: clientCheckOf(seat.ports.client),
     kill_policy: { grace_period: { nanoseconds: input.killGraceMs * 1_000_000 } },
     labels: taskLabels(input.owner, seat),
@@ -64,9 +67,20 @@ export function launchOf(input: MemberTaskInput): Launch {
     host: seat.host,
     ...(seat.scheme === undefined ? {} : { scheme: seat.scheme }),
     ports: seat.ports,
-    etcdBinary: input.artifact.kind === 'uri' ? './etcd-mesos/bin/etcd' : input.artifact.etcdBinary,
+    ...etcdIn(input.artifact),
     etcd: seat.pinned.etcd,
   };
+}
+
+function etcdIn(artifact: Artifact): Pick<Launch, 'etcdBinary' | 'etcdVersion'> {
+  switch (artifact.kind) {
+    case 'uri':
+      return { etcdBinary: `./${PROGRAM}/bin/etcd` };
+    case 'image':
+      return { etcdBinary: IMAGE_LAYOUT.etcdBinary, etcdVersion: artifact.etcdVersion ?? undefined };
+    case 'checkout':
+      return { etcdBinary: artifact.etcdBinary };
+  }
 }
 
 function commandOf(input: MemberTaskInput): CommandInfo {
@@ -82,6 +96,9 @@ function commandOf(input: MemberTaskInput): CommandInfo {
   };
   const heap = `--max-old-space-size=${supervisorHeapMb}`;
   const common = { shell: true, user: input.framework.user, environment };
+  if (artifact.kind === 'image') {
+    return { ...common, ...nodeCommandIn(artifact, [heap, IMAGE_LAYOUT.entry, 'run-member']) };
+  }
   if (artifact.kind === 'checkout') {
     return { ...common, value: `exec ${quote(artifact.node)} ${heap} ${quote(artifact.entry)} run-member` };
   }
@@ -117,15 +134,19 @@ function quote(word: string): string {
 }
 
 /**
- * Resolves `pinned`, the tarball or source checkout that a seat is set to run. Falls back to the scheduler's configured
- * artifact if `pinned` is no longer available.
+ * Resolves `pinned`, the tarball, image or source checkout that a seat is set to run. Falls back to the scheduler's
+ * configured artifact if `pinned` is no longer available.
  */
 export function artifactOf(
   pinned: string,
   { spec, artifact }: Pick<SchedulerConfig, 'spec' | 'artifact'>,
 ): Artifact {
-  if (isSameArtifact(pinned, spec.artifact)) return artifact;
   const pin = readPin(pinned);
+  if (pin.source?.from === 'image' && pin.imageFailure === undefined) {
+    const { image, containerizer } = pin.source;
+    return { kind: 'image', image, containerizer, etcdVersion: pin.etcd };
+  }
+  if (isSameArtifact(pinned, spec.artifact)) return artifact;
   const sha256 = sha256Of(pin);
   const kept = sha256 === null ? undefined : spec.kept.get(sha256);
   if (sha256 !== null && kept !== undefined) return { kind: 'uri', uri: kept, sha256 };

@@ -1,4 +1,5 @@
 import type { PublishedMember, ViewWarning } from '../../protocol/api/view.ts';
+import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
@@ -12,7 +13,7 @@ export function warningsOf(snapshot: SchedulerSnapshot, members: readonly Publis
   const { record } = snapshot;
   return [
     ...storeWarnings(snapshot),
-    ...(record === null ? [] : concentrationsOf(record)),
+    ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
     ...quotaWarningsOf(members, snapshot.uncompactedMs),
     ...defectiveMembersOf(members),
     ...differenceWarnings(snapshot),
@@ -24,6 +25,15 @@ function storeWarnings({ storeProblem }: SchedulerSnapshot): readonly ViewWarnin
   if (storeProblem === null) return [];
   const message = `the scheduler cannot store its state, so all changes and repairs are suspended: ${storeProblem}`;
   return [{ code: 'state-not-stored', message }];
+}
+
+function unusedImagesOf({ seats }: ClusterRecord): readonly ViewWarning[] {
+  return seats.flatMap(({ slot, hostname, pinned, lost }) => {
+    const { imageFailure } = readPin(pinned.artifact);
+    if (imageFailure === undefined || lost !== null) return [];
+    const message = `${slot} uses the tarball because ${hostname} could not start the image: ${imageFailure}`;
+    return [{ code: 'image-not-used', message }];
+  });
 }
 
 function differenceWarnings({ comparison }: SchedulerSnapshot): readonly ViewWarning[] {

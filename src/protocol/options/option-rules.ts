@@ -119,6 +119,10 @@ function credentialProblems(options: SchedulerOptions): readonly OptionProblem[]
       ),
     );
   }
+  if (options.apiToken !== null && options.apiTokenFile !== null) {
+    const message = '--api-token and --api-token-file are both set';
+    problems.push(contradiction('--api-token', message, 'Remove one of the two options.'));
+  }
   if (zkAuthFile !== null && zkState === null && !masterUrls.some(isZooKeeperUrl)) {
     problems.push(
       contradiction(
@@ -133,7 +137,7 @@ function credentialProblems(options: SchedulerOptions): readonly OptionProblem[]
 
 function artifactProblems(options: SchedulerOptions): readonly OptionProblem[] {
   const { artifact, artifactUri, artifactFile, artifactSha256, artifactEtcdVersion } = options;
-  const { etcdBinary, etcdctlBinary } = options;
+  const { artifactImage, containerizer, etcdBinary, etcdctlBinary } = options;
   const tarball = artifactUri !== null ? '--artifact-uri' : artifactFile !== null ? '--artifact-file' : null;
   const rules: readonly (readonly [isBroken: boolean, where: string, message: string, hint: string])[] = [
     [
@@ -155,10 +159,16 @@ function artifactProblems(options: SchedulerOptions): readonly OptionProblem[] {
       'Specify the tarball with --artifact-uri or --artifact-file.',
     ],
     [
-      artifactEtcdVersion !== null && tarball === null,
+      artifactEtcdVersion !== null && tarball === null && artifactImage === null,
       '--artifact-etcd-version',
-      '--artifact-etcd-version is set without --artifact-uri or --artifact-file',
+      '--artifact-etcd-version is set without --artifact-uri, --artifact-file or --artifact-image',
       'Remove this option. The scheduler detects the version of the local etcd binary.',
+    ],
+    [
+      containerizer === 'docker' && artifactImage === null,
+      '--containerizer',
+      '--containerizer is "docker", but --artifact-image is not set',
+      'Set --artifact-image, or remove --containerizer.',
     ],
     [
       artifact === 'checkout' && tarball !== null,

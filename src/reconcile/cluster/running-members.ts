@@ -27,6 +27,7 @@ import {
   pinnedForSlot,
   runOfMovedMember,
 } from '../versions/artifacts.ts';
+import { tarballInsteadOfImage } from '../versions/image-fallback.ts';
 import { replaceOlderSupervisor } from '../versions/older-supervisors.ts';
 import { isDown, objectionToPausing } from './disruption.ts';
 import { mayDestroyVolume } from './scaling.ts';
@@ -106,7 +107,7 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
     return;
   }
   const { pinned, resources } = nextRunOf(pass, seat);
-  const next = launchable(pass, pinned);
+  const next = tarballInsteadOfImage(pass, seat, pinned) ?? launchable(pass, pinned);
   if ('objection' in next) {
     block(pass, 'artifact-missing', seat.slot, next.objection);
     wakeWithin(pass, 1000);

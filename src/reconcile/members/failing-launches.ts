@@ -68,8 +68,8 @@ function maxFailedLaunches({ data, taskEnd }: DraftSeat): number {
 }
 
 /** The supervisor exits with status 4 if its own port is in use. */
-function isPortConflict(message: string): boolean {
-  return /^Command exited with status 4\b/.test(message);
+export function isPortConflict(message: string): boolean {
+  return /^(Command|Container) exited with status 4\b/.test(message);
 }
 
 /**

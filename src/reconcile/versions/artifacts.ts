@@ -1,4 +1,10 @@
-import { describeArtifact, isSameArtifact, readPin, sha256Of } from '../../protocol/artifact-pin.ts';
+import {
+  describeArtifact,
+  isSameArtifact,
+  readPin,
+  sha256Of,
+  withImageFailure,
+} from '../../protocol/artifact-pin.ts';
 import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Pinned } from '../decision.ts';
@@ -21,25 +27,27 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
   const current = { artifact: spec.artifact, etcd: pinned.etcd };
   if (isSameArtifact(pinned.artifact, spec.artifact)) return { run: current, instead: null };
   const pin = readPin(pinned.artifact);
-  if (pin.source !== null && pin.source.from !== 'scheduler') return { run: pinned, instead: null };
+  if (pin.source !== null && pin.source.from !== 'scheduler') {
+    return { run: { ...pinned, artifact: withImageFailure(pinned.artifact, undefined) }, instead: null };
+  }
   if (spec.kept.has(sha256Of(pin) ?? '')) return { run: pinned, instead: null };
   // Older releases did not record where a tarball came from. Launch the scheduler's own tarball, as they did.
   if (pin.source === null) return { run: current, instead: null };
   const missing = `this scheduler does not have ${describeArtifact(pinned.artifact)}, which the member was running`;
-  const { etcd } = readPin(spec.artifact);
-  const step = {
-    from: pin.etcd,
-    to: etcd,
-    cluster: clusterVersionOf(pass),
-    full: pass.record.upgradeFull,
-    isUpdate: false,
-  };
-  const objection = objectionToVersion(step) ?? objectionToSubstitute(pass, pin.etcd, etcd);
+  const objection = objectionToCurrent(pass, pinned);
   if (objection === null) return { run: current, instead: missing };
   const other = describeArtifact(spec.artifact);
   const hint =
     'Find the scheduler that built the missing tarball, and copy artifacts/ from its state directory';
   return { objection: `${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}` };
+}
+
+/** Returns why the scheduler's configured version may not run in place of `pinned`, or `null` if it may. */
+export function objectionToCurrent(pass: Pass, pinned: Pinned): string | null {
+  if (isSameArtifact(pinned.artifact, pass.spec.artifact)) return null;
+  const [from, to] = [readPin(pinned.artifact).etcd, readPin(pass.spec.artifact).etcd];
+  const step = { from, to, cluster: clusterVersionOf(pass), full: pass.record.upgradeFull, isUpdate: false };
+  return objectionToVersion(step) ?? objectionToSubstitute(pass, from, to);
 }
 
 /**

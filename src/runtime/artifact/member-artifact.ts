@@ -4,8 +4,8 @@ import { Readable } from 'node:stream';
 import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { describeError } from '../../base/errors.ts';
 import { artifactPath, type ServedArtifact } from '../../framework/api/api-artifact.ts';
-import type { Artifact } from '../../framework/config.ts';
-import { tarballId, writePin } from '../../protocol/artifact-pin.ts';
+import type { Artifact, ImageArtifact } from '../../framework/config.ts';
+import { readPin, tarballId, writePin } from '../../protocol/artifact-pin.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { findExecutable } from '../machine/executables.ts';
 import { StartError } from '../start-error.ts';
@@ -26,10 +26,15 @@ export interface MemberArtifact {
   readonly warnings: readonly string[];
 }
 
-/** Finds the local etcd binary for members to run. Returns `null` if the options specify a prebuilt tarball. */
+/** Finds the local etcd binary for members to run. Returns `null` if members get their etcd from elsewhere. */
 export async function findEtcdFor(options: SchedulerOptions): Promise<EtcdProgram | null> {
-  if (options.artifactUri !== null || options.artifactFile !== null) return null;
+  if (options.artifactUri !== null || options.artifactFile !== null || isImageOnly(options)) return null;
   return await findEtcdProgram(options.etcdBinary ?? 'etcd');
+}
+
+/** Whether the image has its own version of etcd, so that a tarball of the local etcd cannot replace it. */
+function isImageOnly({ artifactEtcdVersion, artifactUri, artifactFile }: SchedulerOptions): boolean {
+  return artifactEtcdVersion !== null && artifactUri === null && artifactFile === null;
 }
 
 /**
@@ -55,8 +60,11 @@ export async function prepareMemberArtifact(
     const served = [...own, ...earlier.filter(({ name }) => own.every((tarball) => tarball.name !== name))];
     // Reverse the list so that the current tarball wins if two tarballs have the same hash.
     const kept = new Map(served.toReversed().map(({ sha256, name }) => [sha256, uriOf(name)]));
-    return { ...current, served, kept, warnings };
+    const image = imageOf(options, readPin(current.name).etcd);
+    return { ...current, name: image === null ? current.name : pinOf(image), served, kept, warnings };
   };
+  const onlyImage = isImageOnly(options) ? imageOf(options, options.artifactEtcdVersion) : null;
+  if (onlyImage !== null) return withEarlier({ artifact: onlyImage, name: pinOf(onlyImage) });
   if (options.artifact === 'checkout') return withEarlier(checkoutArtifact(etcd));
   const { artifactEtcdVersion, artifactUri: uri } = options;
   if (uri !== null && options.artifactSha256 !== null) {
@@ -85,6 +93,21 @@ export async function prepareMemberArtifact(
   const warnings =
     options.artifactFile === null ? [] : await copyToCache({ path: file, sizeBytes, sha256 }, cacheDirectory);
   return withEarlier(current, [own], warnings);
+}
+
+function imageOf(
+  { artifactImage: image, containerizer }: SchedulerOptions,
+  etcdVersion: string | null,
+): ImageArtifact | null {
+  return image === null ? null : { kind: 'image', image, containerizer, etcdVersion };
+}
+
+function pinOf({ image, containerizer, etcdVersion }: ImageArtifact): string {
+  return writePin({
+    id: `image:${image}`,
+    etcd: etcdVersion,
+    source: { from: 'image', image, containerizer },
+  });
 }
 
 /** Copies the tarball to the cache in case the operator deletes the original. Returns a warning if copying fails. */

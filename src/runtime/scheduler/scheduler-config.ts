@@ -45,6 +45,7 @@ export function schedulerConfigOf(
       autoCompactionRetentionMs: options.autoCompactionRetentionMs,
       compactKeepRevisions: options.compactKeepRevisions,
       artifact: member.name,
+      isImageOnly: member.artifact.kind === 'image',
       kept: member.kept,
       etcd: { heartbeatIntervalMs, electionTimeoutMs, quotaBytes, snapshotCount },
       resources: { cpus: options.cpus, memMb: options.memMb, diskMb: options.diskMb },

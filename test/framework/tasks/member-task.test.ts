@@ -24,6 +24,8 @@ const URI = {
   sha256: 'a'.repeat(64),
 } as const;
 
+const IMAGE = { kind: 'image', image: 'etcd-mesos:0.1.0', etcdVersion: '3.6.17' } as const;
+
 function input(changes: Partial<MemberTaskInput> = {}): MemberTaskInput {
   return {
     framework: CONFIG.framework,
@@ -40,6 +42,8 @@ function input(changes: Partial<MemberTaskInput> = {}): MemberTaskInput {
 describe('the task of a member', () => {
   it.each([
     ['from an archive', input({ artifact: URI })],
+    ['from an image', input({ artifact: { ...IMAGE, containerizer: 'mesos' } })],
+    ['in docker', input({ artifact: { ...IMAGE, containerizer: 'docker' } })],
     ['from a checkout', input()],
   ])('%s has not changed', async (what, given) => {
     const json = JSON.stringify(memberTaskInfoOf(given), null, 2);

@@ -232,6 +232,15 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     ],
     bad: ['', 'docker'],
   },
+  artifactImage: {
+    good: [
+      ['etcd-mesos', 'etcd-mesos'],
+      ['registry.example:5000/team/etcd-mesos:0.1.0', 'registry.example:5000/team/etcd-mesos:0.1.0'],
+      [`etcd-mesos@sha256:${'a'.repeat(64)}`, `etcd-mesos@sha256:${'a'.repeat(64)}`],
+    ],
+    bad: ['https://registry.example/etcd-mesos', 'Etcd', 'etcd mesos', '--privileged', 'etcd-mesos:'],
+  },
+  containerizer: { good: [['DOCKER', 'docker']], bad: ['podman'], with: ['--artifact-image', 'etcd-mesos'] },
   artifactUri: {
     good: [['https://x/a.tar.gz', 'https://x/a.tar.gz']],
     bad: ['a.tar.gz', ''],

@@ -1,0 +1,47 @@
+import { isSameArtifact, readPin, withImageFailure } from '../../protocol/artifact-pin.ts';
+import type { Pinned } from '../decision.ts';
+import { isPortConflict, QUICK_END_MS } from '../members/failing-launches.ts';
+import { type DraftSeat, type Pass, viewOf } from '../pass.ts';
+import { type Launchable, objectionToCurrent } from './artifacts.ts';
+
+/** The number of characters of Mesos's error message that the cluster record keeps. */
+const FAILURE_CHARACTERS_MAX = 300;
+/** Mesos reports these reasons if a pull fails or takes too long. */
+const PULL_FAILURES = ['REASON_CONTAINER_LAUNCH_FAILED', 'REASON_EXECUTOR_REGISTRATION_TIMEOUT'];
+
+/**
+ * Decides whether a seat's next task runs the scheduler's tarball instead of its image. Offers do not show whether an
+ * agent supports images or can reach the registry, so a member tries the image first.
+ * @returns `null` if the task should run `next` as usual.
+ */
+export function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned): Launchable | null {
+  const { spec } = pass;
+  if (spec.isImageOnly === true || !isSameArtifact(seat.pinned.artifact, next.artifact)) return null;
+  const failure = imageFailureOf(pass, seat);
+  if (failure === null || objectionToCurrent(pass, next) !== null) return null;
+  return {
+    run: { artifact: withImageFailure(spec.artifact, failure), etcd: next.etcd },
+    instead: `${seat.hostname} could not start the image`,
+  };
+}
+
+/** Returns why the seat should avoid its image, or `null` if it has no image or should try the image. */
+function imageFailureOf(pass: Pass, seat: DraftSeat): string | null {
+  const { source, imageFailure } = readPin(seat.pinned.artifact);
+  const { taskEnd } = seat;
+  if (source?.from !== 'image' || taskEnd === null) return null;
+  if (imageFailure === undefined) {
+    return hasFailedToStart(pass, seat) ? taskEnd.message.slice(0, FAILURE_CHARACTERS_MAX) : null;
+  }
+  // After a crash, keep the tarball, because a pull can hang for minutes. A planned restart tries the image again.
+  return hasFailedToStart(pass, seat) || taskEnd.state === 'TASK_KILLED' ? null : imageFailure;
+}
+
+/** Whether the seat's task failed before its supervisor responded, for a reason that another artifact might fix. */
+function hasFailedToStart(pass: Pass, seat: DraftSeat): boolean {
+  const { taskEnd } = seat;
+  if (taskEnd?.state !== 'TASK_FAILED' && taskEnd?.state !== 'TASK_ERROR') return false;
+  if (viewOf(pass, seat)?.status?.task === seat.task || isPortConflict(taskEnd.message)) return false;
+  // A scheduler that has just started has no status either, even if the task ran for months.
+  return PULL_FAILURES.includes(taskEnd.reason) || taskEnd.atMs - seat.launchedAtMs < QUICK_END_MS;
+}

@@ -1,0 +1,85 @@
+import { expect, test } from 'vitest';
+import { readPin, writePin } from '../../src/protocol/artifact-pin.ts';
+import type { Seat } from '../../src/protocol/record/seat.ts';
+import { SmallWorld } from './small-world.ts';
+
+const image = (etcd: string): string =>
+  writePin({
+    id: `image:etcd-mesos:${etcd}`,
+    etcd,
+    source: { from: 'image', image: `etcd-mesos:${etcd}`, containerizer: 'mesos' },
+  });
+
+type Kind = 'image' | 'tarball';
+const kindOf = ({ pinned }: Seat): Kind =>
+  readPin(pinned.artifact).imageFailure === undefined ? 'image' : 'tarball';
+
+function cluster(): SmallWorld {
+  const world = new SmallWorld();
+  world.clusterVersion = '3.6.0';
+  world.spec = { ...world.spec, artifact: image('3.6.16') };
+  world.until(() => world.isWhole());
+  return world;
+}
+
+/** Terminates the task of etcd-1. Returns what was launched until the member ran again, or the first three launches. */
+function relaunches(world: SmallWorld, broken: readonly Kind[], state = 'TASK_FAILED'): readonly Kind[] {
+  const launched: Kind[] = [];
+  world.failing = (seat) => {
+    launched.push(kindOf(seat));
+    return broken.includes(kindOf(seat));
+  };
+  world.step(60_000);
+  world.end('etcd-1', 'ended', state);
+  world.until(() => launched.length === 3 || (launched.length > 0 && world.isWhole()));
+  world.step();
+  return launched;
+}
+
+test('a member that crashed is relaunched from its image', () => {
+  expect(relaunches(cluster(), [])).toEqual(['image']);
+});
+
+test('a member whose image does not start runs from the tarball, and no update is due', () => {
+  const world = cluster();
+  const { id } = world.seat('etcd-1');
+  expect(relaunches(world, ['image'])).toEqual(['image', 'tarball']);
+  expect(world.seat('etcd-1').id).toBe(id);
+  expect(readPin(world.seat('etcd-1').pinned.artifact).imageFailure).toBe('ended by the test');
+  expect(world.record.rollout).toBeNull();
+});
+
+test('a member keeps the tarball after a crash, and tries the image again after a planned restart', () => {
+  const world = cluster();
+  relaunches(world, ['image']);
+  expect(relaunches(world, [])).toEqual(['tarball']);
+  expect(relaunches(world, [], 'TASK_KILLED')).toEqual(['image']);
+});
+
+test('image and tarball take turns while neither starts', () => {
+  expect(relaunches(cluster(), ['image', 'tarball'])).toEqual(['image', 'tarball', 'image']);
+});
+
+test('a scheduler without a tarball keeps trying the image', () => {
+  const world = cluster();
+  world.spec = { ...world.spec, isImageOnly: true };
+  expect(new Set(relaunches(world, ['image']))).toEqual(new Set(['image']));
+});
+
+test('the tarball never replaces an image if that would downgrade etcd', () => {
+  const world = cluster();
+  world.spec = { ...world.spec, artifact: image('3.5.30') };
+  expect(new Set(relaunches(world, ['image']))).toEqual(new Set(['image']));
+  expect(world.seat('etcd-1').pinned.artifact).toBe(image('3.6.16'));
+});
+
+test('a replacement on another agent tries the image of its predecessor', () => {
+  const world = cluster();
+  relaunches(world, ['image']);
+  world.spec = { ...world.spec, artifact: image('3.6.17') };
+  const { id } = world.seat('etcd-1');
+  const replacement = () => world.record.seats.find((seat) => seat.slot === 'etcd-1' && seat.id !== id);
+  world.loseAgent('etcd-1');
+  world.until(() => replacement() !== undefined);
+  expect(replacement()?.pinned.artifact).toBe(image('3.6.16'));
+});
