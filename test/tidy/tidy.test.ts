@@ -35,10 +35,11 @@ describe('the project', () => {
     const whole = [
       'archive',
       'compatibility',
-      'containers',
       'contract',
       'data',
+      'docker',
       'e2e',
+      'package',
       'production',
       'operations',
       'real-etcd',

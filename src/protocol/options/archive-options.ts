@@ -2,6 +2,7 @@ import { baseOf, isLoopback, parseHttpAddress } from '../../base/http-address.ts
 import {
   durationKind,
   integerKind,
+  matching,
   type OptionKind,
   pathKind,
   sizeKind,
@@ -18,14 +19,16 @@ const DAY_MS = 24 * HOUR_MS;
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 
+export const S3_LOCATION = /^s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/[^\s]*)?$/;
+
 /** An archive location, which is either a directory or an S3 bucket. */
 export const archiveLocationKind: OptionKind<string> = {
   name: 'place',
   accepts: 'an absolute or relative directory path, or an S3 location such as s3://bucket/prefix',
+  schema: pathKind.schema,
   parse: (text) => {
     const trimmed = text.trim();
-    if (/^s3:/i.test(trimmed))
-      return /^s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/[^\s]*)?$/.test(trimmed) ? { value: trimmed } : null;
+    if (/^s3:/i.test(trimmed)) return S3_LOCATION.test(trimmed) ? { value: trimmed } : null;
     if (/^\w+:\/\//.test(trimmed)) return null;
     const isElsewhere = /^[\w.-]+:\//.test(trimmed);
     return isElsewhere
@@ -48,6 +51,7 @@ const endpointKind: OptionKind<string> = {
   name: 'URL',
   accepts:
     'a server address without a path, such as https://s3.example.com:9000; the scheme defaults to https',
+  schema: matching(/^(https?:\/\/)?[^/@\s]+\/?$/),
   parse: (text) => {
     const value = s3EndpointOf(text);
     return value === null ? null : { value };
@@ -61,6 +65,7 @@ const scheduleKind: OptionKind<string> = {
   accepts:
     'a five-field cron expression in UTC (minute, hour, day of month, month, day of week), ' +
     `such as "17 3 * * *", or one of @hourly, @daily, @weekly, @monthly and ${NO_SCHEDULE}`,
+  schema: matching(/^(none|@[a-z]+|\S+( +\S+){4})$/),
   parse: (text) => {
     const read = parseSchedule(text);
     return 'problem' in read ? read : { value: read.value === null ? NO_SCHEDULE : text.trim() };

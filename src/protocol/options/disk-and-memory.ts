@@ -5,7 +5,7 @@ import type { SchedulerOptions } from './options.ts';
 /* Calculates a member's disk and memory requirements, and the default database quota. */
 
 /** Disk space for etcd's write-ahead log: five 64 MiB files, one preallocated file, and some headroom. */
-const LOG_MB = 512;
+export const LOG_MB = 512;
 /** Disk space for raft snapshots, which are stored next to the database. */
 const RAFT_SNAPSHOTS_MB = 64;
 /** How many database copies must fit on disk: the live one, a snapshot from the leader and a defragmented copy. */
@@ -34,6 +34,11 @@ export function defaultQuotaBytes(options: DiskOptions & Pick<SchedulerOptions, 
   return Math.max(QUOTA_BYTES_MIN, Math.min(QUOTA_BYTES_DEFAULT, onDiskMb * MIB, inMemoryMb * MIB));
 }
 
+/** Returns the smallest data volume for a database quota, which defaults to the smallest quota. */
+export function neededDiskMb(walDiskMb: number | null, quotaBytes = QUOTA_BYTES_MIN): number {
+  return Math.ceil((DATABASE_COPIES * quotaBytes) / MIB) + besideDatabaseMb({ walDiskMb });
+}
+
 export function diskAndMemoryProblems(options: SchedulerOptions): readonly OptionProblem[] {
   return [...diskProblems(options), ...memoryProblems(options), ...sandboxProblems(options)];
 }
@@ -42,7 +47,7 @@ function diskProblems(options: SchedulerOptions): readonly OptionProblem[] {
   const { quotaBytes, diskMb, walDiskMb } = options;
   const problems: OptionProblem[] = [];
   const besideMb = besideDatabaseMb(options);
-  const neededMb = Math.ceil((DATABASE_COPIES * quotaBytes) / MIB) + besideMb;
+  const neededMb = neededDiskMb(walDiskMb, quotaBytes);
   if (diskMb < neededMb) {
     problems.push(
       contradiction(

@@ -8,12 +8,31 @@ import {
   parsePlacement,
 } from './placement-constraint.ts';
 
+/**
+ * The valid values in terms of JSON Schema, for the DC/OS package. A pattern may be less strict than the parser,
+ * because not every rule can be written as a regular expression.
+ */
+export interface ValueSchema {
+  readonly type: 'string' | 'integer' | 'number' | 'boolean';
+  readonly minimum?: number;
+  readonly maximum?: number;
+  readonly enum?: readonly (string | number | boolean)[];
+  readonly pattern?: string;
+  /** The unit of a plain number, and the factor that converts such a number to the parsed value. */
+  readonly unit?: { readonly name: string; readonly factor: number };
+}
+
+export function matching(pattern: RegExp): ValueSchema {
+  return { type: 'string', pattern: pattern.source.replaceAll('\\/', '/') };
+}
+
 /** Parses and formats one kind of value. */
 export interface OptionKind<T> {
   /** The type name shown in the help, such as `duration` or `integer`. */
   readonly name: string;
   /** Describes the valid values. Error messages insert this text after "must be". */
   readonly accepts: string;
+  readonly schema: ValueSchema;
   parse(text: string): ParsedValue<T>;
   /** Converts a non-scalar JSON value to a string for parsing. By default, string arrays are joined with commas. */
   fromJson?(value: unknown): string | null;
@@ -31,6 +50,7 @@ export function textKind(pattern: RegExp, accepts: string): OptionKind<string> {
   return {
     name: 'text',
     accepts,
+    schema: matching(pattern),
     parse: (text) => (pattern.test(text.trim()) ? { value: text.trim() } : null),
     format: (value) => value,
   };
@@ -40,6 +60,7 @@ export function textKind(pattern: RegExp, accepts: string): OptionKind<string> {
 export const hostKind: OptionKind<string> = {
   name: 'text',
   accepts: 'an IP address or a host name, without a port',
+  schema: { type: 'string' },
   parse: (text) => {
     const host = text.trim().replace(/^\[(.*)\]$/, '$1');
     const isAddress = /^[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*$/.test(host);
@@ -51,6 +72,7 @@ export const hostKind: OptionKind<string> = {
 export const pathKind: OptionKind<string> = {
   name: 'path',
   accepts: 'a path, absolute or relative to the working directory',
+  schema: { type: 'string' },
   parse: (text) => {
     if (text.trim() === '' || text.includes('\0')) return null;
     return /^~[^/]*(\/|$)/.test(text)
@@ -64,6 +86,7 @@ export const pathKind: OptionKind<string> = {
 export const credentialKind: OptionKind<string> = {
   name: 'path',
   accepts: pathKind.accepts,
+  schema: pathKind.schema,
   parse: (text) => pathKind.parse(text),
   isSecret: (text) => text.trimStart().startsWith('{'),
   format: (value) => value,
@@ -80,6 +103,7 @@ export function choiceKind<const T extends string>(choices: readonly T[]): Optio
   return {
     name: 'choice',
     accepts: `one of ${choices.join(', ')}`,
+    schema: { type: 'string', enum: choices },
     parse: (text) => {
       const found = choices.find((choice) => choice === text.trim().toLowerCase());
       return found === undefined ? null : { value: found };
@@ -91,6 +115,7 @@ export function choiceKind<const T extends string>(choices: readonly T[]): Optio
 export const switchKind: OptionKind<'true' | 'false'> = {
   ...choiceKind(['true', 'false']),
   accepts: 'true or false; the flag without a value means true',
+  schema: { type: 'boolean' },
   whenAlone: 'true',
 };
 
@@ -98,6 +123,7 @@ export function integerKind(min: number, max: number): OptionKind<number> {
   return {
     name: 'integer',
     accepts: `an integer from ${min} to ${max}`,
+    schema: { type: 'integer', minimum: min, maximum: max },
     parse: (text) => inRange(/^\d{1,15}$/.test(text.trim()) ? Number(text) : null, min, max),
     format: String,
   };
@@ -107,6 +133,7 @@ export function oneOfNumbersKind(numbers: readonly number[]): OptionKind<number>
   return {
     name: 'integer',
     accepts: `one of ${numbers.join(', ')}`,
+    schema: { type: 'integer', enum: numbers },
     parse: (text) => {
       const found = numbers.find((number) => String(number) === text.trim());
       return found === undefined ? null : { value: found };
@@ -119,6 +146,7 @@ export function decimalKind(min: number, max: number): OptionKind<number> {
   return {
     name: 'number',
     accepts: `a number from ${min} to ${max}`,
+    schema: { type: 'number', minimum: min, maximum: max },
     parse: (text) => inRange(/^\d{1,9}(\.\d{1,6})?$/.test(text.trim()) ? Number(text) : null, min, max),
     format: String,
   };
@@ -130,10 +158,17 @@ export function durationKind(
   maxMs = DURATION_MS_MAX,
   defaultUnit: keyof typeof BARE_UNITS = 's',
 ): OptionKind<number> {
+  const unit = BARE_UNITS[defaultUnit];
   const range = `from ${formatDuration(minMs)} to ${formatDuration(maxMs)}`;
   return {
     name: 'duration',
-    accepts: `a duration ${range}, such as 1500ms, 90s, 20m or 4w; a number without a unit means ${BARE_UNITS[defaultUnit]}`,
+    accepts: `a duration ${range}, such as 1500ms, 90s, 20m or 4w; a number without a unit means ${unit.name}`,
+    schema: {
+      type: defaultUnit === 'ms' ? 'integer' : 'number',
+      minimum: minMs / unit.factor,
+      maximum: maxMs / unit.factor,
+      unit,
+    },
     parse: (text) => {
       const isBare = /^\d+(\.\d+)?$/.test(text.trim());
       return inRange(parseDurationMs(isBare ? `${text.trim()}${defaultUnit}` : text), minMs, maxMs);
@@ -142,7 +177,11 @@ export function durationKind(
   };
 }
 
-const BARE_UNITS = { ms: 'milliseconds', s: 'seconds', h: 'hours' } as const;
+const BARE_UNITS = {
+  ms: { name: 'milliseconds', factor: 1 },
+  s: { name: 'seconds', factor: 1000 },
+  h: { name: 'hours', factor: 3_600_000 },
+} as const;
 
 const MASTERS_MAX = 9;
 const MASTER_PORT = 5050;
@@ -153,11 +192,13 @@ const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
  * Mesos, all units are powers of 1024, so `MB` means `MiB`.
  */
 export function sizeKind(unit: 'B' | 'MiB', min: number, max: number): OptionKind<number> {
+  const unitName = unit === 'B' ? 'bytes' : unit;
   const unitBytes = 1024 ** SIZE_UNITS.indexOf(unit);
   const range = `from ${formatSize(min * unitBytes)} to ${formatSize(max * unitBytes)}`;
   return {
     name: 'size',
-    accepts: `a size ${range}, such as 512MiB or 8GiB; a number without a unit means ${unit === 'B' ? 'bytes' : unit}`,
+    accepts: `a size ${range}, such as 512MiB or 8GiB; a number without a unit means ${unitName}`,
+    schema: { type: 'integer', minimum: min, maximum: max, unit: { name: unitName, factor: 1 } },
     parse: (text) => {
       const match = /^(\d{1,15}(?:\.\d{1,3})?)\s*(?:([kmgt]?)i?b?)$/i.exec(text.trim());
       if (match === null) return null;
@@ -185,6 +226,7 @@ export function urlKind(schemes: readonly string[]): OptionKind<string> {
   return {
     name: 'URL',
     accepts: `a URL with the scheme ${schemes.join(' or ')}`,
+    schema: matching(new RegExp(`^(${schemes.join('|')})://\\S+$`)),
     parse: (text) => {
       // `host:port` is accepted without a scheme.
       const full = hasPort(text) && !text.includes('://') ? `http://${text.trim()}` : text.trim();
@@ -199,6 +241,7 @@ export const zooKeeperKind: OptionKind<string> = {
   name: 'zk:// address',
   accepts:
     'a ZooKeeper URL with a path but no credentials, such as zk://10.0.0.1:2181,10.0.0.2:2181/etcd-mesos',
+  schema: matching(/^zk:\/\/[^/@\s]+(\/\S*)?$/),
   parse: (text) => {
     const url = parseZooKeeperUrl(text);
     return url === null ? null : { value: formatZooKeeperUrl(url) };
@@ -213,6 +256,7 @@ export const mastersKind: OptionKind<readonly string[]> = {
     `a comma-separated list of up to ${MASTERS_MAX} Mesos master addresses, such as ` +
     `10.0.0.1:5050 or https://example/mesos; or the masters’ ZooKeeper address, such as ` +
     `zk://10.0.0.1:2181,10.0.0.2:2181/mesos`,
+  schema: matching(/^(zk:\/\/[^/@\s]+\/[^,\s]+|(?!zk:)[^,@\s]+(, ?[^,@\s]+)*)$/),
   parse: (text) => {
     if (isZooKeeperUrl(text)) {
       const url = parseZooKeeperUrl(text);
@@ -245,6 +289,7 @@ export const placementKind: OptionKind<readonly PlacementConstraint[]> = {
   accepts:
     'Marathon’s placement constraints, such as [["@zone","GROUP_BY","3"],["rack","LIKE","r[12]"]] or ' +
     `hostname:MAX_PER:2,@zone:GROUP_BY; the operators are ${PLACEMENT_OPERATORS.join(', ')}`,
+  schema: matching(/^\s*(\[[\s\S]*\]\s*|[^:[]+:[A-Za-z_]+([:,].*)?)?$/),
   parse: parsePlacement,
   fromJson: (value) => (Array.isArray(value) ? JSON.stringify(value) : null),
   format: formatPlacement,

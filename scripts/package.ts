@@ -1,0 +1,57 @@
+import { readFile } from 'node:fs/promises';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { describeError } from '../src/base/errors.ts';
+import { parseAddresses } from './package/addresses.ts';
+import { checkOptions } from './package/check-options.ts';
+import { nextSteps, writePackage } from './package/output.ts';
+
+const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR]
+       npm run package -- --check FILE
+
+Builds the DC/OS package. See docs/dcos.md.
+
+  --assets URL   the address at which you will publish the output directory
+  --image NAME   the container image; default: <host and path of the URL>/etcd-mesos:<version>
+  --output DIR   the output directory; default: .cache/package
+  --check FILE   build nothing, but check an options file for dcos package install`;
+
+try {
+  process.stdout.write(await run());
+} catch (error) {
+  process.stderr.write(`${error instanceof Error ? error.message : describeError(error)}\n`);
+  process.exitCode = 1;
+}
+
+async function run(): Promise<string> {
+  const text = { type: 'string' } as const;
+  const { values } = parseArgs({
+    options: { assets: text, image: text, output: text, check: text, help: { type: 'boolean', short: 'h' } },
+  });
+  if (values.help === true) return `${USAGE}\n`;
+  if (values.check !== undefined) {
+    if (Object.keys(values).length > 1)
+      throw new Error(`--check cannot be combined with other options\n\n${USAGE}`);
+    const warnings = checkOptions(await readJson(userPath(values.check)));
+    return [...warnings.map((warning) => `warning: ${warning}`), `${values.check} is valid\n`].join('\n');
+  }
+  if (values.assets === undefined) throw new Error(`--assets is missing\n\n${USAGE}`);
+  if (values.output === '') throw new Error('--output is empty; it must be a directory');
+  const addresses = parseAddresses(values.assets, values.image);
+  const directory = userPath(values.output ?? path.join(import.meta.dirname, '../.cache/package'));
+  await writePackage(directory, addresses);
+  return nextSteps(directory, addresses);
+}
+
+/** npm runs scripts in the project's root, and passes the user's working directory in INIT_CWD. */
+function userPath(given: string): string {
+  return path.resolve(process.env['INIT_CWD'] ?? '.', given);
+}
+
+async function readJson(file: string): Promise<unknown> {
+  try {
+    return JSON.parse(await readFile(file, 'utf8'));
+  } catch (cause) {
+    throw new Error(`${file} cannot be read as JSON: ${describeError(cause)}`, { cause });
+  }
+}

@@ -1,0 +1,31 @@
+import { VERSION } from '../../src/base/build.ts';
+import { OPTIONS } from '../../src/protocol/options/options.ts';
+import type { Downloads } from './universe-files.ts';
+
+export type Addresses = Pick<Downloads, 'url' | 'image'>;
+
+/** Validates `--assets` and `--image`. The image name defaults to the host and path of the URL. */
+export function parseAddresses(assets: string, image?: string): Addresses {
+  const url = URL.parse(assets);
+  if (url !== null && url.username + url.password !== '') {
+    throw new Error(
+      '--assets must not contain credentials, because every user of the cluster can see the URL',
+    );
+  }
+  // The URL is printed in shell commands and in an nginx configuration, so it must not need quoting.
+  if (url === null || !/^https?:\/\/[\w.:[\]-]+\/[\w./~+-]*$/.test(url.href)) {
+    throw new Error(
+      `--assets is "${assets}"; it must be an http or https URL such as https://downloads.example/etcd, ` +
+        'with only letters, digits and . _ ~ + - / in its path',
+    );
+  }
+  const folder = url.pathname.replace(/\/+$/, '');
+  const name = image ?? `${url.host}${folder.toLowerCase()}/etcd-mesos:${VERSION}`;
+  const { kind } = OPTIONS.artifactImage;
+  // Without a dot or a port, the host would be mistaken for a user on Docker Hub.
+  if (image === undefined && (kind.parse(name) === null || !/[.:]|^localhost$/.test(url.host))) {
+    throw new Error(`no image name can be derived from "${assets}"; set --image to ${kind.accepts}`);
+  }
+  if (kind.parse(name) === null) throw new Error(`--image is "${name}"; it must be ${kind.accepts}`);
+  return { url: url.origin + folder, image: name.trim() };
+}

@@ -1,0 +1,100 @@
+import { neededDiskMb } from '../../src/protocol/options/disk-and-memory.ts';
+import { findOption } from '../../src/protocol/options/option-names.ts';
+import { type JsonSchema, splitKey } from './json-schema.ts';
+import { RENAMED_KEYS } from './old-keys.ts';
+import { CURRENT_PROPERTIES, OLD_PROPERTIES } from './properties.ts';
+
+export const SECTIONS: Readonly<Record<string, string>> = {
+  service: 'Name, identity and access control of the service.',
+  node: 'Number, resources and placement of the etcd members.',
+  etcd: 'Settings of etcd itself.',
+  archive: 'Continuous backups.',
+  recovery: 'When lost members are replaced.',
+  artifact: 'The software that the members run.',
+  mesos: 'The connection to the Mesos masters.',
+  scheduler: "The scheduler's Marathon app and its state.",
+};
+
+/** Returns the content of config.json. */
+export function configSchema(): JsonSchema {
+  const all = Object.entries({ ...CURRENT_PROPERTIES, ...OLD_PROPERTIES });
+  const sections = Object.entries(SECTIONS).map(([section, description]): [string, JsonSchema] => {
+    const properties = Object.fromEntries(
+      all
+        .filter(([key]) => splitKey(key)[0] === section)
+        .map(([key, property]) => [splitKey(key)[1], property]),
+    );
+    const required = section === 'service' ? { required: ['name', 'user'] } : {};
+    return [section, { description, type: 'object', additionalProperties: false, properties, ...required }];
+  });
+  return {
+    type: 'object',
+    additionalProperties: false,
+    properties: Object.fromEntries(sections),
+    allOf: rules(),
+  };
+}
+
+/** The combinations of options that Cosmos rejects. JSON Schema cannot compare two values, so the scheduler does. */
+function rules(): readonly JsonSchema[] {
+  return [
+    ...RENAMED_KEYS.map(({ old, current }) => exclusive(current, old)),
+    exclusive('service.api_token_secret', 'service.api_token'),
+    exclusive('service.service_account_secret', 'mesos.password_secret'),
+    exclusive('archive.s3_url', 'archive.directory'),
+    exclusive('archive.s3_credentials_secret', 'archive.s3_access_key_id'),
+    together('archive.s3_access_key_id', 'archive.s3_secret_access_key'),
+    together('artifact.uri', 'artifact.sha256'),
+    forbid('Remove artifact.image and artifact.containerizer, or set artifact.use_image to true.', {
+      allOf: [isAnyChanged(/^artifact\.(image|containerizer)$/), isChanged('artifact.use_image')],
+    }),
+    forbid('Set archive.s3_url, or remove the other S3 options.', {
+      allOf: [isAnyChanged(/^archive\.s3_/), { not: isChanged('archive.s3_url') }],
+    }),
+    forbid('Set archive.s3_url or archive.directory, or remove the other archive options.', {
+      allOf: [isAnyChanged(/^archive\.(?!s3_)/), { not: isAnyChanged(/^archive\.(s3_url|directory)$/) }],
+    }),
+    diskRule('node.disk'),
+    diskRule('etcd.disk-limit'),
+  ];
+}
+
+function diskRule(key: string): JsonSchema {
+  const minMb = neededDiskMb(null);
+  const oldDefault = findOption('file', key)?.alias?.unfitDefault;
+  const exception = oldDefault === undefined ? {} : { not: { enum: [Number(oldDefault)] } };
+  return forbid(`Raise ${key} to at least ${minMb} MiB to make room for the write-ahead log.`, {
+    allOf: [has(key, { maximum: minMb - 1, ...exception }), { not: isChanged('node.wal_disk') }],
+  });
+}
+
+function exclusive(first: string, second: string): JsonSchema {
+  return forbid(`Set either ${first} or ${second}, not both.`, { allOf: [first, second].map(isChanged) });
+}
+
+function together(first: string, second: string): JsonSchema {
+  return forbid(`Set both ${first} and ${second}, or neither.`, { oneOf: [first, second].map(isChanged) });
+}
+
+/** JSON Schema has no custom messages. Cosmos quotes the names of missing properties, so the reason poses as one. */
+function forbid(reason: string, condition: JsonSchema): JsonSchema {
+  return { anyOf: [{ required: [reason] }, { not: condition }] };
+}
+
+/** Cosmos fills in the defaults before it validates, so only a different value shows that the user has set a key. */
+function isChanged(key: string): JsonSchema {
+  return has(key, { not: { enum: [CURRENT_PROPERTIES[key]?.default ?? ''] } });
+}
+
+function isAnyChanged(keys: RegExp): JsonSchema {
+  return {
+    anyOf: Object.keys(CURRENT_PROPERTIES)
+      .filter((key) => keys.test(key))
+      .map(isChanged),
+  };
+}
+
+function has(key: string, value: JsonSchema): JsonSchema {
+  const [section, name] = splitKey(key);
+  return { properties: { [section]: { required: [name], properties: { [name]: value } } } };
+}

@@ -1,0 +1,86 @@
+import { findRetired } from '../../src/protocol/options/option-names.ts';
+import type { Properties, Property, Scalar } from './json-schema.ts';
+
+/*
+ * The keys of revisions 0 to 2 that this revision renames or retires. None of them has a default, so the template can
+ * tell whether the user has set one.
+ */
+
+export interface RenamedKey {
+  readonly old: string;
+  readonly current: string;
+  /** The valid values, if they differ from those of the current key. */
+  readonly values?: Omit<Property, 'description'>;
+  /**
+   * Set if the old value can be `false` or 0, which a template cannot tell from a missing value. The value is then
+   * passed in this legacy variable, and the current key has no default that could conflict with it.
+   */
+  readonly variable?: string;
+}
+
+export const RENAMED_KEYS: readonly RenamedKey[] = [
+  { old: 'etcd.framework-name', current: 'service.name' },
+  { old: 'etcd.cluster-size', current: 'node.count' },
+  { old: 'etcd.cpu-limit', current: 'node.cpus' },
+  { old: 'etcd.mem-limit', current: 'node.mem' },
+  { old: 'etcd.disk-limit', current: 'node.disk' },
+  { old: 'etcd.cpus', current: 'scheduler.cpus' },
+  { old: 'etcd.zk', current: 'scheduler.zk' },
+  { old: 'etcd.reseed-timeout', current: 'recovery.reseed_timeout_seconds' },
+  {
+    old: 'etcd.auto-reseed',
+    current: 'recovery.auto_reseed',
+    values: { type: 'boolean' },
+    variable: 'AUTO_RESEED',
+  },
+  {
+    old: 'etcd.logging-verbosity',
+    current: 'service.log_level',
+    values: { type: 'integer', minimum: 0 },
+    variable: 'VERBOSITY',
+  },
+];
+
+export function renamedTo(key: string): RenamedKey | undefined {
+  return RENAMED_KEYS.find(({ current }) => current === key);
+}
+
+export const RETIRED_PROPERTIES: Properties = {
+  ...onlyOldDefault(
+    'service.virtual_network_enabled',
+    'boolean',
+    false,
+    'Virtual networks are not supported: members always use host networking.',
+  ),
+  ...withoutEffect('service.virtual_network_name', 'string'),
+  ...withoutEffect('service.virtual_network_plugin_labels', 'string'),
+  ...withoutEffect('service.deploy_strategy', 'string'),
+  ...onlyOldDefault('etcd.tls_enabled', 'boolean', false, 'TLS is not supported: members use plain HTTP.'),
+  ...withoutEffect('etcd.use_auto_tls', 'boolean'),
+  ...withoutEffect('etcd.initial_cluster_token', 'string'),
+  ...onlyOldDefault('etcd.mem', 'number', 128, "Use scheduler.mem to set the scheduler's memory."),
+  ...onlyOldDefault(
+    'etcd.admin-port',
+    'string',
+    '$PORT0',
+    'Marathon chooses the port. Use scheduler.webui_url to publish another address.',
+  ),
+  ...onlyOldDefault(
+    'etcd.dns-suffix',
+    'string',
+    '.marathon.mesos',
+    'Use scheduler.webui_url to publish another address.',
+  ),
+};
+
+/** Cosmos quotes the `enum` in its error but never the description, so the reason is listed as a second value. */
+function onlyOldDefault(key: string, type: Property['type'], value: Scalar, reason: string): Properties {
+  const description = `Obsolete. Only the old default, ${value}, is accepted, and it has no effect. ${reason}`;
+  return { [key]: { description, type, enum: [value, reason] } };
+}
+
+function withoutEffect(key: string, type: Property['type']): Properties {
+  const retired = findRetired('file', key);
+  if (retired === null) throw new Error(`${key} is missing from retired-options.ts`);
+  return { [key]: { description: `Obsolete. It has no effect, because ${retired.why}.`, type } };
+}

@@ -1,0 +1,52 @@
+import { createHash } from 'node:crypto';
+import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { packDcosCli } from '../dcos-cli.ts';
+import type { Addresses } from './addresses.ts';
+import { CLI_ZIP, ICONS, REVISION, repositoryFile, universeFiles } from './universe-files.ts';
+
+const REPOSITORY = 'repo.json';
+/** Cosmos rejects a repository that is served as application/json. */
+const REPOSITORY_TYPE = 'application/vnd.dcos.universe.repo+json;charset=utf-8;version=v4';
+const ICON_DIRECTORY = path.resolve(import.meta.dirname, '../../package/icons');
+
+/** Writes the package and all its downloads except the image. Other files in the directory are kept. */
+export async function writePackage(directory: string, addresses: Addresses): Promise<void> {
+  const folder = path.join(directory, `repo/packages/E/etcd/${REVISION}`);
+  await mkdir(folder, { recursive: true });
+  const zip = path.join(directory, CLI_ZIP);
+  await packDcosCli(zip);
+  const downloads = {
+    ...addresses,
+    cliSha256: createHash('sha256')
+      .update(await readFile(zip))
+      .digest('hex'),
+  };
+  for (const icon of ICONS) {
+    await copyFile(path.join(ICON_DIRECTORY, `${icon}.png`), path.join(directory, `${icon}.png`));
+  }
+  for (const [name, text] of Object.entries(universeFiles(downloads))) {
+    await writeFile(path.join(folder, name), text);
+  }
+  await writeFile(path.join(directory, REPOSITORY), repositoryFile(downloads));
+}
+
+export function nextSteps(directory: string, { url, image }: Addresses): string {
+  const repository = new URL(`${url}/${REPOSITORY}`);
+  return `Wrote the package to ${directory}
+
+1. Build and push the image. To use another registry, run this command again with --image.
+     docker build --file docker/Dockerfile --tag ${image} .
+     docker push ${image}
+
+2. Publish the directory at ${url}/. DC/OS needs a special Content-Type for ${REPOSITORY}.
+   With nginx:
+     location = ${repository.pathname} { types {} default_type "${REPOSITORY_TYPE}"; }
+   With S3:
+     aws s3 cp ${REPOSITORY} s3://BUCKET/PREFIX/ --content-type "${REPOSITORY_TYPE}"
+
+3. Install the package.
+     dcos package repo add --index=0 etcd-mesos ${repository.href}
+     dcos package install etcd
+`;
+}

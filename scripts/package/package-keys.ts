@@ -1,0 +1,216 @@
+import { DEFAULT_CLUSTER_SIZE } from '../../src/protocol/identifiers.ts';
+import { S3_LOCATION } from '../../src/protocol/options/archive-options.ts';
+import { LOG_MB } from '../../src/protocol/options/disk-and-memory.ts';
+import { matching } from '../../src/protocol/options/option-kinds.ts';
+import { OPTIONS, type OptionKey } from '../../src/protocol/options/options.ts';
+import type { Property } from './json-schema.ts';
+
+/** How the package offers a scheduler option. */
+export interface PackageKey {
+  /** The section and the name, such as `node.count`. */
+  readonly key: string;
+  /** Set if the option is a file. The key then holds the name of a secret, and this text describes its content. */
+  readonly secret?: string;
+  /** Replaces parts of the property that is derived from the option. */
+  readonly property?: Partial<Property>;
+}
+
+/** Marathon allows only lower-case letters, digits, dots and dashes in an app ID. */
+const APP_ID = '^(?=/?[a-z0-9]+((-+|[./])[a-z0-9]+)*$)';
+const DISK_TYPES = ['ROOT', 'MOUNT'];
+
+/** The package key of every scheduler option, or `null` if the package does not offer the option. */
+export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
+  frameworkName: {
+    key: 'service.name',
+    property: {
+      description:
+        'Name of the service, its Marathon app and its Mesos framework, such as etcd or /team/etcd. ' +
+        'Use lower-case letters, digits, dots and dashes. Each installation needs its own name.',
+      pattern: `${APP_ID}${OPTIONS.frameworkName.kind.schema.pattern?.slice(1)}`,
+    },
+  },
+  user: {
+    key: 'service.user',
+    property: {
+      description: 'User that the scheduler and the members run as. It must exist on the agents.',
+      default: 'nobody',
+    },
+  },
+  principal: {
+    key: 'service.service_account',
+    property: {
+      description:
+        'Name of the service account, which is also the Mesos principal. Default: the account in ' +
+        'service.service_account_secret, else <service.name>-principal.',
+      media: { type: 'application/x-service-account+string' },
+    },
+  },
+  serviceAccount: {
+    key: 'service.service_account_secret',
+    secret: 'the credentials of the service account. Required in strict mode',
+  },
+  role: {
+    key: 'service.role',
+    property: {
+      description:
+        "Mesos role for the members' reservations. Default: the role of the Marathon group if it has one, " +
+        'else <service.name>-role.',
+    },
+  },
+  preReservedRole: { key: 'service.pre_reserved_role' },
+  apiTokenFile: {
+    key: 'service.api_token_secret',
+    secret: 'the API token. Without a token, `dcos etcd` can only read the status',
+  },
+  apiToken: {
+    key: 'service.api_token',
+    property: {
+      description:
+        'The API token itself, as an alternative to service.api_token_secret. Everyone who can read the ' +
+        'Marathon app can see it.',
+    },
+  },
+  logLevel: {
+    key: 'service.log_level',
+    property: { enum: ['OFF', 'FATAL', 'ERROR', 'WARN', 'INFO', 'DEBUG', 'TRACE', 'ALL'] },
+  },
+  updateStrategy: {
+    key: 'service.update_strategy',
+    property: {
+      description: `${OPTIONS.updateStrategy.about} The old value \`parallel\` means \`serial\`.`,
+      enum: [...(OPTIONS.updateStrategy.kind.schema.enum ?? []), 'parallel'],
+    },
+  },
+  updateStepTimeoutMs: { key: 'service.update_step_timeout_seconds' },
+  bootstrap: { key: 'service.bootstrap' },
+  bootstrapWindowMs: { key: 'service.bootstrap_window_seconds' },
+
+  size: { key: 'node.count', property: { default: DEFAULT_CLUSTER_SIZE } },
+  cpus: { key: 'node.cpus' },
+  memMb: { key: 'node.mem' },
+  diskMb: { key: 'node.disk' },
+  diskType: { key: 'node.disk_type', property: { enum: DISK_TYPES, default: 'ROOT' } },
+  walDiskMb: { key: 'node.wal_disk', property: { minimum: LOG_MB } },
+  walDiskType: { key: 'node.wal_disk_type', property: { enum: DISK_TYPES } },
+  storage: { key: 'node.storage' },
+  placement: {
+    key: 'node.placement_constraint',
+    property: { media: { type: 'application/x-zone-constraints+json' } },
+  },
+  supervisorPort: { key: 'node.supervisor_port' },
+  launchTimeoutMs: { key: 'node.launch_timeout_seconds' },
+  killGraceMs: { key: 'node.kill_grace_seconds' },
+
+  clientPort: { key: 'etcd.client_port' },
+  peerPort: { key: 'etcd.peer_port' },
+  heartbeatIntervalMs: { key: 'etcd.heartbeat_interval' },
+  electionTimeoutMs: { key: 'etcd.election_timeout' },
+  snapshotCount: { key: 'etcd.snapshot_count' },
+  quotaBytes: { key: 'etcd.quota_backend_bytes' },
+  autoCompactionRetentionMs: { key: 'etcd.auto_compaction_retention_hours' },
+  compactKeepRevisions: { key: 'etcd.compact_keep' },
+
+  archive: {
+    key: 'archive.s3_url',
+    property: {
+      ...matching(S3_LOCATION),
+      description:
+        'Where backups are stored in S3, as s3://bucket/prefix. Each cluster needs its own archive. ' +
+        'There are no backups unless you set this or archive.directory.',
+    },
+  },
+  archiveS3Endpoint: { key: 'archive.s3_endpoint' },
+  archiveS3Region: {
+    key: 'archive.s3_region',
+    property: { description: 'Region of the bucket. Default: us-east-1.' },
+  },
+  archiveS3PathStyle: { key: 'archive.s3_path_style' },
+  archiveS3CaFile: {
+    key: 'archive.s3_ca_secret',
+    secret: 'additional CA certificates for the S3 server (PEM)',
+  },
+  archiveKeyFile: {
+    key: 'archive.key_secret',
+    secret: 'the key that encrypts the archive, as 64 hexadecimal digits. Every restore needs this key',
+  },
+  archiveSegmentIntervalMs: { key: 'archive.segment_interval_seconds' },
+  archiveFullSchedule: { key: 'archive.full_schedule' },
+  archiveFullAfterBytes: { key: 'archive.full_after_bytes' },
+  archiveProofIntervalMs: { key: 'archive.proof_interval_seconds' },
+  archiveVerifySchedule: { key: 'archive.verify_schedule' },
+  archiveSpoolBytes: { key: 'archive.spool_size_bytes' },
+  archiveKeepFulls: { key: 'archive.keep_fulls' },
+  archiveKeepMs: { key: 'archive.keep_seconds' },
+  archiveGivenUp: { key: 'archive.given_up' },
+
+  unreachableTimeoutMs: { key: 'recovery.unreachable_timeout_seconds' },
+  volumeTimeoutMs: { key: 'recovery.volume_timeout_seconds' },
+  reseedTimeoutMs: { key: 'recovery.reseed_timeout_seconds' },
+  autoReseed: { key: 'recovery.auto_reseed' },
+
+  artifactImage: {
+    key: 'artifact.image',
+    property: { description: "Container image that members run from. Default: the scheduler's image." },
+  },
+  containerizer: { key: 'artifact.containerizer' },
+  artifactUri: { key: 'artifact.uri' },
+  artifactSha256: { key: 'artifact.sha256' },
+  artifactEtcdVersion: { key: 'artifact.etcd_version' },
+
+  masterUrls: {
+    key: 'mesos.master',
+    property: {
+      description: 'ZooKeeper address of the Mesos masters, or a comma-separated list of their addresses.',
+      default: 'zk://master.mesos:2181/mesos',
+    },
+  },
+  masterTimeoutMs: { key: 'mesos.master_timeout_seconds' },
+  failoverTimeoutMs: { key: 'mesos.failover_timeout_seconds' },
+  secretFile: {
+    key: 'mesos.password_secret',
+    secret: 'the password of service.service_account, for masters that require HTTP Basic authentication',
+  },
+  masterCaFile: {
+    key: 'mesos.ca_secret',
+    secret: 'the CA certificates of the masters (PEM), to use instead of the DC/OS CA. It turns on HTTPS',
+  },
+
+  zkState: {
+    key: 'scheduler.zk',
+    property: {
+      description: "ZooKeeper ensemble and path for the scheduler's state. Installations can share a path.",
+      default: 'zk://master.mesos:2181/etcd',
+    },
+  },
+  zkAuthFile: {
+    key: 'scheduler.zk_auth_secret',
+    secret: '`user:password` for ZooKeeper. Without it, anyone who can reach ZooKeeper can read the state',
+  },
+  zkSessionTimeoutMs: { key: 'scheduler.zk_session_timeout_seconds' },
+  orderKeyFile: {
+    key: 'scheduler.order_key_secret',
+    secret: 'the Ed25519 key that signs requests to members (PEM). By default, a key is created in ZooKeeper',
+  },
+  webuiUrl: { key: 'scheduler.webui_url' },
+
+  // Marathon and Mesos provide the role of the group, the address and the sandbox.
+  groupRole: null,
+  enforceGroupRole: null,
+  listen: null,
+  port: null,
+  hostname: null,
+  stateDir: null,
+  // The programs come from the image.
+  artifact: null,
+  artifactFile: null,
+  etcdBinary: null,
+  etcdctlBinary: null,
+  // `dcos package uninstall` sets SDK_UNINSTALL instead.
+  uninstall: null,
+  destroyData: null,
+};
+
+export const OFFERED_OPTIONS: readonly (PackageKey & { readonly option: OptionKey })[] = Object.entries(
+  PACKAGE_KEYS,
+).flatMap(([option, offered]) => (offered === null ? [] : [{ option: option as OptionKey, ...offered }]));

@@ -1,0 +1,87 @@
+import type { ErrorObject } from 'ajv';
+import ajv from 'ajv-draft-04';
+import mustache from 'mustache';
+import { nearest } from '../../src/protocol/options/near-name.ts';
+import { appTemplate } from './app-template.ts';
+import { configSchema } from './config-schema.ts';
+import { type MarathonApp, marathonApp } from './marathon-app.ts';
+import { CURRENT_PROPERTIES } from './properties.ts';
+import { type Downloads, resources } from './universe-files.ts';
+
+/* Follows the steps of Cosmos, the DC/OS package manager: fill in the defaults, validate, render the template. */
+
+type JsonObject = Readonly<Record<string, unknown>>;
+
+const SCHEMA = configSchema();
+const TEMPLATE = appTemplate();
+const validate = new ajv.default({
+  strict: false,
+  allErrors: true,
+  verbose: true,
+  unicodeRegExp: false,
+}).compile(SCHEMA);
+
+/** Returns the Marathon app for the user's options. Throws an error with one line per problem if they are invalid. */
+export function render(options: unknown, downloads: Downloads): MarathonApp {
+  if (!isObject(options))
+    throw new Error('the options must be a JSON object, such as {"node": {"count": 5}}');
+  const merged = merge(defaultsOf(SCHEMA), options);
+  if (!validate(merged)) throw new Error(describeProblems(validate.errors ?? []));
+  const view = viewOf({ ...merged, resource: resources(downloads) });
+  return marathonApp.parse(JSON.parse(mustache.render(TEMPLATE, view)));
+}
+
+/** Collects the defaults of a config.json. Sections without any default are left out. */
+export function defaultsOf({ properties }: JsonObject): JsonObject {
+  const entries = Object.entries((properties ?? {}) as Record<string, JsonObject>);
+  return Object.fromEntries(
+    entries.flatMap(([name, property]): [string, unknown][] => {
+      if ('default' in property) return [[name, property['default']]];
+      const inner = defaultsOf(property);
+      return Object.keys(inner).length === 0 ? [] : [[name, inner]];
+    }),
+  );
+}
+
+export function merge(base: object, overrides: object): JsonObject {
+  const merged = new Map<string, unknown>(Object.entries(base));
+  for (const [name, value] of Object.entries(overrides)) {
+    const earlier = merged.get(name);
+    merged.set(name, isObject(earlier) && isObject(value) ? merge(earlier, value) : value);
+  }
+  return Object.fromEntries(merged);
+}
+
+/** Escapes strings for JSON. Numbers become strings, because Cosmos' renderer treats 0 as true. */
+function viewOf(value: unknown): unknown {
+  if (typeof value === 'string') return JSON.stringify(value).slice(1, -1);
+  if (typeof value === 'number') return String(value);
+  if (!isObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, viewOf(inner)]));
+}
+
+function isObject(value: unknown): value is JsonObject {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/** Reports broken rules only if every value is valid, because a value of the wrong type also breaks unrelated rules. */
+function describeProblems(errors: readonly ErrorObject[]): string {
+  const badValues = errors.filter(({ schemaPath }) => !schemaPath.startsWith('#/allOf/'));
+  if (badValues.length > 0) return badValues.map(describeBadValue).join('\n');
+  const rules = errors.filter(({ keyword }) => keyword === 'required');
+  return rules.map(({ params }) => String(params['missingProperty'])).join('\n');
+}
+
+function describeBadValue({ keyword, instancePath, params, data, message, schema }: ErrorObject): string {
+  const path = instancePath.split('/').slice(1);
+  if (keyword === 'additionalProperties') {
+    const unknown = [...path, String(params['additionalProperty'])].join('.');
+    if (Object.hasOwn(CURRENT_PROPERTIES, unknown))
+      return `${unknown} must be nested, as in {"node": {"count": 5}}`;
+    const near = nearest(unknown, Object.keys(CURRENT_PROPERTIES));
+    return `unknown option ${unknown}${near === null ? '' : `; did you mean ${near}?`}`;
+  }
+  const key = path.join('.');
+  const shown = /token|secret/.test(key) ? 'invalid' : JSON.stringify(data);
+  return `${key} is ${shown}; it ${keyword === 'enum' ? `must be one of ${JSON.stringify(schema)}` : message}`;
+}

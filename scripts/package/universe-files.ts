@@ -1,0 +1,119 @@
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { VERSION } from '../../src/base/build.ts';
+import { appTemplate } from './app-template.ts';
+import { configSchema } from './config-schema.ts';
+
+/** The public Universe has revisions 0 to 2 of the package. */
+export const REVISION = 3;
+export const ICONS = ['icon-small', 'icon-medium', 'icon-large'] as const;
+export const CLI_ZIP = `dcos-etcd-${VERSION}-linux-x86-64.zip`;
+const INLINE_LENGTH_MAX = 170;
+
+/** Where DC/OS finds the downloads of the package. */
+export interface Downloads {
+  /** The URL of the output directory, without a trailing slash. */
+  readonly url: string;
+  readonly image: string;
+  readonly cliSha256: string;
+}
+
+/** The placeholders in package/resource.json. */
+export const EXAMPLE_DOWNLOADS: Downloads = {
+  url: 'https://downloads.example/etcd',
+  image: `downloads.example/etcd/etcd-mesos:${VERSION}`,
+  cliSha256: '0'.repeat(64),
+};
+
+/** Returns the files of the package's folder in a Universe, by name. */
+export function universeFiles(downloads: Downloads): Readonly<Record<string, string>> {
+  return {
+    'package.json': formatJson(metadata()),
+    'config.json': formatJson(configSchema()),
+    'resource.json': formatJson(resources(downloads)),
+    'marathon.json.mustache': appTemplate(),
+  };
+}
+
+/** Returns the document that `dcos package repo add` expects at the repository's URL. */
+export function repositoryFile(downloads: Downloads): string {
+  const definition = {
+    ...metadata(),
+    releaseVersion: REVISION,
+    resource: resources(downloads),
+    config: configSchema(),
+    marathon: { v2AppMustacheTemplate: Buffer.from(appTemplate()).toString('base64') },
+  };
+  return formatJson({ packages: [definition] });
+}
+
+export function resources({ url, image, cliSha256 }: Downloads): object {
+  const cli = { kind: 'zip', url: `${url}/${CLI_ZIP}`, contentHash: [{ algo: 'sha256', value: cliSha256 }] };
+  return {
+    assets: { container: { docker: { 'etcd-mesos': image } } },
+    images: Object.fromEntries(ICONS.map((icon) => [icon, `${url}/${icon}.png`])),
+    cli: { binaries: { linux: { 'x86-64': cli } } },
+  };
+}
+
+function metadata(): object {
+  return {
+    packagingVersion: '4.0',
+    name: 'etcd',
+    version: `${VERSION}-${etcdVersion()}`,
+    // Revisions 0 to 2 are different frameworks, whose clusters cannot be updated in place.
+    upgradesFrom: [],
+    downgradesTo: [],
+    // This is the first release with Mesos 1.9.
+    minDcosReleaseVersion: '2.0',
+    maintainer: 'The etcd-mesos project',
+    description: 'A self-healing etcd cluster with rolling updates and point-in-time restore.',
+    framework: true,
+    selected: false,
+    tags: ['etcd', 'key-value', 'database', 'coordination', 'kubernetes'],
+    licenses: [{ name: 'Apache License 2.0', url: 'https://www.apache.org/licenses/LICENSE-2.0' }],
+    // Some DC/OS CLIs hide the details of a validation error, but they print these notes just before it.
+    preInstallNotes: [
+      'This DC/OS Service is currently in preview.',
+      'By default, etcd needs three agents with about 1 CPU, 2 GiB of memory and 6.5 GiB of disk each. ' +
+        'The scheduler needs another 0.5 CPUs and 1 GiB of memory.',
+      'Members use plain HTTP and host networking, so etcd.tls_enabled and service.virtual_network_enabled ' +
+        'must not be true. Use scheduler.mem instead of etcd.mem, and scheduler.webui_url instead of ' +
+        'etcd.admin-port and etcd.dns-suffix. To list the valid options, run: dcos package describe etcd --config',
+      'A cluster of package version 0.0.2, 0.0.3 or 0.1.0-3.3.12 cannot be updated in place. ' +
+        'See docs/migrate.md in the etcd-mesos repository.',
+    ].join('\n'),
+    postInstallNotes: [
+      'etcd is starting. Follow its progress with `dcos etcd status`, or open /service/<service.name>/ on your cluster.',
+      'There are no backups until you set archive.s3_url or archive.directory.',
+      'Commands that change the cluster need the token from service.api_token_secret or service.api_token.',
+      'The manual is docs/dcos.md in the etcd-mesos repository.',
+    ].join('\n'),
+    postUninstallNotes:
+      "The scheduler is deleting the members' data and releasing their resources. DC/OS removes the scheduler " +
+      'when it has finished. Backups in the archive are kept.',
+  };
+}
+
+function etcdVersion(): string {
+  const file = path.resolve(import.meta.dirname, '../../docker/etcd/go.mod');
+  const version = /go\.etcd\.io\/etcd\/server\/v3 v(\S+)/.exec(readFileSync(file, 'utf8'))?.[1];
+  if (version === undefined) throw new Error(`${file} does not require go.etcd.io/etcd/server/v3`);
+  return version;
+}
+
+function formatJson(value: unknown): string {
+  return `${indented(value, '')}\n`;
+}
+
+/** Keeps short values on one line, because the deeply nested rules in config.json are unreadable otherwise. */
+function indented(value: unknown, margin: string): string {
+  const line = JSON.stringify(value, null, 1).replaceAll(/\n */g, ' ');
+  if (typeof value !== 'object' || value === null || line.length <= INLINE_LENGTH_MAX) return line;
+  const isArray = Array.isArray(value);
+  const items = Object.entries(value).map(
+    ([key, item]) =>
+      `${margin}  ${isArray ? '' : `${JSON.stringify(key)}: `}${indented(item, `${margin}  `)}`,
+  );
+  return [isArray ? '[' : '{', items.join(',\n'), margin + (isArray ? ']' : '}')].join('\n');
+}
