@@ -42,6 +42,8 @@ export function change(
   return { method: 'post', path, access: 'data', about, query, handler };
 }
 
+export const NOT_READY = 'the scheduler has just started and is not ready yet';
+
 /** Passes the latest cluster status to the handler. Responds with 503 if the scheduler has not published one yet. */
 export function withView(
   view: () => PublishedView | null,
@@ -50,12 +52,7 @@ export function withView(
   return (context) => {
     const current = view();
     if (current !== null) return handler(context, current);
-    return problem(
-      context,
-      503,
-      'the scheduler has just started and is not ready yet',
-      'Try again in a moment.',
-    );
+    return problem(context, 503, NOT_READY, 'Try again in a moment.');
   };
 }
 

@@ -14,6 +14,7 @@ import { endpointRoutes } from './api-endpoints.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
 import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
+import { rootRoute } from './api-root.ts';
 import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } from './api-routes.ts';
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
@@ -33,7 +34,7 @@ export interface ApiOptions extends SpaceSource, BackupSource {
 export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   const app = new Hono<ApiEnvironment>();
   const routes: readonly ApiRoute[] = [
-    status('/', 'this list', (context) => json(context, { routes: routes.map(describeRoute) })),
+    rootRoute(options.view, () => routes),
     ...endpointRoutes(options.view),
     ...podRoutes(options),
     ...healthRoutes(options.view),
@@ -57,12 +58,6 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   });
   return app;
 }
-
-const describeRoute = (route: ApiRoute): unknown => ({
-  method: route.method.toUpperCase(),
-  path: route.path,
-  about: route.about,
-});
 
 function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] {
   const debugOffers = withView(view, (context) => {

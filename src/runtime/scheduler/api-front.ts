@@ -5,6 +5,7 @@ import type { Clock, Leadership, LeadershipTerm, Logger } from '../../base/ports
 import { createApi } from '../../framework/api/api.ts';
 import type { ServedArtifact } from '../../framework/api/api-artifact.ts';
 import type { Liveness } from '../../framework/api/api-health.ts';
+import { withUnavailablePage } from '../../framework/api/api-root.ts';
 import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
 import { createStandbyApi, type Relay } from '../../framework/api/api-standby.ts';
 import { createFullRequests } from '../../framework/archiving/full-requests.ts';
@@ -97,7 +98,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
       token: options.token,
       logger: log,
     });
-  const standby = createStandbyApi({ ...options, liveness, ownUrl: () => baseUrl });
+  const standby = withUnavailablePage(createStandbyApi({ ...options, liveness, ownUrl: () => baseUrl }));
   let api = apiOf(null);
 
   return {

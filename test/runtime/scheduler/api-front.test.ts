@@ -111,3 +111,20 @@ describe('schedulers that share an election', () => {
     await term.resign();
   });
 });
+
+test('a browser gets a page from a standby, whether or not a scheduler is active', async () => {
+  const [a, b] = [await start(), await start()];
+  const open = async (): Promise<string> => {
+    const response = await fetch(b.url, { headers: { accept: 'text/html' } });
+    expect([response.status, response.headers.get('vary')]).toEqual([503, 'Accept']);
+    expect(response.headers.get('content-type')).toContain('text/html');
+    expect(response.headers.get('content-security-policy')).toContain("default-src 'none'");
+    return await response.text();
+  };
+  expect(await open()).toContain('no scheduler is active now');
+  expect(await (await fetch(b.url)).json()).toMatchObject({ error: 'no scheduler is active now' });
+  const term = await lead(a);
+  expect(await open()).toContain('the scheduler has just started');
+  expect(await (await fetch(b.url)).json()).toHaveProperty('routes');
+  await term.resign();
+});

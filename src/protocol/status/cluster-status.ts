@@ -1,0 +1,183 @@
+import { formatDuration } from '../../base/duration.ts';
+import { countOf, formatBytes } from '../../base/quantities.ts';
+import type { PublishedMember, PublishedPlan, PublishedView } from '../api/view.ts';
+import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
+
+/* What `etcd-mesos status` and the status page say about a cluster. They differ only in layout. */
+
+export const NO_ENDPOINTS = 'none until the cluster has formed';
+export const AFTER_UNINSTALL = 'Stop the scheduler now.';
+
+const HEALTH_TONES: Readonly<Record<PublishedView['health']['state'], Tone>> = {
+  healthy: 'good',
+  degraded: 'warning',
+  forming: 'warning',
+  'quorum-lost': 'bad',
+  'needs-user': 'warning',
+  unknown: 'bad',
+};
+
+const PHASES: Readonly<Record<NonNullable<PublishedView['epoch']>['phase'], string>> = {
+  adopting: 'being taken over',
+  preparing: 'preparing the members',
+  go: 'starting the members',
+  formed: 'formed',
+};
+
+/** Completes a sentence that begins with the framework name, such as `is healthy: 3 of 3 voters healthy`. */
+export function healthPhrase(view: PublishedView): Phrase {
+  if (view.uninstall?.done === true) return ['is uninstalled'];
+  const { health, size } = view;
+  const state =
+    view.uninstall?.confirmed === true
+      ? highlight('being uninstalled', 'warning')
+      : highlight(health.state, HEALTH_TONES[health.state]);
+  const voters =
+    health.voters === 0
+      ? `no voters yet (target size: ${size})`
+      : `${health.healthyVoters} of ${health.voters} voters healthy${size === health.voters ? '' : `, ${size} configured`}`;
+  return ['is ', state, `: ${voters}`];
+}
+
+export function summaryLines(view: PublishedView): readonly StatusLine[] {
+  const { framework, epoch, mesos, scheduler } = view;
+  const cluster =
+    epoch === null
+      ? 'not created yet'
+      : `${epoch.clusterId ?? 'no ID yet'}, epoch ${epoch.number}, attempt ${epoch.attempt}, ${PHASES[epoch.phase]}`;
+  const master = mesos.master ?? 'no master';
+  const subscription = mesos.subscribed
+    ? `subscribed to ${master}`
+    : highlight(`not subscribed: ${mesos.problem ?? 'no master'}`, 'bad');
+  const timeout = formatDuration(mesos.failoverTimeoutMs);
+  return [
+    statusLine('cluster', cluster),
+    statusLine('framework', `${framework.id ?? 'no ID yet'}, generation ${framework.generation}`),
+    statusLine('scheduler', `${scheduler.url}${scheduler.elected ? ' (active; standbys may exist)' : ''}`),
+    statusLine(
+      'mesos',
+      subscription,
+      `; Mesos kills the members if no scheduler is connected for ${timeout}`,
+    ),
+  ];
+}
+
+export const MEMBER_HEADINGS = [
+  'SLOT',
+  'MEMBER',
+  'ROLE',
+  'ETCD',
+  'REVISION',
+  'DB',
+  'AGENT',
+  'TASK',
+  'STATE',
+] as const;
+
+export interface MemberRow {
+  /** A value for each of the {@link MEMBER_HEADINGS} except the last. */
+  readonly cells: readonly string[];
+  readonly state: Highlight;
+}
+
+export function memberRow(member: PublishedMember): MemberRow {
+  return {
+    cells: [
+      member.slot,
+      member.memberId ?? '-',
+      member.leader ? 'leader' : member.role === 'none' ? '-' : member.role,
+      member.etcdVersion ?? '-',
+      member.revision ?? '-',
+      member.dbSizeBytes === null ? '-' : formatBytes(member.dbSizeBytes),
+      member.hostname ?? '-',
+      member.mesosState?.replace(/^TASK_/, '').toLowerCase() ?? '-',
+    ],
+    state: highlight(stateOf(member), member.problem !== null ? 'bad' : member.healthy ? 'good' : 'warning'),
+  };
+}
+
+function stateOf(member: PublishedMember): string {
+  if (member.seat === null) return 'waiting for an offer';
+  if (member.healthy) return 'healthy';
+  return member.phase ?? 'no response';
+}
+
+export interface StatusSection {
+  readonly title: string;
+  readonly lines: readonly StatusLine[];
+}
+
+/** What is wrong, what the scheduler is doing, and what it is waiting for. A section may have no lines. */
+export function workSections(view: PublishedView): readonly StatusSection[] {
+  return [
+    { title: 'problems', lines: view.members.flatMap(problemLines) },
+    { title: 'in progress', lines: progressLines(view) },
+    { title: 'plans', lines: view.plans.filter(needsAttention).map(planLine) },
+    {
+      title: 'blocked',
+      lines: view.blocked.map(({ slot, code, message }) => statusLine(slot, `${code}: ${message}`)),
+    },
+  ];
+}
+
+function problemLines({ slot, problem, restarts }: PublishedMember): readonly StatusLine[] {
+  return [
+    ...(problem === null ? [] : [statusLine(slot, highlight(problem, 'bad'))]),
+    ...(restarts === 0 ? [] : [statusLine(slot, `etcd was restarted ${countOf(restarts, 'time')}`)]),
+  ];
+}
+
+function progressLines({ intent, scaling, size, disruption, space }: PublishedView): readonly StatusLine[] {
+  const { defragment = null, relief = null } = space ?? {};
+  const lines: StatusLine[] = [];
+  if (scaling !== null)
+    lines.push(statusLine(null, `scale to ${countOf(size, 'member')} (by ${scaling.by})`));
+  if (defragment !== null) {
+    const { slots, reason, by } = defragment;
+    lines.push(statusLine(null, `defragment ${slots.join(', ')} (${reason}, by ${by})`));
+  }
+  if (relief !== null) lines.push(statusLine(null, `resolve the NOSPACE alarm: ${relief.stage}`));
+  if (intent !== null) lines.push(statusLine(intent.slot, `${intent.step} (${intent.reason})`));
+  if (disruption !== null) {
+    const { slot, kind, step, reason, by } = disruption;
+    lines.push(statusLine(slot, `${kind}: ${step} (${reason}, by ${by})`));
+  }
+  return lines;
+}
+
+/** Whether a plan is paused, has failed or may need confirmation. Only these plans are listed in the status. */
+function needsAttention({ name, status, paused }: PublishedPlan): boolean {
+  return paused !== undefined || (name === 'update' && status !== 'COMPLETE') || status === 'ERROR';
+}
+
+function planLine({ name, status, phases, paused, errors }: PublishedPlan): StatusLine {
+  const steps = phases.flatMap((phase) => phase.steps);
+  const done = steps.filter((step) => step.status === 'COMPLETE').length;
+  const reason =
+    errors[0] ??
+    (paused === undefined
+      ? steps.find((step) => step.status !== 'COMPLETE')?.message
+      : `paused by ${paused.by} since ${new Date(paused.atMs).toISOString()}`);
+  const count = steps.length === 0 ? '' : `, ${done} of ${steps.length} steps complete`;
+  return statusLine(name, `${status}${count}${reason === undefined ? '' : `: ${reason}`}`);
+}
+
+export function warningCodes({ warnings, members }: PublishedView): readonly string[] {
+  const hasDefects = members.some((member) => member.warnings.length > 0);
+  return [...new Set([...warnings.map(({ code }) => code), ...(hasDefects ? ['etcd-defects'] : [])])];
+}
+
+export function warningLines({ warnings }: PublishedView): readonly StatusLine[] {
+  return warnings.map(({ code, message }) => statusLine(null, `${code}: ${message}`));
+}
+
+/** Lists each known etcd defect once, together with the members that it affects. */
+export function defectLines(view: PublishedView): readonly StatusLine[] {
+  const slotsOf = new Map<string, Set<string>>();
+  for (const member of view.members) {
+    for (const warning of member.warnings) {
+      slotsOf.set(warning, (slotsOf.get(warning) ?? new Set()).add(member.slot));
+    }
+  }
+  return [...slotsOf].map(([warning, slots]) => statusLine([...slots].join(', '), warning));
+}

@@ -1,0 +1,20 @@
+/** Whether a piece of the status is good or bad news. The terminal and the status page show this as a colour. */
+export type Tone = 'good' | 'warning' | 'bad';
+
+export interface Highlight {
+  readonly text: string;
+  readonly tone: Tone;
+}
+
+/** A line of text in which some parts are highlighted. */
+export type Phrase = readonly (string | Highlight)[];
+
+/** A phrase and what it is about, such as a slot or a plan. */
+export interface StatusLine {
+  /** `null` if the line is about the whole cluster. */
+  readonly label: string | null;
+  readonly phrase: Phrase;
+}
+
+export const highlight = (text: string, tone: Tone): Highlight => ({ text, tone });
+export const statusLine = (label: string | null, ...phrase: Phrase): StatusLine => ({ label, phrase });
