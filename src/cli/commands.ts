@@ -24,6 +24,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: () => import('./scheduler.ts'),
   },
   {
+    name: 'permissions',
+    summary: 'Print the Mesos ACLs and DC/OS grants that the scheduler needs',
+    load: () => import('./permissions.ts'),
+  },
+  {
     name: 'status',
     summary: 'Show cluster health, members and operations in progress',
     load: () => import('./status/status.ts'),

@@ -6,6 +6,7 @@ import { createEtcdClient } from '../../src/etcd/client.ts';
 import { ownerOf } from '../../src/framework/mesos/labels.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { readProcessTable } from '../../src/local/containers/process-table.ts';
+import type { MasterHeaders } from '../../src/mesos/credentials.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import { createOperatorClient } from '../../src/mesos/operator-client.ts';
 import type { Resource } from '../../src/mesos/wire.ts';
@@ -143,8 +144,9 @@ export async function tasksOfMaster(cluster: LocalCluster, transport: HttpTransp
 export async function reservationsOfMaster(
   cluster: LocalCluster,
   transport: HttpTransport,
+  masterHeaders?: MasterHeaders,
 ): Promise<ReadonlyMap<string, ReservedResources>> {
-  const { agents } = await operator(cluster, transport).getAgents(NEVER);
+  const { agents } = await operator(cluster, transport, masterHeaders).getAgents(NEVER);
   const found = new Map<string, ReservedResources>();
   for (const { agent_info, total_resources } of agents) {
     for (const resource of total_resources ?? []) {
@@ -188,8 +190,9 @@ function addResource(reserved: ReservedResources, resource: Resource): ReservedR
   }
 }
 
-function operator(cluster: LocalCluster, transport: HttpTransport) {
+function operator(cluster: LocalCluster, transport: HttpTransport, masterHeaders?: MasterHeaders) {
   return createOperatorClient({
+    ...(masterHeaders === undefined ? {} : { masterHeaders }),
     transport,
     clock,
     masters: createFixedMasterSource(cluster.masterUrls.join(',')),

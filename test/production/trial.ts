@@ -5,6 +5,7 @@ import { expect } from 'vitest';
 import { createLedger, type Ledger } from '../../src/drills/ledger.ts';
 import { createKvClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
+import { basicHeaders } from '../../src/mesos/credentials.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
@@ -80,6 +81,8 @@ export interface Trial {
    * master's reservations match the record.
    */
   settled(what: string, condition?: (record: ClusterRecord) => boolean): Promise<SettledCluster>;
+  /** The master's reservations, keyed by seat ID. */
+  reservations(): ReturnType<typeof reservationsOfMaster>;
   /** The index of the agent that has this seat. */
   agentOf(seat: Seat): number;
   startWriter(): Promise<Writer>;
@@ -109,6 +112,7 @@ export async function startTrial(
     ...local,
   });
   const transport = createHttpTransport();
+  const [operator] = Object.entries(options.access?.credentials ?? {});
   /** Cleanup functions, most recently added first. */
   const cleanups: (() => Promise<unknown>)[] = [mesos.close, () => transport.close()];
   let scheduler: SchedulerProcess | null = null;
@@ -151,12 +155,13 @@ export async function startTrial(
         const isComplete = leaving.length === 0 && current.seats.length === current.size;
         if (!isAtRest || !areAllUsable || !isComplete || !extraCondition(current)) return null;
         const voters = await votersOf(current);
-        const reservations = await reservationsOfMaster(mesos, transport);
-        expect(Object.fromEntries(reservations)).toEqual(
-          Object.fromEntries(current.seats.map((seat) => [seat.id, reservedResourcesOf(seat)])),
+        const reserved = current.seats.filter(({ storage }) => storage !== 'sandbox');
+        expect(Object.fromEntries(await trial.reservations())).toEqual(
+          Object.fromEntries(reserved.map((seat) => [seat.id, reservedResourcesOf(seat)])),
         );
         return { record: current, voters };
       }),
+    reservations: () => reservationsOfMaster(mesos, transport, operator && basicHeaders(...operator)),
     agentOf: (seat) => mesos.agents.findIndex(({ hostname }) => hostname === seat.hostname),
     startWriter: async () => {
       const ledger = createLedger({

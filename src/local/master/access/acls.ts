@@ -16,6 +16,8 @@ export const ACL_OBJECTS = {
   update_maintenance_schedules: 'machines',
   get_maintenance_statuses: 'machines',
   // The following actions are not implemented. They are listed so that a real master's ACL file can be loaded.
+  register_agents: 'agents',
+  view_roles: 'roles',
   get_maintenance_schedules: 'machines',
   start_maintenances: 'machines',
   stop_maintenances: 'machines',

@@ -1,0 +1,108 @@
+import { execFileSync } from 'node:child_process';
+import { generateKeyPairSync } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir, userInfo } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { parseAcls } from '../../src/local/processes/access-files.ts';
+import { type NeededPermissions, neededPermissions } from '../../src/runtime/scheduler/needed-permissions.ts';
+import { runCli } from './run-cli.ts';
+
+const neededFor = (
+  argv: readonly string[],
+  environment: Readonly<Record<string, string>> = {},
+): Promise<NeededPermissions> => neededPermissions({ argv, environment });
+
+function configFlag(content: object): string {
+  const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-permissions-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, 'options.json');
+  writeFileSync(file, JSON.stringify(content));
+  return `--config=${file}`;
+}
+
+test.for([
+  ['etcd-role', [], { MESOS_MASTER: 'http://master.invalid:5050' }],
+  ['dev__etcd-role', ['--framework-name=/dev/etcd'], {}],
+  ['dev', [], { FRAMEWORK_NAME: '/dev/etcd', MESOS_ALLOCATION_ROLE: 'dev' }],
+  ['slave_public/db', ['--role=db', '--pre-reserved-role=slave_public'], {}],
+] as const)('the role is the one that the scheduler would use: %s', async ([role, argv, environment]) => {
+  const { mesos, dcos } = await neededFor(argv, environment);
+  expect(mesos.master).toMatchObject({ reserve_resources: [{ roles: { values: [role] } }] });
+  expect(dcos.grants).toContainEqual({
+    resource: `dcos:mesos:master:reservation:role:${role}`,
+    action: 'create',
+  });
+});
+
+test('a pre-reserved role only has to be visible', async () => {
+  const { dcos } = await neededFor(['--pre-reserved-role=slave_public']);
+  expect(dcos.grants.filter(({ resource }) => resource.endsWith(':slave_public'))).toEqual([
+    { resource: 'dcos:mesos:master:weight:role:slave_public', action: 'read' },
+  ]);
+});
+
+test('sandbox storage needs no permissions for reservations or volumes', async () => {
+  expect(JSON.stringify(await neededFor(['--storage=sandbox']))).not.toMatch(/reserv|volume/);
+});
+
+test('the default user is the current user on Mesos, and nobody on DC/OS', async () => {
+  const { mesos, dcos } = await neededFor([configFlag({ role: 'db' })]);
+  expect([mesos.user, dcos.user]).toEqual([userInfo().username, 'nobody']);
+  const given = { user: 'etcd', notes: [] };
+  expect(await neededFor(['--user=etcd'])).toMatchObject({ mesos: given, dcos: given });
+});
+
+test('an options file of the DC/OS package gets the defaults of the package', async () => {
+  const service = {
+    name: '/dev/etcd',
+    service_account: 'account',
+    service_account_secret: 'dev/etcd/account',
+  };
+  const { principal, mesos, dcos } = await neededFor([configFlag({ service })]);
+  expect([principal, mesos.user, dcos.user]).toEqual(['account', 'nobody', 'nobody']);
+  expect(dcos.notes.join()).toContain('--group-role dev');
+});
+
+test('credentials are read only to find the name of a service account', async () => {
+  const key = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({
+    type: 'pkcs8',
+    format: 'pem',
+  });
+  const environment = {
+    DCOS_SERVICE_ACCOUNT_CREDENTIAL: JSON.stringify({ uid: 'account', private_key: key }),
+  };
+  const needed = await neededFor(['--master-ca-file=/missing'], environment);
+  expect(needed.principal).toBe('account');
+  expect(JSON.stringify(needed)).not.toContain('PRIVATE KEY');
+  expect((await neededFor(['--secret-file=/missing'])).principal).toBe('etcd-principal');
+});
+
+test('a mistyped option is rejected', async () => {
+  await expect(neededFor(['--rol=db'])).rejects.toThrow('unknown option --rol');
+});
+
+test('the ACLs go to stdout as a valid ACL file, and the notes go to stderr', async () => {
+  const { stdout, stderr } = await runCli(['permissions', '--role', 'a"b', '--format', 'master-acls']);
+  expect(parseAcls(stdout).byAction.get('view_roles')?.[0]?.objects.values).toEqual(['a"b']);
+  expect(stderr).toContain('add --user');
+});
+
+test('a shell passes the names in the grants to dcos unchanged', async () => {
+  const principal = `it's;$(echo)"*`;
+  const options = ['--principal', principal, '--role=$HOME&', '--user=etcd$'];
+  const { stdout } = await runCli(['permissions', '--format=dcos', ...options]);
+  const words = execFileSync('sh', { input: `dcos() { printf '%s\\n' "$@"; }\n${stdout}`, encoding: 'utf8' });
+  const { grants } = (await neededFor(options)).dcos;
+  expect(words.trimEnd().split('\n')).toEqual(
+    grants.flatMap(({ resource, action }) => [
+      'security',
+      'org',
+      'users',
+      'grant',
+      principal,
+      resource,
+      action,
+    ]),
+  );
+});
