@@ -10,6 +10,10 @@ export class SchedulerError extends CodedError<
   | 'option-frozen'
   /** No cluster record is stored, but there are signs of an existing cluster that the scheduler cannot adopt. */
   | 'not-a-first-start'
+  /** A cluster of an older revision of the DC/OS package, or an unrelated framework, has this name or role. */
+  | 'old-cluster'
+  /** The master's Mesos version is too old for a new cluster. */
+  | 'mesos-too-old'
   /** `--bootstrap=adopt` was specified, but there is no cluster to adopt. */
   | 'nothing-to-adopt'
   /** Another scheduler with the same framework name is connected. */

@@ -19,6 +19,7 @@ import type { OrderKey } from '../protocol/signature.ts';
 import type { CommandAnswer } from '../reconcile/command-answers.ts';
 import type { OperatorCommand } from '../reconcile/commands.ts';
 import { createFirstStartCheck } from './adoption/first-start-check.ts';
+import type { OldClusterPorts } from './adoption/old-cluster.ts';
 import type { ArchiveAccess } from './archiving/archive-access.ts';
 import { createArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
 import { createCommandQueue } from './command-queue.ts';
@@ -71,7 +72,7 @@ export interface SchedulerOptions {
   readonly onActivity?: (activity: Activity) => void;
 }
 
-export interface SchedulerPorts {
+export interface SchedulerPorts extends OldClusterPorts {
   readonly transport: HttpTransport;
   readonly masters: MasterSource;
   /** Optional authentication headers for requests to the master. */

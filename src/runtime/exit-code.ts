@@ -102,6 +102,8 @@ const SCHEDULER_CODES: Readonly<Record<SchedulerError['code'], ExitCode>> = {
   'option-frozen': EXIT.frozen,
   'already-running': EXIT.refused,
   'not-a-first-start': EXIT.notFirstStart,
+  'old-cluster': EXIT.notFirstStart,
+  'mesos-too-old': EXIT.refused,
   'nothing-to-adopt': EXIT.notFirstStart,
 };
 

@@ -1,11 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const PAGE = readFileSync(join(import.meta.dirname, '../../docs/install.md'), 'utf8');
-
-/** The code blocks below a heading of docs/install.md. @param kind `sh`, `json` or `ini` */
-export function codeBlocks(heading: string, kind: string): readonly string[] {
-  const section = PAGE.split(/^## /m).find((part) => part.startsWith(`${heading}\n`)) ?? '';
+/** The code blocks below a heading of a page in docs/. @param kind `sh`, `json` or `ini` */
+export function codeBlocks(heading: string, kind: string, page = 'install.md'): readonly string[] {
+  const markdown = readFileSync(join(import.meta.dirname, '../../docs', page), 'utf8');
+  const section = markdown.split(/^## /m).find((part) => part.startsWith(`${heading}\n`)) ?? '';
   const blocks = [...section.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)];
   return blocks.filter(([, found]) => found === kind).map(([, , text = '']) => text);
 }

@@ -3,6 +3,16 @@ import { frameworkInfoOf } from '../../src/framework/config.ts';
 import { CONFIG } from './fixtures.ts';
 
 describe('the registered FrameworkInfo', () => {
+  it('has a failover timeout in seconds, and enables checkpointing', () => {
+    const info = frameworkInfoOf({ ...CONFIG.framework, failoverTimeoutMs: 90_000 });
+    expect(info).toMatchObject({ failover_timeout: 90, checkpoint: true });
+  });
+
+  it('has the configured role and user', () => {
+    const info = frameworkInfoOf({ ...CONFIG.framework, role: 'storage', user: 'etcd' });
+    expect(info).toMatchObject({ roles: ['storage'], user: 'etcd' });
+  });
+
   it('has a host name for Mesos-DNS and a web UI URL without a trailing slash', () => {
     const info = frameworkInfoOf({
       ...CONFIG.framework,

@@ -203,6 +203,7 @@ describe('a first start', () => {
 
   it('launches members even if the master does not report the ports of earlier tasks', async () => {
     const { clock, master, start } = world();
+    master.answer('GET_FRAMEWORKS', 403);
     master.answer('GET_TASKS', 500);
     const { scheduler } = start({ bootstrap: 'new' });
     await clock.runUntil(isSubscribed(scheduler), 1_000);

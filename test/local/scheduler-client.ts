@@ -17,7 +17,7 @@ import { clock, until } from './container-world.ts';
 export function startScheduler(
   masterUrl: string,
   frameworkId: string | null = null,
-  { principal }: Pick<FrameworkInfo, 'principal'> = {},
+  changes: Partial<FrameworkInfo> = {},
 ) {
   const transport = createHttpTransport();
   const stop = new AbortController();
@@ -31,12 +31,12 @@ export function startScheduler(
     user: 'root',
     name: 'test',
     roles: ['etcd'],
-    ...(principal === undefined ? {} : { principal }),
     failover_timeout: 3600,
     checkpoint: true,
     capabilities: ['MULTI_ROLE', 'PARTITION_AWARE', 'TASK_KILLING_STATE', 'RESERVATION_REFINEMENT'].map(
       (type) => ({ type }),
     ),
+    ...changes,
   };
   const connection = new SchedulerConnection({
     transport,

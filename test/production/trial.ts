@@ -99,7 +99,7 @@ export interface Trial {
 export async function startTrial(
   name: string,
   agents: number,
-  options: Pick<MesosOptions, 'access' | 'program'> & {
+  options: Pick<MesosOptions, 'access' | 'program' | 'zookeeper'> & {
     /** Variables to add to the environment that the schedulers inherit from the test. */
     readonly environment?: Readonly<Record<string, string>>;
   } = {},
@@ -124,7 +124,7 @@ export async function startTrial(
   }): SchedulerProcess => {
     scheduler = startScheduler({
       ...command,
-      masterUrl: mesos.masterUrl,
+      masterUrl: mesos.masterAddress,
       directory,
       environment,
       args: [...DEFAULTS.filter(([name]) => !command.args.includes(name)).flat(), ...command.args],

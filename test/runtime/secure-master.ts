@@ -50,6 +50,12 @@ export async function startSecureMaster(
         response.writeHead(401, { 'www-authenticate': 'acsjwt' }).end('401 Unauthorized.');
         return;
       }
+      if (request.url === '/api/v1') {
+        response
+          .writeHead(200, { 'content-type': 'application/json' })
+          .end(JSON.stringify({ type: body['type'] }));
+        return;
+      }
       if (request.headers['mesos-stream-id'] !== undefined) {
         response.writeHead(202).end();
         return;

@@ -116,6 +116,7 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
       state: {
         store: ports.store,
         orderKey: () => Promise.resolve(orderKey),
+        findOldNodes: () => Promise.resolve([]),
         rememberOrderKey: () => Promise.resolve(),
       },
       endpointsNode: null,

@@ -7,6 +7,7 @@ import type { Ownership } from '../mesos/labels.ts';
 import type { MesosView } from '../mesos/mesos-view.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { type FirstStartInput, MASTER_RETRY_MS } from './first-start.ts';
+import { refuseOldMesos } from './mesos-version.ts';
 import { isUnconfirmed } from './seats-found-in-offers.ts';
 
 /**
@@ -19,7 +20,7 @@ export interface FirstStartCheck {
   begin(record: ClusterRecord): void;
   /**
    * Advances the check and returns the milliseconds until the next call is due. Throws a {@link SchedulerError} if
-   * another cluster uses the framework name, or if the scheduler cannot rule that out.
+   * another cluster uses the framework name, if the scheduler cannot rule that out, or if Mesos is too old.
    */
   check(evidence: FirstStartEvidence): number;
 }
@@ -61,6 +62,7 @@ export function createFirstStartCheck(input: FirstStartInput, onChange: () => vo
       isConfirmed = !isUnconfirmed(record) || config.bootstrap === 'new';
     },
     check: ({ view, record, foreign, signal }) => {
+      if (isUnconfirmed(record) && !isUninstalling(record)) refuseOldMesos(view.master?.version);
       if (record.epoch.phase === 'adopting' || visibility === 'clear') isConfirmed = true;
       if (isConfirmed || !view.subscribed || isUninstalling(record)) return Number.POSITIVE_INFINITY;
       const [otherOwner] = foreign;

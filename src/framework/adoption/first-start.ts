@@ -19,6 +19,7 @@ import { SchedulerError } from '../scheduler-error.ts';
 import { type AdoptionPorts, adoptCluster } from './adopt-cluster.ts';
 import { frameworkIdOf, notFirstStart } from './adopted-record.ts';
 import { type Findings, findOurs, type MasterFacts } from './found-seats.ts';
+import { type OldClusterPorts, refuseOldCluster } from './old-cluster.ts';
 
 /** The initial cluster record for a scheduler with no stored state. The cluster is either new or adopted. */
 export interface FirstStart {
@@ -26,7 +27,7 @@ export interface FirstStart {
   readonly text: string;
 }
 
-export type FirstStartPorts = OperatorClientOptions & AdoptionPorts;
+export type FirstStartPorts = OperatorClientOptions & AdoptionPorts & OldClusterPorts;
 export interface FirstStartInput {
   readonly config: SchedulerConfig;
   readonly ports: FirstStartPorts;
@@ -45,10 +46,14 @@ const AGENTS_AWAITED_MS = 120_000;
 export async function firstStart(input: FirstStartInput, signal: AbortSignal): Promise<FirstStart> {
   const { config, ports } = input;
   const fresh = (frameworkId: string | null): ClusterRecord => freshRecord({ config, ports, frameworkId });
+  const findings = await findInMesos(input, signal);
+  // Only a new cluster is refused. One of ours that already exists must stay manageable, whatever else has its name.
+  if (findings === null || findings.seats.length === 0 || config.bootstrap === 'new') {
+    refuseOldCluster(config.framework, findings?.facts ?? null, (await ports.findOldNodes?.()) ?? []);
+  }
   if (config.bootstrap === 'new') {
     return { record: fresh(null), text: 'creating a new cluster because --bootstrap=new is set' };
   }
-  const findings = await findInMesos(input, signal);
   if (findings === null) {
     const text =
       'not authorized to query the Mesos master, so checking offers for signs of an existing cluster';
@@ -124,7 +129,10 @@ function freshRecord({
 /**
  * Waits for the master and its agents, then searches for this framework's seats. Returns `null` if access is denied.
  */
-async function findInMesos(input: FirstStartInput, signal: AbortSignal): Promise<Findings | null> {
+async function findInMesos(
+  input: FirstStartInput,
+  signal: AbortSignal,
+): Promise<(Findings & { readonly facts: MasterFacts }) | null> {
   const { config, ports, log } = input;
   const { clock } = ports;
   const client = createOperatorClient(ports);
@@ -132,14 +140,17 @@ async function findInMesos(input: FirstStartInput, signal: AbortSignal): Promise
   let answeredAtMs: number | null = null;
   for (;;) {
     try {
-      const findings = findOurs(await readFacts(client, signal), config.framework.name);
+      const facts = await readFacts(client, signal);
+      const findings = { ...findOurs(facts, config.framework.name), facts };
       answeredAtMs ??= clock.monotonicMs();
-      if (findings.agentsAwaited === 0) return findings;
+      // --bootstrap=new is the operator's way past agents that never return.
+      if (findings.agentsAwaited === 0 || config.bootstrap === 'new') return findings;
       // If any seats were found, wait longer, because the agents that have not re-registered may hold more seats.
       const isOurs = findings.seats.length > 0;
       const timeoutMs = Math.max(AGENTS_AWAITED_MS, isOurs ? config.spec.unreachableTimeoutMs : 0);
       if (clock.monotonicMs() - answeredAtMs >= timeoutMs) {
         if (isOurs) return findings;
+        refuseOldCluster(config.framework, facts, []);
         throw notFirstStart(
           `${findings.agentsAwaited} agents that have not re-registered and may hold an existing cluster`,
         );

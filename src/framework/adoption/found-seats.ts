@@ -7,7 +7,7 @@ import type {
 import type { Resource } from '../../mesos/wire.ts';
 import { isNameTaskId, taskIdOf } from '../../protocol/identifiers.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import { type Ownership, ownerOf, readLabels, readLayout } from '../mesos/labels.ts';
+import { hasClusterLabel, type Ownership, ownerOf, readLabels, readLayout } from '../mesos/labels.ts';
 import { evidenceOf } from '../mesos/task-evidence.ts';
 import { rounded, sumOf } from '../placement/resources.ts';
 import { walVolumeId } from '../placement/seat-reservation.ts';
@@ -23,7 +23,7 @@ export interface MasterFacts {
 
 /** The frameworks, seats and tasks in Mesos that match the configured framework name. */
 export interface Findings {
-  /** The registered frameworks, oldest first. `connected` is true if the framework's scheduler is connected. */
+  /** Our registered frameworks, oldest first. `connected` is true if the framework's scheduler is connected. */
   readonly frameworks: readonly { readonly id: string; readonly connected: boolean }[];
   /** The number of agents that have not re-registered with the new master. Their reservations are unknown. */
   readonly agentsAwaited: number;
@@ -56,9 +56,7 @@ export function findOurs(facts: MasterFacts, name: string): Findings {
   const reserved = reservedSeats(facts.agents, name, tasks);
   const reservedIds = new Set(reserved.map(({ owner }) => owner.seat));
   const unreserved = tasks.filter((task) => isLiveMember(task) && !reservedIds.has(task.owner.seat));
-  const frameworks = facts.frameworks.frameworks
-    .filter(({ framework_info: info }) => info.name === name && info.id !== undefined)
-    .map(({ framework_info: info, connected }) => ({ id: info.id?.value ?? '', connected }));
+  const frameworks = ownFrameworks(facts, name);
   const registered = new Set(frameworks.map(({ id }) => id));
   const endedSandboxes = tasks.filter(
     ({ kind, isOver, task }) =>
@@ -70,6 +68,19 @@ export function findOurs(facts: MasterFacts, name: string): Findings {
     seats: [...reserved, ...unreserved.map((task) => unreservedSeat(task, facts.agents, tasks))],
     endedSandboxes: endedSandboxes.map(({ task }) => task.task_id.value),
   };
+}
+
+/**
+ * Returns the frameworks of this name that etcd-mesos has registered. The name alone proves nothing, and a scheduler
+ * that took the ID of someone else's framework would kill its tasks. Early releases labelled only their tasks.
+ */
+export function ownFrameworks(facts: MasterFacts, name: string): Findings['frameworks'] {
+  const withOwnTasks = new Set(ownTasks(facts.tasks, name).map(({ task }) => task.framework_id.value));
+  return facts.frameworks.frameworks.flatMap(({ framework_info: info, connected }) => {
+    const id = info.id?.value;
+    if (info.name !== name || id === undefined) return [];
+    return hasClusterLabel(info.labels) || withOwnTasks.has(id) ? { id, connected } : [];
+  });
 }
 
 interface OwnTask {

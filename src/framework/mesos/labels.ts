@@ -105,6 +105,10 @@ export function clusterLabel(cluster: string): Label {
   return { key: LABEL.cluster, value: cluster };
 }
 
+export function hasClusterLabel(labels: Labels | undefined): boolean {
+  return labelValue(labels, LABEL.cluster) !== undefined;
+}
+
 function commonLabels({ framework, cluster, slot, epoch }: Ownership): readonly Label[] {
   return [
     { key: LABEL.framework, value: framework },

@@ -20,7 +20,7 @@ export interface ActiveScheduler
 export interface ActiveSchedulerOptions {
   readonly config: SchedulerConfig;
   readonly ports: Omit<SchedulerPorts, 'store' | 'orderKey'>;
-  readonly state: Pick<SchedulerState, 'store' | 'orderKey' | 'rememberOrderKey'>;
+  readonly state: Pick<SchedulerState, 'store' | 'orderKey' | 'rememberOrderKey' | 'findOldNodes'>;
   /** The ZooKeeper node that lists the cluster's endpoints. If `null`, they are available only through the API. */
   readonly endpointsNode: EndpointsNode | null;
   readonly wrapPorts: (ports: SchedulerPorts) => SchedulerPorts;
@@ -38,7 +38,7 @@ const never = new AbortController().signal;
 
 export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveScheduler {
   const { state, endpointsNode: node } = options;
-  const { store } = state;
+  const { store, findOldNodes } = state;
   const { clock, log } = options.ports;
   let current: Scheduler | null = null;
   let generation = 0;
@@ -69,7 +69,7 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
     act: async (time) => {
       const orderKey = await state.orderKey();
       const config = await configForTerm();
-      const term = portsWithin(options.wrapPorts({ ...options.ports, store, orderKey }), time);
+      const term = portsWithin(options.wrapPorts({ ...options.ports, store, orderKey, findOldNodes }), time);
       const publisher = node === null ? null : createEndpointPublisher({ node, clock, log });
       const scheduler = createScheduler({
         config,

@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Leadership, Logger, StateStore } from '../../base/ports.ts';
 import { isZooKeeperUrl, parseZooKeeperUrl, type ZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import type { OldNode } from '../../framework/adoption/old-cluster.ts';
 import { SchedulerError } from '../../framework/scheduler-error.ts';
 import type { EndpointsNode } from '../../framework/view/zookeeper-publisher.ts';
 import { createFixedMasterSource, type MasterSource } from '../../mesos/master-source.ts';
@@ -22,6 +23,7 @@ import { createSystemIds } from '../machine/ids.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { createSockets } from '../machine/sockets.ts';
 import { openFileStateStore } from './file-state-store.ts';
+import { findOldNodes } from './old-nodes.ts';
 import { openOrderKey } from './order-key-file.ts';
 import { createOrderKeyNode } from './order-key-node.ts';
 import { readZooKeeperCredentials } from './zookeeper-credentials.ts';
@@ -43,6 +45,8 @@ export interface SchedulerState {
    */
   connected(signal: AbortSignal): Promise<void>;
   readonly masters: MasterSource;
+  /** Searches the ZooKeepers of the state and of the masters for nodes of an older revision of the DC/OS package. */
+  readonly findOldNodes: () => Promise<readonly OldNode[]>;
   /**
    * Returns the key that signs orders. Only the active scheduler may call this method, because the call can create the
    * key if no cluster record exists. On failure, rejects with a `StartError` or an `OrderKeyError`.
@@ -74,6 +78,13 @@ export async function openSchedulerState(options: SchedulerOptions, log: Logger)
     return {
       ...state,
       masters,
+      findOldNodes: async () =>
+        await findOldNodes({
+          frameworkName: options.frameworkName,
+          state: options.zkState === null ? null : parseUrl(options.zkState),
+          masters: parseZooKeeperUrl(options.masterUrls[0] ?? ''),
+          connect: (url) => ensembles.at(url),
+        }),
       close: async () => {
         await state.close();
         await ensembles.close();
@@ -85,7 +96,7 @@ export async function openSchedulerState(options: SchedulerOptions, log: Logger)
   }
 }
 
-type StoredState = Omit<SchedulerState, 'masters'>;
+type StoredState = Omit<SchedulerState, 'masters' | 'findOldNodes'>;
 
 async function openStateInFiles(
   { stateDir, orderKeyFile }: SchedulerOptions,

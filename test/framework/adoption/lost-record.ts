@@ -1,6 +1,8 @@
 import { adoptedInstead, firstStart } from '../../../src/framework/adoption/first-start.ts';
+import type { OldNode } from '../../../src/framework/adoption/old-cluster.ts';
 import type { SchedulerConfig } from '../../../src/framework/config.ts';
 import { ownershipOf, reservationLabels, taskLabels } from '../../../src/framework/mesos/labels.ts';
+import { frameworkLabels } from '../../../src/framework/mesos/registration.ts';
 import { rangesOf } from '../../../src/framework/placement/resources.ts';
 import { createFixedMasterSource } from '../../../src/mesos/master-source.ts';
 import type { Resource, TaskState } from '../../../src/mesos/wire.ts';
@@ -83,7 +85,13 @@ export const task = (one: Seat, state: TaskState = 'TASK_RUNNING', frameworkId =
 });
 
 export const framework = (changes: object = {}) => ({
-  framework_info: { user: 'root', name: 'etcd', id: { value: 'framework-1' }, roles: [ROLE] },
+  framework_info: {
+    user: 'root',
+    name: 'etcd',
+    id: { value: 'framework-1' },
+    roles: [ROLE],
+    labels: frameworkLabels('cluster-1'),
+  },
   active: false,
   connected: false,
   ...changes,
@@ -145,7 +153,7 @@ export function serving(one: Seat, changes: Partial<MemberStatus> = {}): MemberS
   });
 }
 
-export function world() {
+export function world(oldNodes: readonly OldNode[] = []) {
   const clock = createVirtualClock({ settleTurns: 3 });
   const master = createFakeMaster();
   const members = createFakeMembers(clock.sleep);
@@ -162,6 +170,7 @@ export function world() {
     },
     members,
     orderKey: createOrderKey().key,
+    findOldNodes: () => Promise.resolve(oldNodes),
   };
   const found = (facts: { agents?: object; tasks?: object; frameworks?: object }) => {
     master.answer('GET_FRAMEWORKS', facts.frameworks ?? { frameworks: [framework()] });
@@ -187,7 +196,7 @@ export function world() {
   const serve = (running: readonly Seat[], changes: Partial<MemberStatus> = {}) => {
     for (const one of running) members.statuses.set(supervisorUrlOf(one), serving(one, changes));
   };
-  return { clock, master, members, found, run, runWith, serve };
+  return { clock, ports, master, members, found, run, runWith, serve };
 }
 
 export const nothing = { agents: {}, tasks: {}, frameworks: {} };
