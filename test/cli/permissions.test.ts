@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parseAcls } from '../../src/local/processes/access-files.ts';
 import { type NeededPermissions, neededPermissions } from '../../src/runtime/scheduler/needed-permissions.ts';
+import { renderApp } from '../package/cosmos.ts';
 import { runCli } from './run-cli.ts';
 
 const neededFor = (
@@ -62,6 +63,27 @@ test('an options file of the DC/OS package gets the defaults of the package', as
   const { principal, mesos, dcos } = await neededFor([configFlag({ service })]);
   expect([principal, mesos.user, dcos.user]).toEqual(['account', 'nobody', 'nobody']);
   expect(dcos.notes.join()).toContain('--group-role dev');
+});
+
+test.for([
+  {},
+  { service: { name: '/dev/etcd', user: 'etcd', pre_reserved_role: 'slave_public' }, scheduler: { cpus: 1 } },
+  {
+    service: { role: 'db', service_account: 'a', service_account_secret: 'etcd/a' },
+    node: { storage: 'sandbox' },
+  },
+  { service: { name: 'etcd' }, etcd: { 'framework-name': 'old', 'cluster-size': 5 } },
+])('package options need the same permissions as the app that is rendered from them: %j', async (options) => {
+  const fromFile = await neededFor([configFlag(options)]);
+  const fromApp = await neededFor([], renderApp(options).env);
+  expect(fromFile.dcos.grants).toEqual(fromApp.dcos.grants);
+  expect(fromFile.mesos.master).toEqual(fromApp.mesos.master);
+});
+
+test('the name of an account in the DC/OS secret store is not guessed', async () => {
+  const config = configFlag({ service: { service_account_secret: 'etcd/account' } });
+  await expect(neededFor([config])).rejects.toThrow('the name of the service account is unknown');
+  expect((await neededFor([config, '--principal=account'])).principal).toBe('account');
 });
 
 test('credentials are read only to find the name of a service account', async () => {

@@ -4,7 +4,8 @@ import { html, raw } from 'hono/html';
 /** Markup from the `html` template tag, which escapes every string that is inserted into it. */
 export type Html = ReturnType<typeof html>;
 
-const REFRESH_SECONDS = 5;
+const REFRESH_SECONDS = 3;
+const REFRESH_TIMEOUT_MS = 10_000;
 
 const STYLE = `
 :root { color-scheme: light dark; --page: #fff; --text: #1c2128; --dim: #59636e; --rule: #d8dee4;
@@ -68,7 +69,7 @@ const intervalMs = ${REFRESH_SECONDS * 1000};
 const outdated = document.getElementById('outdated');
 async function refresh() {
   try {
-    const signal = AbortSignal.timeout(intervalMs);
+    const signal = AbortSignal.timeout(${REFRESH_TIMEOUT_MS});
     const response = await fetch(address.origin + address.pathname, { headers: { accept: 'text/html' }, signal });
     const page = new DOMParser().parseFromString(await response.text(), 'text/html');
     const fresh = [...page.getElementById('cluster-status').children];

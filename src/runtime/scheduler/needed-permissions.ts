@@ -1,8 +1,10 @@
 import { userInfo } from 'node:os';
-import { isRecord } from '../../mesos/shape.ts';
-import type { OptionFile } from '../../protocol/options/option-file.ts';
-import { type OptionInputs, resolveOptions } from '../../protocol/options/option-sources.ts';
+import { type OptionInputs, OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import {
+  ACCOUNT_IN_SECRET_STORE,
+  packagePermissionOptions,
+} from '../../protocol/package-permission-options.ts';
 import {
   agentAcls,
   type DcosGrant,
@@ -35,13 +37,16 @@ const ANY_MASTER = { MESOS_MASTER: '', ETCD_MESOS_MASTER: 'zk://master.invalid:2
 export async function neededPermissions(inputs: Omit<OptionInputs, 'file'>): Promise<NeededPermissions> {
   const { argv, environment } = inputs;
   const file = await readConfigFile(inputs);
-  const { options } = resolveOptions({ argv, environment: { ...environment, ...ANY_MASTER }, file });
-  // Credentials are read only if they name the principal, because they may exist only on the scheduler's host.
-  const principal =
-    options.principal ??
-    (await openMasterAccess({ ...options, masterCaFile: null }, environment['MESOS_SANDBOX'])).principal;
+  const ofPackage = file === null ? null : packagePermissionOptions(file);
+  const { options } = resolveOptions({
+    argv,
+    environment: { ...environment, ...ANY_MASTER },
+    file: ofPackage ?? file,
+  });
+  // Credentials are read only if nothing else names the principal, because they may not exist on this machine.
+  const principal = options.principal ?? (await accountName(options, environment['MESOS_SANDBOX']));
   const dcos = packageAssumptions(options);
-  const mesos = isPackageFile(file) ? dcos : plainAssumptions(options);
+  const mesos = ofPackage === null ? plainAssumptions(options) : dcos;
   const scope = { ...options, principal, user: mesos.user };
   return {
     principal,
@@ -51,9 +56,19 @@ export async function neededPermissions(inputs: Omit<OptionInputs, 'file'>): Pro
   };
 }
 
-/** The DC/OS package groups all its options in sections, such as `service` and `node`. */
-function isPackageFile(file: OptionFile | null): boolean {
-  return isRecord(file?.content) && Object.values(file.content).every(isRecord);
+async function accountName(options: SchedulerOptions, sandbox: string | undefined): Promise<string> {
+  if (options.serviceAccount === ACCOUNT_IN_SECRET_STORE) {
+    throw new OptionsError([
+      {
+        code: 'missing',
+        where: 'service.service_account',
+        message:
+          'the name of the service account is unknown, because only service.service_account_secret is set',
+        hint: 'Add service.service_account to the options file, or use --principal <account>.',
+      },
+    ]);
+  }
+  return (await openMasterAccess({ ...options, masterCaFile: null }, sandbox)).principal;
 }
 
 function plainAssumptions({ user }: SchedulerOptions): Assumptions {

@@ -1,0 +1,31 @@
+import * as z from 'zod';
+import type { OptionFile } from './options/option-file.ts';
+
+/** The DC/OS package groups all its options in sections, such as `service` and `node`. */
+const sectionsSchema = z.record(z.string(), z.record(z.string(), z.unknown()));
+
+/** Stands for the file that DC/OS creates from `service.service_account_secret` when it starts the scheduler. */
+export const ACCOUNT_IN_SECRET_STORE = 'dcos-secret-store';
+
+/**
+ * Reduces an options file of the DC/OS package to the options that affect permissions, under keys that the scheduler
+ * knows. Returns `null` for any other options file.
+ */
+export function packagePermissionOptions({ name, content }: OptionFile): OptionFile | null {
+  const sections = sectionsSchema.safeParse(content);
+  if (!sections.success) return null;
+  const { service = {}, node = {}, etcd = {} } = sections.data;
+  const relevant = {
+    // The package prefers the key of its first revisions, because `service.name` always has a value.
+    'service.name': etcd['framework-name'] || service['name'],
+    'service.user': service['user'],
+    'service.service_account': service['service_account'],
+    'service.principal': service['principal'],
+    'service-account-file': service['service_account_secret'] && ACCOUNT_IN_SECRET_STORE,
+    'service.role': service['role'],
+    'pre-reserved-role': service['pre_reserved_role'],
+    storage: node['storage'],
+  };
+  const given = Object.entries(relevant).filter(([, value]) => value !== undefined);
+  return { name, content: Object.fromEntries(given) };
+}
