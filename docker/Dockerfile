@@ -1,0 +1,62 @@
+# The image for the scheduler and the members; see docs/image.md. Build it in the repository's root:
+#
+#     docker build --file docker/Dockerfile --tag etcd-mesos .
+
+# Debian 12 or later with Node.js 24 and npm. The build uses no other image.
+ARG BASE_IMAGE=node:24-bookworm-slim
+
+FROM ${BASE_IMAGE} AS etcd
+USER 0
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates golang-go
+ARG GOPROXY
+ARG GO_VERSION=1.27.3
+# Debian's Go is too old for etcd, so it only downloads and verifies a current Go, which is published as a module.
+# A module cannot contain executable files or nested go.mod files, so both have to be restored.
+RUN toolchain="golang.org/toolchain@v0.0.1-go${GO_VERSION}.linux-$(go env GOARCH)" \
+ && go mod download "$toolchain" \
+ && mv "$(go env GOMODCACHE)/$toolchain" /opt/go \
+ && chmod -R +x /opt/go/bin /opt/go/pkg/tool \
+ && find /opt/go -name _go.mod -execdir cp _go.mod go.mod ';'
+ENV PATH=/opt/go/bin:$PATH GOTOOLCHAIN=local CGO_ENABLED=0
+WORKDIR /build
+COPY docker/etcd/go.mod docker/etcd/go.sum ./
+RUN go build -trimpath -ldflags='-s -w' -o /out/bin/ tool \
+ && mv /out/bin/server /out/bin/etcd \
+ && go clean -cache
+RUN go list -deps -f '{{with .Module}}{{.Path}} {{.Dir}}{{end}}' tool >modules \
+ && echo 'go /opt/go' >>modules \
+ && sort -u modules | while read -r name folder; do \
+      find "$folder" -maxdepth 1 -type f '(' -iname 'licen[cs]e*' -o -iname 'notice*' -o -iname 'copying*' ')' \
+        -exec install -D --mode=644 --target-directory="/out/licenses/$name" '{}' + || exit 1; \
+    done
+
+FROM ${BASE_IMAGE} AS program
+USER 0
+WORKDIR /build
+COPY .npmrc package.json package-lock.json ./
+# Without install scripts, npm does not download a second Node.js.
+RUN npm ci --ignore-scripts
+COPY LICENSE ./
+COPY scripts scripts
+COPY src src
+# The compile cache is valid only for the user who wrote it.
+RUN node scripts/build.ts \
+ && rm -r dist/.compile-cache dist/etcd-mesos \
+ && find dist -name '*.map' -delete \
+ && install -D --mode=644 LICENSE /out/licenses/etcd-mesos/LICENSE \
+ && mv dist /out/lib \
+ && mkdir /out/bin \
+ && ln -s ../lib/etcd-mesos.js /out/bin/etcd-mesos \
+ && ln -s "$(command -v node)" /out/bin/node
+
+FROM ${BASE_IMAGE}
+USER 0
+# Mesos chooses the user, so every user must be able to write to the working directory.
+RUN setpriv --version && flock --version && tar --version && install -d --mode=1777 /var/lib/etcd-mesos
+COPY --from=etcd /out /opt/etcd-mesos
+COPY --from=program /out /opt/etcd-mesos
+ENV PATH=/opt/etcd-mesos/bin:$PATH
+WORKDIR /var/lib/etcd-mesos
+USER 65534:65534
+ENTRYPOINT ["/opt/etcd-mesos/bin/node", "/opt/etcd-mesos/lib/etcd-mesos.js"]
+CMD ["scheduler"]
