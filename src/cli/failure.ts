@@ -4,6 +4,7 @@ import { OptionsError } from '../protocol/options/option-sources.ts';
 import { exitCodeOf } from '../runtime/exit-code.ts';
 import { systemErrorHint } from '../runtime/machine/system-error.ts';
 import { paintFor } from './common/colours.ts';
+import { dcosMode, withOwnCommands } from './common/dcos-mode.ts';
 
 /** The result of a command could not be written to stdout. */
 export class OutputError extends CodedError<'output-lost'> {
@@ -21,7 +22,7 @@ export class OutputError extends CodedError<'output-lost'> {
  */
 export async function reportFailure(error: unknown): Promise<number> {
   const paint = paintFor(process.stderr, process.env);
-  const head = paint('etcd-mesos:', 'red');
+  const head = paint(dcosMode() === null ? 'etcd-mesos:' : 'dcos etcd:', 'red');
   const systemHint = systemErrorHint(error);
   if (error instanceof OptionsError) {
     await write(error.problems.map(({ message, hint }) => `${head} ${formatError(message, hint)}`).join(''));
@@ -39,7 +40,9 @@ export async function reportFailure(error: unknown): Promise<number> {
 /** Formats an error and its hint for the terminal. Replaces control characters, because the message is untrusted. */
 function formatError(message: string, hint: string | undefined): string {
   const lines = [...message.split('\n'), ...(hint ?? '').split('\n')].filter((line) => line !== '');
-  return lines.map((line, index) => `${index === 0 ? '' : '  '}${printable(line)}\n`).join('');
+  return lines
+    .map((line, index) => `${index === 0 ? '' : '  '}${printable(withOwnCommands(line))}\n`)
+    .join('');
 }
 
 /** Resolves once the text is flushed, so that piped output is not lost when the process exits. */

@@ -1,13 +1,19 @@
 import { Command, CommanderError } from 'commander';
 import { BUILD_ID, VERSION } from '../base/build.ts';
 import { printable } from '../base/printable-text.ts';
-import { COMMANDS, type CommandEntry } from './commands.ts';
+import { COMMANDS } from './commands.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
-process.on('uncaughtException', (error) => void fail(error));
-await main(process.argv, COMMANDS);
+/** `dcos/launcher.sh` passes this as the first argument. */
+const AS_DCOS_SUBCOMMAND = '--as-dcos-subcommand';
 
-async function main(argv: readonly string[], entries: readonly CommandEntry[]): Promise<void> {
+process.on('uncaughtException', (error) => void fail(error));
+await main(process.argv.slice(2));
+
+async function main(args: readonly string[]): Promise<void> {
+  const isDcos = args[0] === AS_DCOS_SUBCOMMAND;
+  const words = isDcos ? args.slice(1) : args;
+  const entries = isDcos ? COMMANDS.filter((entry) => entry.isService !== true) : COMMANDS;
   const program = new Command('etcd-mesos')
     .description('Runs an etcd cluster on Apache Mesos and DC/OS.')
     .version(
@@ -22,7 +28,10 @@ async function main(argv: readonly string[], entries: readonly CommandEntry[]): 
     .configureOutput({
       writeErr: (text) => void process.stderr.write(text.split('\n').map(printable).join('\n')),
     });
-  const typed = argv.slice(2).find((word) => !word.startsWith('-') && word !== 'help');
+  const typed = words.find(
+    (word, at) => !word.startsWith('-') && word !== 'help' && words[at - 1] !== '--name',
+  );
+  if (isDcos) (await import('./dcos/subcommand.ts')).becomeSubcommand(program, entries, typed);
   for (const entry of entries) {
     const command = program.command(entry.name).description(entry.summary);
     if (entry.name === typed) (await entry.load()).register(command);
@@ -30,7 +39,7 @@ async function main(argv: readonly string[], entries: readonly CommandEntry[]): 
   const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
   surviveLostOutput(isService);
   try {
-    await program.parseAsync(normalizeBooleanFlags(argv, program));
+    await program.parseAsync(normalizeBooleanFlags(words, program), { from: 'user' });
   } catch (error) {
     // Commander has already printed its error message or help text. After help, the error's exit code is 0.
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;

@@ -5,8 +5,9 @@ import { COMMANDS } from '../../src/cli/commands.ts';
 import { OPTION_KEYS, optionSpec } from '../../src/protocol/options/options.ts';
 import { parse, readProject } from '../tidy/project-files.ts';
 
-/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver or the Mesos agent. */
+/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, dcos or the Mesos agent. */
 const OTHER_OPTIONS = [
+  '--app-id',
   '--bump-revision',
   '--endpoints',
   '--etcd-servers',

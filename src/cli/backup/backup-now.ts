@@ -4,9 +4,11 @@ import { printableAll } from '../../base/printable-text.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
 import { isArchiveWarning, type PublishedView } from '../../protocol/api/view.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
+import { withOwnCommands } from '../common/dcos-mode.ts';
 import { formatBytes, printLine } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags } from '../operations/operation.ts';
+import { acrossRestart } from '../operations/scheduler-restart.ts';
 import { archiveLine, archiveLines } from '../status/archive-lines.ts';
 
 /** Registers `backup now` and `backup status`, the two backup commands that need a running scheduler. */
@@ -36,7 +38,8 @@ async function takeNow(flags: OperationFlags & { readonly reason?: string }): Pr
   while (answer.outcome === 'under-way' && flags.wait === true) {
     const age = formatAge(clock.monotonicMs() - startMs);
     if (showsProgress) process.stderr.write(`\r\u001b[K${answer.message}: ${age}`);
-    text = await client.text(`/v1/backup/requests/${encodeURIComponent(answer.id)}`);
+    const path = `/v1/backup/requests/${encodeURIComponent(answer.id)}`;
+    text = await acrossRestart(() => client.text(path));
     answer = parseAnswer(text);
   }
   if (showsProgress) process.stderr.write('\r\u001b[K');
@@ -76,5 +79,5 @@ export function renderArchive(view: PublishedView, paint: Paint): string {
     ...(archive === null ? [] : archiveLines(archive, atMs, paint)),
     ...warnings.filter(isArchiveWarning).map(({ code, message }) => `${paint(code, 'yellow')}: ${message}`),
   ];
-  return lines.map((line) => `${line}\n`).join('');
+  return lines.map((line) => `${withOwnCommands(line)}\n`).join('');
 }

@@ -1,8 +1,9 @@
 import { printable, printableJson } from '../../base/printable-text.ts';
+import { withOwnCommands } from './dcos-mode.ts';
 
 /** Prints a line. Control characters are replaced because the text may come from an untrusted source. */
 export function printLine(line: string): void {
-  process.stdout.write(`${printable(line)}\n`);
+  process.stdout.write(`${printable(withOwnCommands(line))}\n`);
 }
 
 export function prettyJson(value: unknown): string {

@@ -1,10 +1,12 @@
 import { realpathSync } from 'node:fs';
 import path from 'node:path';
-import { DEFAULT_URL } from './scheduler-flags.ts';
+import { dcosMode, withOwnCommands } from './dcos-mode.ts';
+import { defaultSchedulerUrl } from './scheduler-flags.ts';
 
 /** Builds an etcd-mesos command line that the user can paste into a shell in the current directory. */
 export function commandLineFor(scheduler: string, command: string): string {
-  return `${ownProgram()} ${command}${scheduler === DEFAULT_URL ? '' : ` --scheduler ${scheduler}`}`;
+  if (dcosMode() !== null) return withOwnCommands(`etcd-mesos ${command}`);
+  return `${ownProgram()} ${command}${scheduler === defaultSchedulerUrl(process.env) ? '' : ` --scheduler ${scheduler}`}`;
 }
 
 /** Returns a command that starts etcd-mesos from the current directory, even if etcd-mesos is not in PATH. */

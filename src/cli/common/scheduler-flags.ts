@@ -1,10 +1,24 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { dcosMode } from './dcos-mode.ts';
 
 /** The scheduler's default port. */
 const API_PORT = 23_400;
-export const DEFAULT_URL = `http://127.0.0.1:${API_PORT}`;
+
+/**
+ * Returns the URL of the scheduler on this machine. In the scheduler's own Marathon task, the port is the one that
+ * Marathon assigned. Other tasks can have a PORT_API too, but have neither the package's label nor a Mesos master.
+ */
+export function defaultSchedulerUrl(environment: Readonly<Record<string, string | undefined>>): string {
+  const isSchedulerTask =
+    environment['MARATHON_APP_LABEL_DCOS_PACKAGE_NAME'] === 'etcd' ||
+    (environment['MARATHON_APP_ID'] !== undefined && environment['ETCD_MESOS_MASTER'] !== undefined);
+  const ports = isSchedulerTask
+    ? ['ETCD_MESOS_PORT', 'PORT_API', 'PORT0'].map((name) => environment[name])
+    : [];
+  return `http://127.0.0.1:${ports.find((port) => /^[1-9]\d*$/.test(port ?? '')) ?? API_PORT}`;
+}
 
 export interface ConnectionFlags {
   readonly scheduler: string;
@@ -21,26 +35,37 @@ export function addQueryOptions(command: Command): Command {
 }
 
 export function schedulerOption(): Option {
-  return new Option('--scheduler <url>', 'Address of the scheduler’s API')
-    .env('ETCD_MESOS_SCHEDULER')
-    .default(DEFAULT_URL)
-    .argParser((text) => {
-      const url = parseHttpAddress(text, API_PORT);
-      if (url !== null) return baseOf(url);
-      throw new InvalidArgumentError('It must be an address, such as http://127.0.0.1:23400.');
+  const option = new Option('--scheduler <url>', 'Address of the scheduler’s API').default(
+    defaultSchedulerUrl(process.env),
+  );
+  if (dcosMode() !== null) {
+    return option.hideHelp().argParser(() => {
+      throw new InvalidArgumentError(
+        'dcos etcd connects only to the attached cluster. Select a service with --name.',
+      );
     });
+  }
+  return option.env('ETCD_MESOS_SCHEDULER').argParser((text) => {
+    const url = parseHttpAddress(text, API_PORT);
+    if (url !== null) return baseOf(url);
+    throw new InvalidArgumentError('It must be an address, such as http://127.0.0.1:23400.');
+  });
 }
 
 /** The `--token-file` option, for commands that need the API token when run from another machine. */
 export function tokenFileOption(): Option {
+  const exception = dcosMode() === null ? ', or if you run this command on the scheduler’s machine' : '';
   return new Option(
     '--token-file <path>',
-    'File with the API token; not needed if you run this command on the scheduler’s machine',
+    `File with the API token; not needed if ETCD_MESOS_API_TOKEN is set${exception}`,
   ).env('ETCD_MESOS_TOKEN_FILE');
 }
 
 export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promise<SchedulerClient> {
-  const { createSchedulerClient, readToken } = await import('../../runtime/http/scheduler-client.ts');
-  const token = tokenFile === undefined ? null : await readToken(tokenFile);
-  return createSchedulerClient(scheduler, { retryDuringRestart: true, token });
+  const { createSchedulerClient, readToken, tokenIn } = await import(
+    '../../runtime/http/scheduler-client.ts'
+  );
+  const token = tokenFile === undefined ? tokenIn(process.env) : await readToken(tokenFile);
+  const target = (await dcosMode()?.route()) ?? scheduler;
+  return createSchedulerClient(target, { retryDuringRestart: true, token });
 }

@@ -1,9 +1,11 @@
 import { type Command, Option } from 'commander';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { withOwnCommands } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
 import { connect, type QueryFlags, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
 import { createObstacleWatch } from './obstacles.ts';
+import { progressView } from './scheduler-restart.ts';
 
 /** The flags of a command that modifies the cluster. */
 export interface OperationFlags extends QueryFlags {
@@ -70,15 +72,15 @@ export async function operate<R extends ApiResponse>(
   else printLine(response.message);
   const followed = before === null ? null : operation.follow(before, response);
   if (before !== null && followed !== null) {
-    await waitFor(client, { ...followed, since: newestActivity(before), isQuiet });
+    await waitFor(client, { ...followed, before, isQuiet });
   }
 }
 
 async function waitFor(
   client: SchedulerClient,
   options: Followed & {
-    /** The sequence number of the last activity log line before the request was sent. */
-    readonly since: number;
+    /** The state of the cluster before the request was sent. */
+    readonly before: PublishedView;
     /** If true, only failures are printed. */
     readonly isQuiet: boolean;
   },
@@ -86,21 +88,23 @@ async function waitFor(
   const { createSystemClock } = await import('../../runtime/machine/clock.ts');
   const clock = createSystemClock();
   const { slots, isQuiet, resultIn } = options;
-  let { since } = options;
+  let previous = options.before;
   const newObstacles = createObstacleWatch();
   const isFollowed = (slot: string | null): boolean =>
     slots === null || (slot !== null && slots.includes(slot));
   process.once('SIGINT', () => {
     process.stderr.write(
-      '\nThe operation continues in the background. Run etcd-mesos status to follow it.\n',
+      withOwnCommands('\nThe operation continues in the background. Run etcd-mesos status to follow it.\n'),
     );
     process.exit(INTERRUPTED);
   });
   // Stop polling if stdout is closed. The scheduler continues the operation regardless.
   while (process.stdout.errored === null) {
-    const view = await client.view();
+    const view = await progressView(client);
+    // A new scheduler numbers its activity log from the start.
+    const since = view.framework.generation === previous.framework.generation ? newestActivity(previous) : -1;
     const newLines = view.story.filter((line) => line.sequence > since);
-    since = newLines.at(-1)?.sequence ?? since;
+    previous = view;
     for (const { slot, text, reason } of isQuiet ? [] : newLines) {
       if (isFollowed(slot)) printLine(`${slot ?? '-'}: ${text} (${reason})`);
     }
@@ -109,7 +113,7 @@ async function waitFor(
     }
     const result = resultIn(view);
     if (result !== null) {
-      if (!result.isDone) process.stderr.write(`${result.text}\n`);
+      if (!result.isDone) process.stderr.write(`${withOwnCommands(result.text)}\n`);
       else if (!isQuiet) printLine(result.text);
       process.exitCode = result.isDone ? 0 : 1;
       return;

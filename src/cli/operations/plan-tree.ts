@@ -1,5 +1,6 @@
 import { printableAll } from '../../base/printable-text.ts';
 import type { PublishedPlan } from '../../protocol/api/view.ts';
+import { withOwnCommands } from '../common/dcos-mode.ts';
 
 /** Renders a plan as the DC/OS CLI does: a tree of phases and steps, followed by any errors. */
 export function planTree(published: PublishedPlan): string {
@@ -19,5 +20,5 @@ export function planTree(published: PublishedPlan): string {
     lines.push('', `Paused by ${paused.by} since ${new Date(paused.atMs).toISOString()}`);
   }
   if (errors.length > 0) lines.push('', 'Errors:', ...errors.map((error) => `- ${error}`));
-  return lines.map((line) => `${line}\n`).join('');
+  return lines.map((line) => `${withOwnCommands(line)}\n`).join('');
 }

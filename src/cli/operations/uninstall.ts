@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { PublishedPlan } from '../../protocol/api/view.ts';
+import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
 import {
   type ConnectionFlags,
@@ -8,6 +9,7 @@ import {
   tokenFileOption,
 } from '../common/scheduler-flags.ts';
 import { addWaitOptions } from './operation.ts';
+import { progressView } from './scheduler-restart.ts';
 
 interface Flags extends ConnectionFlags {
   readonly wait?: boolean;
@@ -16,6 +18,15 @@ interface Flags extends ConnectionFlags {
 }
 
 const POLL_MS = 500;
+
+const HELP = `
+Stop the scheduler after this command finishes. With no state left, a restarted
+scheduler would create a new cluster.`;
+
+const DCOS_HELP = `
+To remove the whole service and its data, run dcos package uninstall etcd
+instead. This command leaves the scheduler installed, so it creates a new, empty
+cluster the next time Marathon restarts it.`;
 
 export function register(command: Command): void {
   command
@@ -28,12 +39,7 @@ export function register(command: Command): void {
   addWaitOptions(command, { waits: true })
     .addOption(schedulerOption())
     .addOption(tokenFileOption())
-    .addHelpText(
-      'after',
-      `
-Stop the scheduler after this command finishes. With no state left, a restarted
-scheduler would create a new cluster.`,
-    )
+    .addHelpText('after', dcosMode() === null ? HELP : DCOS_HELP)
     .action(uninstall);
 }
 
@@ -53,13 +59,15 @@ async function uninstall(flags: Flags): Promise<void> {
   const clock = createSystemClock();
   let printed: readonly string[] = [];
   while (process.stdout.errored === null) {
-    const view = await client.view();
+    const view = await progressView(client);
     const steps = view.plans.slice(0, 1).flatMap(openStepsOf);
     for (const line of steps.filter((step) => !printed.includes(step))) printLine(line);
     printed = steps;
     if (view.uninstall?.done === true) {
       for (const line of view.uninstall.skipped) printLine(`not released: ${line}`);
-      printLine('the cluster is uninstalled; stop the scheduler now');
+      printLine(
+        `the cluster is uninstalled; ${dcosMode() === null ? 'stop the scheduler now' : howToRemoveService(view.framework.name)}`,
+      );
       return;
     }
     if (view.uninstall === null) {

@@ -17,6 +17,7 @@ import {
 } from '../../protocol/status/cluster-status.ts';
 import { statusLine } from '../../protocol/status/phrase.ts';
 import type { Paint } from '../common/colours.ts';
+import { dcosMode, howToRemoveService, withOwnCommands } from '../common/dcos-mode.ts';
 import { archiveLines } from './archive-lines.ts';
 import { paintLine, paintPhrase } from './paint-phrase.ts';
 
@@ -41,7 +42,8 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
   const headline = `${paint(view.framework.name, 'bold')} ${paintPhrase(healthPhrase(view), paint)}`;
   if (view.uninstall?.done === true) {
     const skipped = view.uninstall.skipped.map((entry) => `  ${entry}`);
-    return linesOf([headline, AFTER_UNINSTALL, ...section('not released', skipped)]);
+    const next = dcosMode() === null ? AFTER_UNINSTALL : `Now ${howToRemoveService(view.framework.name)}.`;
+    return linesOf([headline, next, ...section('not released', skipped)]);
   }
   const membersAndWork = [
     '',
@@ -63,7 +65,7 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
   ]);
 }
 
-const linesOf = (lines: readonly string[]): string => `${lines.join('\n')}\n`;
+const linesOf = (lines: readonly string[]): string => `${withOwnCommands(lines.join('\n'))}\n`;
 
 export function renderActivityLine(activity: Omit<ActivityLine, 'sequence'>, paint: Paint): string {
   const line = printableAll(activity);

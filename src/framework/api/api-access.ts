@@ -1,6 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Handler, Hono, MiddlewareHandler } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
+import { isDcosLogin, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import { type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
 
 /**
@@ -88,11 +89,15 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
         `Start every scheduler with the same --api-token-file, or ${withoutToken(ownUrl())}.`,
       );
     }
-    const given = /^Bearer +(\S+)$/i.exec(context.req.header('authorization') ?? '')?.[1];
+    const bearer = /^Bearer +(\S+)$/i.exec(context.req.header('authorization') ?? '')?.[1];
+    const given = context.req.header(TOKEN_HEADER) ?? bearer;
     if (given !== undefined && timingSafeEqual(digestOf(given), digest)) return await next();
     context.header('www-authenticate', 'Bearer');
-    const error = given === undefined ? 'a bearer token is needed' : 'the bearer token is wrong';
-    const hint = `Use --token-file, set the header "Authorization: Bearer <token>", or ${withoutToken(ownUrl())}.`;
+    const error = given === undefined ? 'the API token is needed' : 'the API token is wrong';
+    const header = isDcosLogin(context.req.header('authorization'))
+      ? 'X-Etcd-Mesos-Token:'
+      : 'Authorization: Bearer';
+    const hint = `Use --token-file, set the header "${header} <token>", or ${withoutToken(ownUrl())}.`;
     return problem(context, 401, error, hint);
   };
 }
@@ -119,6 +124,7 @@ function isLocal(context: ApiContext): boolean {
   if (!isLoopback(context.env.remoteAddress)) return false;
   const header = (name: string): string | undefined => context.req.header(name);
   if (FORWARDING_HEADERS.some((name) => header(name) !== undefined)) return false;
+  if (isDcosLogin(header('authorization'))) return false;
   const target = new URL(context.req.url);
   const name = target.hostname.replace(/^\[|\]$/g, '');
   if (name !== 'localhost' && !isLoopback(name)) return false;

@@ -2,6 +2,7 @@ import { Hono } from 'hono';
 import { startDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import { type Clock, type HttpResponse, HttpTransportError, type Logger } from '../../base/ports.ts';
+import { isDcosLogin } from '../../protocol/api/token-header.ts';
 import { BODY_BYTES_MAX, FORWARDED_BY } from './api-access.ts';
 import { type Liveness, livenessRoute } from './api-health.ts';
 import { type ApiContext, type ApiEnvironment, type ProblemStatus, problem } from './api-routes.ts';
@@ -113,7 +114,7 @@ async function forward(
       method,
       url: leader.url + pathname + search,
       headers: {
-        ...endToEnd(raw.headers),
+        ...endToEnd(withoutDcosLogin(raw.headers)),
         'x-forwarded-for': [context.req.header('x-forwarded-for'), context.env.remoteAddress ?? 'unknown']
           .filter((address) => address !== undefined)
           .join(', '),
@@ -204,6 +205,11 @@ const HOP_BY_HOP: ReadonlySet<string> = new Set([
 function endToEnd(headers: Headers): Record<string, string> {
   const named = (headers.get('connection') ?? '').split(',').map((name) => name.trim().toLowerCase());
   return Object.fromEntries([...headers].filter(([name]) => !HOP_BY_HOP.has(name) && !named.includes(name)));
+}
+
+/** The active scheduler has no use for a user's DC/OS login, so it is not sent across the network again. */
+function withoutDcosLogin(headers: Headers): Headers {
+  return new Headers([...headers].filter(([name, value]) => name !== 'authorization' || !isDcosLogin(value)));
 }
 
 async function* bounded(

@@ -24,6 +24,8 @@ export interface ClosableHttpTransport extends HttpTransport {
 export interface HttpTransportOptions {
   /** PEM certificates of CAs to trust besides the system's. Default: none. */
   readonly ca?: string | null;
+  /** Accepts any server certificate. Default: false. */
+  readonly isInsecure?: boolean;
 }
 
 /**
@@ -35,7 +37,7 @@ export function createHttpTransport(options: HttpTransportOptions = {}): Closabl
     allowH2: false,
     bodyTimeout: 0,
     headersTimeout: 0,
-    connect: createConnector(options.ca ?? null),
+    connect: createConnector(options),
     connections: CONNECTIONS_MAX,
     keepAliveTimeout: KEEP_ALIVE_MS,
     pipelining: 1,
@@ -75,7 +77,7 @@ export function createHttpTransport(options: HttpTransportOptions = {}): Closabl
 }
 
 /** Creates a connector that defers the slow loading of system certificates until the first HTTPS connection. */
-function createConnector(ca: string | null): buildConnector.connector {
+function createConnector({ ca = null, isInsecure = false }: HttpTransportOptions): buildConnector.connector {
   const common = { allowH2: false, timeout: CONNECT_TIMEOUT_MS };
   const connect = buildConnector(common);
   let connectSecurely: buildConnector.connector | null = null;
@@ -84,7 +86,10 @@ function createConnector(ca: string | null): buildConnector.connector {
       connect(target, done);
       return;
     }
-    connectSecurely ??= buildConnector({ ...common, secureContext: trustedContext(ca) });
+    connectSecurely ??= buildConnector({
+      ...common,
+      ...(isInsecure ? { rejectUnauthorized: false } : { secureContext: trustedContext(ca) }),
+    });
     connectSecurely(target, done);
   };
 }
@@ -152,7 +157,8 @@ export function reasonOf(error: unknown): string {
   const mistake = protocolMistakeOf(error);
   if (mistake !== null) return mistake;
   if (error instanceof AggregateError) return error.errors.map(describeError).join(', ');
-  return describeError(error);
+  // Drop Node's advice to trust the system's CAs, because they are already trusted.
+  return describeError(error).replace(/; if the root CA is installed locally.*/, '');
 }
 
 function isConnectFailure(error: unknown): boolean {

@@ -10,7 +10,7 @@ import { type DebugOffers, debugOffersSchema } from '../../protocol/api/offer-re
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
 import { secretProblem } from '../../text/secret-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
-import { createHttpTransport, reasonOf } from './http-transport.ts';
+import { createHttpTransport, type HttpTransportOptions, reasonOf } from './http-transport.ts';
 
 /** The CLI's client for the scheduler's HTTP API. All methods reject with a {@link SchedulerClientError}. */
 export interface SchedulerClient {
@@ -29,7 +29,11 @@ export class SchedulerClientError extends CodedError<
   | 'unreachable'
   | 'not-a-scheduler'
   | 'refused'
-  /** The token file cannot be read. */
+  /** The scheduler is starting, or no scheduler is active. */
+  | 'not-ready'
+  /** DC/OS has rejected the user's login. */
+  | 'not-logged-in'
+  /** The API token cannot be read or is invalid. */
   | 'token-unreadable'
 > {}
 
@@ -39,6 +43,35 @@ const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 /** The number of connection retries. They span two seconds, and a scheduler restart takes at most one second. */
 const RESTART_RETRIES = 8;
 const RETRY_DELAY_MS = 250;
+const VIEW_PATH = '/v1/view';
+
+/** How requests reach the scheduler: directly or through a proxy. Redirects are never followed. */
+export interface SchedulerRoute {
+  /** The URL of the API, without a trailing slash. */
+  readonly base: string;
+  readonly tls?: HttpTransportOptions;
+  /** Returns the headers that authenticate a request, given the API token. */
+  readonly headers: (token: string | null) => Readonly<Record<string, string>>;
+  /** What to do if the connection fails. A hint under an HTTP status replaces the scheduler's own hint. */
+  readonly hints: {
+    readonly unreachable: string;
+    readonly untrusted?: string;
+    readonly [status: number]: string;
+  };
+  /** Explains a failed response that did not come from a scheduler. Returns `null` for an unexpected status. */
+  readonly proxyError?: (status: number, method: string) => SchedulerClientError | null;
+}
+
+function directRoute(url: string): SchedulerRoute {
+  return {
+    base: url.replace(/\/+$/, ''),
+    headers: (token) => (token === null ? {} : { authorization: `Bearer ${token}` }),
+    hints: {
+      unreachable:
+        'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.',
+    },
+  };
+}
 
 export interface SchedulerClientOptions {
   /** Whether to retry refused connections for two seconds, because the scheduler may be restarting. Default: false. */
@@ -47,19 +80,21 @@ export interface SchedulerClientOptions {
   readonly token?: string | null;
 }
 
+/** @param target the scheduler's own URL, or a route through a proxy */
 export function createSchedulerClient(
-  baseUrl: string,
+  target: string | SchedulerRoute,
   options: SchedulerClientOptions = {},
 ): SchedulerClient {
-  const base = baseUrl.replace(/\/+$/, '');
+  const route = typeof target === 'string' ? directRoute(target) : target;
+  const { base } = route;
   const retries = options.retryDuringRestart === true ? RESTART_RETRIES : 0;
   const { token = null } = options;
   // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
-  const http = createHttpTransport();
+  const http = createHttpTransport(route.tls);
   const send = async (request: ApiRequest): Promise<string> => {
-    const { status, body } = await sendWithRetries(http, base, request, retries);
+    const { status, body } = await sendWithRetries(http, route, request, retries);
     if (status === 200 || status === 202 || status === 208) return body;
-    throw errorIn(base, status, body);
+    throw errorIn(route, request, { status, body });
   };
   const text = (path: string): Promise<string> => send({ method: 'GET', path, token, body: null });
   const read = async <T>(path: string, schema: z.ZodType<T>): Promise<T> => {
@@ -76,7 +111,7 @@ export function createSchedulerClient(
   return {
     text,
     post: (path, body) => send({ method: 'POST', path, token, body: JSON.stringify(body) }),
-    view: async () => await read('/v1/view', publishedViewSchema),
+    view: async () => await read(VIEW_PATH, publishedViewSchema),
     offers: async () => await read('/v1/debug/offers', debugOffersSchema),
   };
 }
@@ -106,6 +141,17 @@ export async function readToken(file: string): Promise<string> {
   return token;
 }
 
+/** Returns the API token in ETCD_MESOS_API_TOKEN, or `null` if the variable is unset or empty. */
+export function tokenIn(environment: Readonly<Record<string, string | undefined>>): string | null {
+  const token = environment['ETCD_MESOS_API_TOKEN']?.trim() ?? '';
+  if (token === '') return null;
+  const problem = secretProblem(token, 'header');
+  if (problem === null) return token;
+  throw new SchedulerClientError('token-unreadable', `ETCD_MESOS_API_TOKEN ${problem}`, {
+    hint: 'The variable must contain only the scheduler’s API token.',
+  });
+}
+
 function unreadable(file: string, reason: string, cause: unknown): SchedulerClientError {
   return new SchedulerClientError('token-unreadable', `the token file ${file} cannot be used: ${reason}`, {
     cause,
@@ -116,12 +162,13 @@ function unreadable(file: string, reason: string, cause: unknown): SchedulerClie
 /** Sends a request. Retries only if it is certain that the scheduler did not receive the request. */
 async function sendWithRetries(
   http: HttpTransport,
-  base: string,
+  route: SchedulerRoute,
   request: ApiRequest,
   retries: number,
 ): Promise<ApiResponse> {
+  const { base, hints } = route;
   try {
-    return await pRetry(async () => await sendOnce(http, base, request), {
+    return await pRetry(async () => await sendOnce(http, route, request), {
       retries,
       factor: 1,
       minTimeout: RETRY_DELAY_MS,
@@ -135,12 +182,13 @@ async function sendWithRetries(
         hint: 'Check the address and the scheduler’s log. The command may still be executed despite the timeout.',
       });
     }
+    const isUntrusted = cause instanceof HttpTransportError && cause.code === 'untrusted';
     throw new SchedulerClientError(
       'unreachable',
       `cannot reach a scheduler at ${base}: ${reasonOf(cause instanceof HttpTransportError ? cause.cause : cause)}`,
       {
         cause,
-        hint: 'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.',
+        hint: isUntrusted ? (hints.untrusted ?? hints.unreachable) : hints.unreachable,
       },
     );
   }
@@ -148,14 +196,14 @@ async function sendWithRetries(
 
 async function sendOnce(
   http: HttpTransport,
-  base: string,
+  route: SchedulerRoute,
   { method, path, token, body }: ApiRequest,
 ): Promise<ApiResponse> {
   const response = await http.request({
     method,
-    url: base + path,
+    url: route.base + path,
     headers: {
-      ...(token === null ? {} : { authorization: `Bearer ${token}` }),
+      ...route.headers(token),
       ...(method === 'GET' ? {} : { [OPERATOR_HEADER]: operatorName() }),
       ...(body === null ? {} : { 'content-type': 'application/json' }),
     },
@@ -182,16 +230,27 @@ function userName(): string {
 }
 
 /** Converts a failed response to an exception. The scheduler sends a JSON body with `error` and `hint`. */
-function errorIn(base: string, status: number, body: string): SchedulerClientError {
+function errorIn(
+  route: SchedulerRoute,
+  request: ApiRequest,
+  { status, body }: ApiResponse,
+): SchedulerClientError {
   try {
     const { error, hint } = JSON.parse(body) as { error?: unknown; hint?: unknown };
     if (typeof error === 'string') {
-      return new SchedulerClientError('refused', error, typeof hint === 'string' ? { hint } : {});
+      const advice = route.hints[status] ?? hint;
+      const options = typeof advice === 'string' ? { hint: advice } : {};
+      // On other paths, these statuses can also mean that an operation has failed.
+      if (request.path === VIEW_PATH && status >= 502)
+        return new SchedulerClientError('not-ready', error, options);
+      return new SchedulerClientError('refused', error, options);
     }
   } catch {
     // The body is not JSON, so the server is not a scheduler.
   }
+  const proxyError = route.proxyError?.(status, request.method) ?? null;
+  if (proxyError !== null) return proxyError;
   const text = responseExcerpt(body);
-  const message = `${base} is not a scheduler: it responded with status ${status}${text === '' ? '' : `: ${text}`}`;
+  const message = `${route.base} is not a scheduler: it responded with status ${status}${text === '' ? '' : `: ${text}`}`;
   return new SchedulerClientError('not-a-scheduler', message, { hint: 'Check the address.' });
 }

@@ -1,13 +1,23 @@
 import { type DestinationStream, type Logger as PinoLogger, pino } from 'pino';
 import { describeError } from '../../base/errors.ts';
 import type { LogFields, Logger } from '../../base/ports.ts';
+import { TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import { createLogOutput, type LostLines } from './log-output.ts';
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /** Fields with these names are redacted, both at the top level and one level down. */
-const SECRET_KEYS = ['token', 'authorization', 'password', 'secret', 'privateKey', 'private_key'] as const;
+const SECRET_KEYS = [
+  'token',
+  'apiToken',
+  TOKEN_HEADER,
+  'authorization',
+  'password',
+  'secret',
+  'privateKey',
+  'private_key',
+] as const;
 
 /**
  * Creates a logger that writes one JSON object per line, with `time` (ISO 8601), `level`, the fields, and `event`.

@@ -93,7 +93,7 @@ async function runWith(
   }
   const token =
     options.apiTokenFile === null
-      ? null
+      ? options.apiToken
       : await readSecret('--api-token-file', options.apiTokenFile, 'header');
   const access = await openMasterAccess(options, sandbox);
   const clock = createSystemClock();

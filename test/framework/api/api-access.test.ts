@@ -65,6 +65,24 @@ describe('access', () => {
     }
   });
 
+  test('a request through the Admin Router needs the token in its own header, even over loopback', async () => {
+    const login = { authorization: 'token=right' };
+    const missing = await send('right', CHANGE, NEAR, login);
+    expect([missing.status, await missing.text()]).toEqual([
+      401,
+      expect.stringContaining('X-Etcd-Mesos-Token'),
+    ]);
+    for (const [token, expected] of [
+      ['right', 200],
+      ['wrong', 401],
+      ['', 401],
+    ] as const) {
+      const headers = { ...login, 'X-Etcd-Mesos-Token': token };
+      expect((await send('right', CHANGE, NEAR, headers)).status).toBe(expected);
+      expect((await send(null, CHANGE, NEAR, headers)).status).toBe(403);
+    }
+  });
+
   test('other machines can only read the status if no token is configured', async () => {
     const answer = await send(null, DATA, FAR, { authorization: 'Bearer anything' });
     expect(answer.status).toBe(403);

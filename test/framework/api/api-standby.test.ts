@@ -73,6 +73,16 @@ describe('a standby', () => {
     });
   });
 
+  test('forwards the API token of a request through the Admin Router, but not the DC/OS login', async () => {
+    const { seen, ask } = standby({ relay: () => Promise.resolve(answer(200, '')) });
+    await ask('/v1/scale', {
+      method: 'POST',
+      headers: { authorization: 'token=login', 'x-etcd-mesos-token': 'secret' },
+    });
+    expect(seen[0]?.headers).toHaveProperty('x-etcd-mesos-token', 'secret');
+    expect(seen[0]?.headers).not.toHaveProperty('authorization');
+  });
+
   test.for(['/', '/v1/view', '/v1/health', '/healthz', '/members', '/v1/artifacts/a.tar.gz', '/none'])(
     'never answers %s itself',
     async (path) => {

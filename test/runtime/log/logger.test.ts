@@ -28,7 +28,11 @@ test('each line is a JSON object with time, level, event and fields', () => {
 test('errors are logged with their causes and codes, and secrets are redacted', () => {
   const { lines, log } = capture('info');
   log.error('it failed', { error: new SampleError('broken', 'outer', { cause: new Error('inner') }) });
-  log.warn('look', { token: 'abc', request: { authorization: 'Bearer x' } });
+  log.warn('look', {
+    token: 'abc',
+    apiToken: 'abc',
+    request: { authorization: 'Bearer x', 'x-etcd-mesos-token': 'abc' },
+  });
   expect(lines[0]).toMatchObject({ error: 'outer: inner', errorCode: 'broken' });
   expect(JSON.stringify(lines[1])).not.toMatch(/abc|Bearer/);
 });

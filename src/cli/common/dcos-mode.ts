@@ -1,0 +1,31 @@
+import type { SchedulerRoute } from '../../runtime/http/scheduler-client.ts';
+
+/** What the commands do differently when the program runs as `dcos etcd`. */
+export interface DcosMode {
+  /** Finds the route to the selected service through the Admin Router. */
+  route(): Promise<SchedulerRoute>;
+  /** Turns the `etcd-mesos` commands in a message into `dcos etcd` commands for the selected service. */
+  reword(message: string): string;
+}
+
+let current: DcosMode | null = null;
+
+/** Call this once, before any command is registered. */
+export function enterDcosMode(mode: DcosMode): void {
+  current = mode;
+}
+
+/** Returns `null` if the program runs as `etcd-mesos`. */
+export function dcosMode(): DcosMode | null {
+  return current;
+}
+
+/** Spells the commands that a message suggests the way this user has to type them. Not for JSON or other data. */
+export function withOwnCommands(message: string): string {
+  return current?.reword(message) ?? message;
+}
+
+/** The last step of an uninstall on DC/OS, where Marathon would restart a scheduler that is merely stopped. */
+export function howToRemoveService(service: string): string {
+  return `run dcos package uninstall etcd --app-id=${service} unless you already have`;
+}

@@ -1,0 +1,82 @@
+import { type Command, CommanderError, Option } from 'commander';
+import { OPTIONS } from '../../protocol/options/options.ts';
+import { adminRouterRoute } from '../../runtime/http/admin-router.ts';
+import { configuredCluster, configuredService } from '../../runtime/http/dcos-settings.ts';
+import type { CommandEntry } from '../commands.ts';
+import { enterDcosMode, withOwnCommands } from '../common/dcos-mode.ts';
+import { parserOf } from '../common/option-values.ts';
+import { prettyJson } from '../common/output.ts';
+
+const NAME = 'dcos etcd';
+const SUMMARY = 'Manage an etcd service';
+const DEFAULT_SERVICE = 'etcd';
+
+/** The CLI of DC/OS 1.11 checks `dcos config set etcd.…` against this schema. */
+const CONFIG_SCHEMA = {
+  type: 'object',
+  properties: { service_name: { type: 'string', description: 'The service to use if --name is not given' } },
+  additionalProperties: false,
+};
+
+/**
+ * Turns the program into `dcos etcd`.
+ * @param entries the commands that are offered
+ * @param typed the name of the command on the command line
+ */
+export function becomeSubcommand(
+  program: Command,
+  entries: readonly CommandEntry[],
+  typed: string | undefined,
+): void {
+  program
+    .name(NAME)
+    .description(SUMMARY)
+    .configureOutput({ writeOut: (help) => void process.stdout.write(withOwnCommands(help)) })
+    .option(
+      '--name <service>',
+      `The service, such as /team/etcd; default: the DC/OS setting etcd.service_name, or ${DEFAULT_SERVICE}`,
+      parserOf(OPTIONS.frameworkName.kind),
+    )
+    .option('--info', 'Show a one-line description')
+    .addOption(new Option('--config-schema').hideHelp())
+    .on('option:info', () => answer(SUMMARY))
+    .on('option:config-schema', () => answer(prettyJson(CONFIG_SCHEMA)));
+  // `restore` does not contact a service, and has its own --name for the restored member.
+  if (typed === 'restore') program.enablePositionalOptions();
+  else program.configureHelp({ showGlobalOptions: true });
+
+  const givenService = (): string | null => program.opts<{ name?: string }>().name ?? null;
+  const chosenService = async (): Promise<string | null> =>
+    givenService() ?? (await configuredService(process.env));
+  if (typed === 'permissions') {
+    program.hook('preAction', async (_program, { args }) => {
+      // The default service must not override the name in an options file.
+      const hasOwnName = args.some((word) => /^--(config|framework-name)(=|$)/.test(word));
+      const service = hasOwnName ? givenService() : await chosenService();
+      if (service !== null) args.unshift(`--framework-name=${service}`);
+    });
+  }
+  const suggestion = new RegExp(
+    `(?<![\\w/-])etcd-mesos(?= (${entries.map(({ name }) => name).join('|')})\\b)`,
+    'g',
+  );
+  enterDcosMode({
+    route: async () => {
+      const [cluster, service] = await Promise.all([configuredCluster(process.env), chosenService()]);
+      return adminRouterRoute(cluster, service ?? DEFAULT_SERVICE);
+    },
+    reword: (message) => {
+      // Errors in the options of `permissions` point to the help of `scheduler`, which is not offered.
+      const text = message.replace('etcd-mesos scheduler --help', `${NAME} permissions --help`);
+      // Without --name, a pasted suggestion would act on another service.
+      const service = givenService();
+      return text.replace(suggestion, service === null ? NAME : `${NAME} --name=${service}`);
+    },
+  });
+}
+
+/** Prints the text and ends the parsing successfully, as Commander does for --version. */
+function answer(text: string): never {
+  process.stdout.write(`${text}\n`);
+  throw new CommanderError(0, 'answered', text);
+}

@@ -1,0 +1,46 @@
+import pRetry from 'p-retry';
+import { formatDuration } from '../../base/duration.ts';
+import { CodedError } from '../../base/errors.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { dcosMode } from '../common/dcos-mode.ts';
+
+/** Marathon may have to pull the image on another agent, and the Admin Router caches the old address for 30 seconds. */
+const RESTART_MS_MAX = 5 * 60_000;
+const RETRY_DELAY_MS = 500;
+
+/** Reads the state of the cluster to follow an operation. Waits for a scheduler that is restarting. */
+export async function progressView(client: SchedulerClient): Promise<PublishedView> {
+  const { SchedulerClientError } = await import('../../runtime/http/scheduler-client.ts');
+  return await acrossRestart(async () => {
+    const view = await client.view();
+    // Before its first pass, a scheduler may show no members and no operation, as if the operation had failed.
+    if (view.counters.passes > 0 || view.uninstall?.done === true) return view;
+    throw new SchedulerClientError('not-ready', 'the scheduler has restarted, but has not resumed its work', {
+      hint: 'Check the scheduler’s log. The operation continues when the scheduler is ready.',
+    });
+  });
+}
+
+/** Repeats a read-only request until a restarting scheduler is back. */
+export async function acrossRestart<T>(read: () => Promise<T>): Promise<T> {
+  return await pRetry(read, {
+    retries: RESTART_MS_MAX / RETRY_DELAY_MS,
+    maxRetryTime: RESTART_MS_MAX,
+    factor: 1,
+    minTimeout: RETRY_DELAY_MS,
+    shouldRetry: ({ error }) => isTemporary(error),
+    onFailedAttempt: ({ error, attemptNumber }) => {
+      if (attemptNumber > 1 || !isTemporary(error)) return;
+      process.stderr.write(
+        `the scheduler is unavailable; waiting up to ${formatDuration(RESTART_MS_MAX)} for it\n`,
+      );
+    },
+  });
+}
+
+function isTemporary(error: Error): boolean {
+  if (!(error instanceof CodedError)) return false;
+  // Only on DC/OS is a scheduler that has gone away known to come back at the same URL.
+  return error.code === 'not-ready' || (error.code === 'unreachable' && dcosMode() !== null);
+}

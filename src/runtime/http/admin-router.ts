@@ -1,0 +1,79 @@
+import { TOKEN_HEADER } from '../../protocol/api/token-header.ts';
+import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
+import type { HttpTransportOptions } from './http-transport.ts';
+import { SchedulerClientError, type SchedulerRoute } from './scheduler-client.ts';
+
+export interface DcosCluster {
+  /** The Admin Router's URL, without a trailing slash. */
+  readonly url: string;
+  /** The user's DC/OS token, or `null` if the user is not logged in. */
+  readonly login: string | null;
+  readonly tls: HttpTransportOptions;
+}
+
+/** The paths are spelled out because Mesos does not pass the image's PATH to `dcos task exec`. */
+const IN_TASK = `dcos task exec <scheduler task> ${IMAGE_LAYOUT.node} ${IMAGE_LAYOUT.entry} <command>`;
+const FIND_SERVICE = 'Run dcos package list to see the installed services, and select one with --name.';
+
+/**
+ * Creates the route to a scheduler behind DC/OS's Admin Router.
+ * @param service a valid framework name, such as `etcd` or `/team/etcd`
+ */
+export function adminRouterRoute({ url, login, tls }: DcosCluster, service: string): SchedulerRoute {
+  const id = service.replace(/^\//, '');
+  return {
+    base: `${url}/service/${id}`,
+    tls,
+    headers: (token) => ({
+      ...(login === null ? {} : { authorization: `token=${login}` }),
+      ...(token === null ? {} : { [TOKEN_HEADER]: token }),
+    }),
+    hints: {
+      unreachable:
+        'Check your network connection and the cluster’s address (dcos config show core.dcos_url).',
+      untrusted: 'Trust the cluster’s CA with dcos config set core.ssl_verify <CA file>.',
+      401: 'Set ETCD_MESOS_API_TOKEN to the service’s API token, or use --token-file.',
+      403: `Set the package option service.api_token or service.api_token_secret, or run the command in the scheduler’s task:\n${IN_TASK}`,
+    },
+    proxyError: (status, method) => routerError(id, status, method),
+  };
+}
+
+function routerError(service: string, status: number, method: string): SchedulerClientError | null {
+  if (status === 401) {
+    return new SchedulerClientError(
+      'not-logged-in',
+      'you are not logged in to DC/OS, or your login has expired',
+      {
+        hint: 'Run dcos auth login.',
+      },
+    );
+  }
+  // The router checks permissions before it reports an unknown service, so a 403 can also hide a 404.
+  if (status === 403) {
+    return new SchedulerClientError('unreachable', `DC/OS denies you access to the service ${service}`, {
+      hint: `Ask an administrator for the permission "dcos:adminrouter:service:${service} full".\n${FIND_SERVICE}`,
+    });
+  }
+  if (status === 404) {
+    return new SchedulerClientError('unreachable', `DC/OS has no running service named ${service}`, {
+      hint: `${FIND_SERVICE}\nIf the scheduler is still starting, try again in a minute.`,
+    });
+  }
+  if (status >= 500) {
+    const caution =
+      method === 'GET'
+        ? ''
+        : '\nThe command may have been executed. Check etcd-mesos status before you retry.';
+    const message = `DC/OS cannot reach the scheduler of ${service} (status ${status})`;
+    return new SchedulerClientError('unreachable', message, {
+      hint: `The scheduler may still be starting. Try again in a minute, or run dcos marathon app show /${service}.${caution}`,
+    });
+  }
+  if (status >= 300 && status < 400) {
+    return new SchedulerClientError('not-a-scheduler', `DC/OS responded with a redirect (status ${status})`, {
+      hint: 'Redirects are not followed, to protect your login. Check that core.dcos_url is the cluster’s https:// URL.',
+    });
+  }
+  return null;
+}

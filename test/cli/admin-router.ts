@@ -1,0 +1,61 @@
+import { request as forward, type IncomingHttpHeaders } from 'node:http';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { pipeline } from 'node:stream';
+import { makeCertificates } from '../runtime/certificates.ts';
+
+export const LOGIN = 'a-dcos-login';
+
+/** A stand-in for DC/OS's Admin Router, which serves HTTPS with its own CA. Needs openssl. */
+export interface AdminRouter {
+  readonly url: string;
+  readonly caFile: string;
+  /** The variables that the current DC/OS CLI passes to a subcommand. */
+  readonly environment: Readonly<Record<string, string>>;
+  readonly requests: { readonly line: string; readonly headers: IncomingHttpHeaders }[];
+  close(): Promise<void>;
+}
+
+/** @param upstream returns the URL of the service's scheduler, or a status for the router to respond with */
+export async function startAdminRouter(
+  service: string,
+  upstream: () => string | number,
+): Promise<AdminRouter> {
+  const certificates = await makeCertificates('IP:127.0.0.1');
+  const { key, certificate: cert, caFile } = certificates;
+  const requests: AdminRouter['requests'] = [];
+  const prefix = `/service/${service}`;
+  const server = createServer({ key, cert }, (request, response) => {
+    const { method, url: path = '', headers } = request;
+    requests.push({ line: `${method} ${path}`, headers });
+    const refuse = (status: number): void => {
+      if (response.headersSent) response.destroy();
+      else response.writeHead(status, { location: '/elsewhere' }).end(`<html><h1>${status}</h1></html>`);
+    };
+    if (headers.authorization !== `token=${LOGIN}`) return refuse(401);
+    const target = path.startsWith(`${prefix}/`) ? upstream() : 404;
+    if (typeof target === 'number') return refuse(target);
+    const options = { method, headers: { ...headers, 'x-forwarded-for': '127.0.0.1' }, agent: false };
+    const forwarded = forward(target + path.slice(prefix.length), options, (answer) => {
+      pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => undefined);
+    });
+    request.pipe(forwarded.on('error', () => refuse(502)));
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return {
+    url,
+    caFile,
+    environment: {
+      DCOS_CLI_EXECUTABLE_PATH: 'dcos',
+      DCOS_URL: url,
+      DCOS_ACS_TOKEN: LOGIN,
+      DCOS_TLS_CA_PATH: caFile,
+    },
+    requests,
+    close: async () => {
+      await new Promise((resolve) => server.close(resolve).closeAllConnections());
+      await certificates.remove();
+    },
+  };
+}
