@@ -40,6 +40,7 @@ export const APP_PROPERTIES: Properties = {
   'scheduler.mem': {
     description: 'Memory for the scheduler and its test restores. Unit: MiB.',
     type: 'integer',
+    // A scheduler needs about 160 MiB just to start, and more while it archives.
     minimum: 384,
     default: 1024,
   },

@@ -26,7 +26,12 @@ export const RENAMED_KEYS: readonly RenamedKey[] = [
   { old: 'etcd.disk-limit', current: 'node.disk' },
   { old: 'etcd.cpus', current: 'scheduler.cpus' },
   { old: 'etcd.zk', current: 'scheduler.zk' },
-  { old: 'etcd.reseed-timeout', current: 'recovery.reseed_timeout_seconds' },
+  {
+    old: 'etcd.reseed-timeout',
+    current: 'recovery.reseed_timeout_seconds',
+    // The scheduler requires ten election timeouts, which these revisions could not change.
+    values: { type: 'integer', minimum: 10, maximum: 604_800 },
+  },
   {
     old: 'etcd.auto-reseed',
     current: 'recovery.auto_reseed',

@@ -1,0 +1,92 @@
+import { expect, test } from 'vitest';
+import { CURRENT_PROPERTIES } from '../../scripts/package/properties.ts';
+import { nested, renderApp, schedulerOptions } from './cosmos.ts';
+
+test('the default app runs the image as nobody and needs no secret store', () => {
+  expect(renderApp({}, { image: 'registry.example/a:1' })).toMatchObject({
+    id: 'etcd',
+    args: ['scheduler'],
+    user: 'nobody',
+    instances: 1,
+    constraints: [],
+    container: { docker: { image: 'registry.example/a:1' }, volumes: [] },
+    labels: {
+      DCOS_COMMONS_UNINSTALL: 'true',
+      DCOS_SERVICE_NAME: 'etcd',
+      MARATHON_SINGLE_INSTANCE_APP: 'true',
+    },
+  });
+  expect(renderApp({}).secrets).toEqual({});
+});
+
+test('the checks follow Marathon’s rules and do not depend on etcd', () => {
+  const { healthChecks, readinessChecks, portDefinitions } = renderApp({});
+  for (const check of [...healthChecks, ...readinessChecks]) {
+    expect(check.path).toBe('/v1/liveness');
+    expect(check.timeoutSeconds).toBeLessThan(check.intervalSeconds);
+  }
+  expect(readinessChecks[0].portName).toBe(portDefinitions[0].name);
+});
+
+test('a standby runs on another agent, without the label that limits an app to one instance', () => {
+  const app = renderApp({ scheduler: { standby: true, hostname_pattern: 'a\\d' } });
+  expect(app).toMatchObject({
+    instances: 2,
+    constraints: [
+      ['hostname', 'UNIQUE'],
+      ['hostname', 'LIKE', 'a\\d'],
+    ],
+  });
+  expect(app.labels).not.toHaveProperty('MARATHON_SINGLE_INSTANCE_APP');
+});
+
+test('a service in a group uses the role that Marathon enforces', () => {
+  const marathon = { MESOS_ALLOCATION_ROLE: 'team', MARATHON_APP_ENFORCE_GROUP_ROLE: 'TRUE' };
+  expect(schedulerOptions({ service: { name: '/team/etcd' } }, marathon).role).toBe('team');
+});
+
+test('any one or two secrets are mounted where the environment points', () => {
+  const keys = Object.keys(CURRENT_PROPERTIES).filter((key) => key.endsWith('_secret'));
+  const choices = keys.flatMap((first, index) => keys.slice(index).map((second) => new Set([first, second])));
+  for (const chosen of choices) {
+    if (chosen.has('mesos.password_secret') && chosen.has('service.service_account_secret')) continue;
+    const values = Object.fromEntries([...chosen].map((key) => [key, key]));
+    const { container, secrets, env } = renderApp(nested({ 'archive.s3_url': 's3://bucket', ...values }));
+    const sources = container.volumes.map((volume) => 'secret' in volume && secrets[volume.secret]?.source);
+    expect(new Set(sources)).toEqual(chosen);
+    const paths = Object.values(env).filter((value) => value.startsWith('secrets/'));
+    expect(paths).toEqual(container.volumes.map(({ containerPath }) => containerPath));
+  }
+});
+
+test('an archive directory and a secrets directory are mounted from the agent', () => {
+  const options = {
+    archive: { directory: '/mnt/a', key_secret: 'key.txt' },
+    scheduler: { secrets_directory: '/etc/s' },
+  };
+  const { container, secrets } = renderApp(options);
+  expect(secrets).toEqual({});
+  expect(container.volumes).toEqual([
+    { containerPath: '/mnt/a', hostPath: '/mnt/a', mode: 'RW' },
+    { containerPath: 'secrets', hostPath: '/etc/s', mode: 'RO' },
+  ]);
+  expect(schedulerOptions(options)).toMatchObject({ archive: '/mnt/a', archiveKeyFile: 'secrets/key.txt' });
+});
+
+test.for([
+  [{}, '.ssl/ca-bundle.crt'],
+  [{ use_dcos_ca: false }, null],
+  [{ ca_secret: 'ca' }, 'secrets/mesos-ca'],
+] as const)('with a service account and %j, the masters’ CA is %s', ([mesos, file]) => {
+  expect(schedulerOptions({ service: { service_account_secret: 'a' }, mesos }).masterCaFile).toBe(file);
+});
+
+test.for([
+  [{}, 'mirror.example/a:1'],
+  [{ image: 'mirror.example/b:1' }, 'mirror.example/b:1'],
+  [{ use_image: false }, null],
+] as const)('with %j, the members’ image is %s', ([artifact, image]) => {
+  expect(schedulerOptions({ scheduler: { image: 'mirror.example/a:1' }, artifact }).artifactImage).toBe(
+    image,
+  );
+});

@@ -1,0 +1,34 @@
+import { defaultsOf } from '../../scripts/package/render.ts';
+import { universeSchema } from './universe-data.ts';
+
+/** Returns every option of an old revision with its default, as the DC/OS web interface would export it. */
+export function oldDefaults(revision: number): object {
+  return defaultsOf(universeSchema(`config-${revision}.json`));
+}
+
+/** The settings in marathon.json of mesosphere/etcd-mesos that are also package options, with ZooKeeper on DC/OS. */
+export const EXAMPLE_OF_2015 = {
+  etcd: {
+    'framework-name': 'etcd',
+    cpus: 0.2,
+    mem: 128,
+    'cluster-size': 3,
+    zk: 'zk://master.mesos:2181/etcd-mesos',
+    'logging-verbosity': 1,
+    'auto-reseed': true,
+    'reseed-timeout': 240,
+    'disk-limit': 4096,
+    'cpu-limit': 1,
+    'mem-limit': 2048,
+  },
+};
+
+/** The examples that both dcos/examples (etcd/1.11) and MaibornWolff/dcos-etcd give for revision 2. */
+export const EXAMPLES_OF_2019 = {
+  lowLoad: { node: { cpus: 0.5 } },
+  autoTls: { etcd: { tls_enabled: true, use_auto_tls: true } },
+  enterprise: {
+    service: { service_account_secret: 'etcd/principal', service_account: 'etcd-principal' },
+    etcd: { tls_enabled: true },
+  },
+};

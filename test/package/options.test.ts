@@ -1,0 +1,92 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { checkOptions } from '../../scripts/package/check-options.ts';
+import { OFFERED_OPTIONS } from '../../scripts/package/package-keys.ts';
+import { CURRENT_PROPERTIES } from '../../scripts/package/properties.ts';
+import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
+import { optionSpec } from '../../src/protocol/options/options.ts';
+import { nested, renderApp, schedulerOptions } from './cosmos.ts';
+import { API_TOKEN, EVERY_OPTION } from './every-option.ts';
+
+test('the package keeps the scheduler’s defaults, except for the settings that DC/OS needs', () => {
+  const argv = [
+    '--master=zk://master.mesos:2181/mesos',
+    '--zk-framework-persist=zk://master.mesos:2181/etcd',
+    '--state-dir=state',
+    '--user=nobody',
+    '--cluster-size=3',
+    `--artifact-image=${renderApp({}).container.docker.image}`,
+  ];
+  expect(schedulerOptions({})).toEqual(resolveOptions({ argv, environment: {}, file: null }).options);
+  expect(checkOptions({})).toEqual([]);
+});
+
+test('the installations in every-option.ts are valid and set every option', () => {
+  const installations = Object.values(EVERY_OPTION);
+  expect(installations.flatMap(checkOptions)).toEqual([]);
+  const keys = installations
+    .flatMap((options) => Object.entries(options))
+    .flatMap(([section, values]) => Object.keys(values as object).map((name) => `${section}.${name}`));
+  expect(new Set(keys)).toEqual(new Set(Object.keys(CURRENT_PROPERTIES)));
+});
+
+test('zeros, fractions, large numbers and special characters reach the scheduler unchanged', () => {
+  expect(schedulerOptions(EVERY_OPTION.withPlainCredentials)).toMatchObject({
+    killGraceMs: 0,
+    compactKeepRevisions: 0,
+    archiveSegmentIntervalMs: 500,
+    autoCompactionRetentionMs: 5_400_000,
+    archiveFullAfterBytes: 2 ** 33,
+    apiToken: API_TOKEN,
+    placement: [{ field: 'hostname', operator: 'LIKE', parameter: 'agent-\\d' }],
+  });
+});
+
+test('the schema has the same limits as the scheduler', () => {
+  for (const { key, option } of OFFERED_OPTIONS) {
+    const { kind } = optionSpec(option);
+    const { minimum, maximum } = kind.schema;
+    if (minimum === undefined || maximum === undefined) continue;
+    for (const inside of [minimum, maximum]) expect(kind.parse(String(inside)), key).not.toBeNull();
+    for (const outside of [minimum - 1, maximum + 1]) {
+      expect(kind.parse(String(outside)), key).toBeNull();
+      expect(() => renderApp(nested({ [key]: outside }))).toThrow(`${key} is ${outside}`);
+    }
+  }
+});
+
+test.for([
+  [{ node: { cuont: 3 } }, 'did you mean node.count?'],
+  [{ 'node.count': 3 }, 'node.count must be nested'],
+  [{ node: { count: 4 } }, 'node.count is 4; it must be one of [1,3,5,7]'],
+  [{ node: { disk: 200 } }, 'Raise node.disk to at least 560 MiB'],
+  [{ node: 3 }, /^node is 3; it must be object$/],
+  [{ service: { name: 'My_etcd' } }, 'service.name is "My_etcd"'],
+  [{ service: { name: 'a'.repeat(64) } }, 'service.name is'],
+  [{ service: { name: '' } }, 'service.name is ""'],
+  [{ service: { api_token: 'hunter 2' } }, 'service.api_token is invalid'],
+  [{ service: { api_token: 'a', api_token_secret: 'b' } }, 'not both'],
+  [{ scheduler: { zk: '' } }, 'scheduler.zk is ""'],
+  [{ archive: { s3_url: '/backups' } }, 'archive.s3_url is "/backups"'],
+  [{ archive: { directory: 'backups' } }, 'archive.directory is "backups"'],
+  [{ archive: { keep_fulls: 3 } }, 'Set archive.s3_url or archive.directory'],
+  [{ archive: { directory: '/a', s3_path_style: true } }, 'remove the other S3 options'],
+  [{ artifact: { uri: 'https://files.example/a.tar.gz' } }, 'Set both artifact.uri and artifact.sha256'],
+  [{ artifact: { use_image: false, containerizer: 'docker' } }, 'set artifact.use_image to true'],
+] as const)('%j is rejected before the installation', ([options, message]) => {
+  expect(() => renderApp(options)).toThrow(message);
+});
+
+test.for([
+  [{ etcd: { heartbeat_interval: 500 } }, 'Raise etcd.election_timeout or lower etcd.heartbeat_interval.'],
+  [{ node: { placement_constraint: 'rack:NEAR' } }, 'node.placement_constraint is "rack:NEAR"'],
+] as const)('--check reports the scheduler’s objection to %j with package keys', ([options, message]) => {
+  expect(() => checkOptions(options)).toThrow(message);
+});
+
+test('the examples in docs/dcos.md are valid', () => {
+  const page = readFileSync(new URL('../../docs/dcos.md', import.meta.url), 'utf8');
+  const examples = [...page.matchAll(/```json\n([^`]+)```/g)];
+  expect(examples).not.toEqual([]);
+  for (const [, json = ''] of examples) expect(checkOptions(JSON.parse(json))).toEqual([]);
+});
