@@ -18,7 +18,7 @@ export function schedulerConfigOf(
   return {
     framework: {
       name: options.frameworkName,
-      user: options.user ?? userInfo().username,
+      user: options.user ?? ownUserName(),
       role: options.role,
       preReservedRole: options.preReservedRole,
       principal,
@@ -66,4 +66,13 @@ function storageOf({
 }: SchedulerOptions): SchedulerConfig['storage'] {
   const wal = walDiskMb === null ? null : { diskMb: walDiskMb, diskType: walDiskType };
   return { kind: storage, diskType, wal };
+}
+
+/** A container can run under a user ID that has no name. Mesos needs a name, and `nobody` exists on every agent. */
+function ownUserName(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return 'nobody';
+  }
 }
