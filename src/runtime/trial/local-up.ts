@@ -1,7 +1,8 @@
+import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { LocalCluster, LocalClusterOptions } from '../../local/cluster/local-cluster.ts';
-import { isPortFree } from '../../local/cluster/port-range.ts';
+import { claimPorts, isPortFree } from '../../local/cluster/port-range.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { createSchedulerClient, type SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
@@ -59,7 +60,12 @@ export async function startLocalTrial(
     hostname: `agent-${index + 1}`,
     ...AGENT,
   }));
-  const cluster = await startMesos({ directory: path.join(directory.path, 'mesos'), agents });
+  // Keep the API port out of the port ranges that new agents choose. Restarted agents need their previous ranges.
+  const apiPort = options.port ?? DEFAULT_PORT;
+  const held = apiPort === 0 || existsSync(directory.configFile) ? null : await claimPorts(apiPort, apiPort);
+  const cluster = await startMesos({ directory: path.join(directory.path, 'mesos'), agents }).finally(() =>
+    held?.release(),
+  );
   const ended = new AbortController();
   let scheduler: TrialScheduler | null = null;
   const startScheduler = async (port: number): Promise<number> => {
