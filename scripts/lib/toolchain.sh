@@ -36,8 +36,16 @@ fail() { say "$*"; exit 1; }
 
 # --- Debian's packages ------------------------------------------------------------------------------------------
 
+extra_packages=
+
+# Makes `prepare` install debootstrap if the container tests can use it, which takes root and a Docker engine.
+want_debootstrap() {
+  if command -v debootstrap >/dev/null 2>&1 || ! command -v apt-get >/dev/null 2>&1; then return 0; fi
+  if [ "$(id -u)" = 0 ] && docker version >/dev/null 2>&1; then extra_packages=' debootstrap'; fi
+}
+
 install_system_packages() {
-  missing=
+  missing=$extra_packages
   command -v npm >/dev/null 2>&1 || missing="$missing npm"
   command -v etcd >/dev/null 2>&1 || missing="$missing etcd-server"
   command -v etcdctl >/dev/null 2>&1 || missing="$missing etcd-client"
