@@ -1,5 +1,11 @@
+import { isIPv4 } from 'node:net';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import {
+  type ClientGateway,
+  type GatewayAddress,
+  startClientGateway,
+} from '../../runtime/trial/client-gateway.ts';
 import type { LocalTrial } from '../../runtime/trial/local-up.ts';
 import { paintFor } from '../common/colours.ts';
 import { integerParser, parsePath } from '../common/option-values.ts';
@@ -13,6 +19,7 @@ interface UpFlags {
   readonly size: number;
   readonly agents?: number;
   readonly port?: number;
+  readonly gateway?: GatewayAddress;
   readonly check?: true;
   readonly json?: true;
 }
@@ -33,6 +40,11 @@ export function registerUp(command: Command): void {
       'Port of the scheduler’s API, or 0 for any; default: 23400 if it is free',
       integerParser(0, 65_535),
     )
+    .option(
+      '--gateway <address>',
+      'Fixed address that forwards etcd clients to a member, such as 127.0.0.1:2379',
+      parseGateway,
+    )
     .option('--dir <path>', 'Directory for all data; default: a new temporary directory', parsePath)
     .option('--keep', 'Keep the temporary directory')
     .option('--check', 'Test four kinds of failures while a client writes, then exit')
@@ -40,11 +52,20 @@ export function registerUp(command: Command): void {
     .argument('[options...]', 'Options to pass to the scheduler')
     .action(async (schedulerArgs: readonly string[], flags: UpFlags) => {
       if (flags.json === true && flags.check !== true) command.error('error: --json needs --check');
-      process.exitCode = await up(schedulerArgs, flags);
+      if (flags.gateway !== undefined && flags.check === true) {
+        command.error('error: --gateway cannot be used with --check');
+      }
+      // Listen first, so that no agent is given the gateway's port.
+      const gateway = flags.gateway === undefined ? null : await startClientGateway(flags.gateway);
+      process.exitCode = await up(schedulerArgs, flags, gateway).finally(() => gateway?.close());
     });
 }
 
-async function up(schedulerArgs: readonly string[], flags: UpFlags): Promise<number> {
+async function up(
+  schedulerArgs: readonly string[],
+  flags: UpFlags,
+  gateway: ClientGateway | null,
+): Promise<number> {
   const { startLocalTrial } = await import('../../runtime/trial/local-up.ts');
   const size = sizeIn(schedulerArgs) ?? flags.size;
   const agents = flags.agents ?? size + (flags.check === true ? 2 : 1);
@@ -74,7 +95,7 @@ async function up(schedulerArgs: readonly string[], flags: UpFlags): Promise<num
   if (trial === null) return interrupted;
   try {
     if (flags.check === true) return await check(trial, flags.json === true, stop.signal);
-    await show(trial, flags, stop.signal);
+    await show(trial, flags, gateway, stop.signal);
     return 0;
   } catch (error) {
     if (stop.signal.aborted) return interrupted;
@@ -94,18 +115,24 @@ function sizeIn(schedulerArgs: readonly string[]): number | null {
 /** Scheduler arguments for `--check`. The short timeout speeds up replacing a member on an unreachable agent. */
 const CHECK_ARGUMENTS = ['--unreachable-timeout', '5s'] as const;
 
-async function show(trial: LocalTrial, flags: UpFlags, signal: AbortSignal): Promise<void> {
+async function show(
+  trial: LocalTrial,
+  flags: UpFlags,
+  gateway: ClientGateway | null,
+  signal: AbortSignal,
+): Promise<void> {
   const { createLiveScreen } = await import('./live-screen.ts');
   const screen = createLiveScreen(process.stdout, paintFor(process.stdout, process.env));
   screen.note(`starting in ${trial.directory}`);
   let shownEndpoints = '';
   await trial.follow((view) => {
+    gateway?.forwardTo(view.endpoints.client);
     screen.show(view);
     const endpoints = view.endpoints.client.join();
     if (isComplete(view) && endpoints !== shownEndpoints) {
       shownEndpoints = endpoints;
-      screen.ready(instructions(trial, view, flags));
-    } else if (shownEndpoints !== '') screen.changed(instructions(trial, view, flags));
+      screen.ready(instructions(trial, view, flags, gateway));
+    } else if (shownEndpoints !== '') screen.changed(instructions(trial, view, flags, gateway));
     return false;
   }, signal);
   screen.note('stopping all processes');
@@ -114,7 +141,12 @@ async function show(trial: LocalTrial, flags: UpFlags, signal: AbortSignal): Pro
 const isComplete = (view: PublishedView): boolean =>
   view.health.state === 'healthy' && view.health.healthyVoters >= view.size && view.intent === null;
 
-function instructions(trial: LocalTrial, view: PublishedView, flags: UpFlags): readonly string[] {
+function instructions(
+  trial: LocalTrial,
+  view: PublishedView,
+  flags: UpFlags,
+  gateway: ClientGateway | null,
+): readonly string[] {
   const { client } = view.endpoints;
   const isKept = flags.keep === true || flags.dir !== undefined;
   const etcdctl =
@@ -123,7 +155,7 @@ function instructions(trial: LocalTrial, view: PublishedView, flags: UpFlags): r
       : [
           `${view.health.healthyVoters} healthy members at ${client.join(',')}`,
           '',
-          `  etcdctl --endpoints=${client[0]} put greeting hello`,
+          `  etcdctl --endpoints=${gateway?.url ?? client[0]} put greeting hello`,
         ];
   return [
     ...etcdctl,
@@ -143,6 +175,15 @@ async function check(trial: LocalTrial, isJson: boolean, signal: AbortSignal): P
   });
   process.stdout.write(isJson ? `${prettyJson(report)}\n` : renderCheck(report));
   return report.ok ? 0 : 1;
+}
+
+function parseGateway(text: string): GatewayAddress {
+  const [, host = '', digits] = /^(.*):(\d+)$/.exec(text) ?? [];
+  const port = Number(digits);
+  if (isIPv4(host) && port >= 1 && port <= 65_535) return { host, port };
+  throw new InvalidArgumentError(
+    'It must be an IPv4 address and a port from 1 to 65535, such as 127.0.0.1:2379.',
+  );
 }
 
 function parseSize(text: string): number {
