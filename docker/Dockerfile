@@ -39,24 +39,33 @@ RUN npm ci --ignore-scripts
 COPY LICENSE ./
 COPY scripts scripts
 COPY src src
-# The compile cache is valid only for the user who wrote it.
+# The compile cache is valid only for the user who wrote it. The launcher is replaced because it needs a shell.
 RUN node scripts/build.ts \
- && rm -r dist/.compile-cache dist/etcd-mesos \
+ && rm -r dist/.compile-cache \
+ && cp dist/etcd-mesos.js dist/etcd-mesos \
  && find dist -name '*.map' -delete \
  && install -D --mode=644 LICENSE /out/licenses/etcd-mesos/LICENSE \
  && mv dist /out/lib \
  && mkdir /out/bin \
- && ln -s ../lib/etcd-mesos.js /out/bin/etcd-mesos \
+ && ln -s ../lib/etcd-mesos /out/bin/etcd-mesos \
  && ln -s "$(command -v node)" /out/bin/node
 
 FROM ${BASE_IMAGE}
 USER 0
-# Mesos chooses the user, so every user must be able to write to the working directory.
+# Fail if the base lacks a required program. Mesos chooses the user, so anyone may write to the working directory.
 RUN setpriv --version && flock --version && tar --version && install -d --mode=1777 /var/lib/etcd-mesos
 COPY --from=etcd /out /opt/etcd-mesos
 COPY --from=program /out /opt/etcd-mesos
-ENV PATH=/opt/etcd-mesos/bin:$PATH
+ENV PATH=/opt/etcd-mesos/bin:$PATH HOME=/var/lib/etcd-mesos
 WORKDIR /var/lib/etcd-mesos
 USER 65534:65534
+HEALTHCHECK --interval=15s --timeout=10s --start-period=1m \
+  CMD ["/opt/etcd-mesos/bin/node", "/opt/etcd-mesos/lib/health-check.js"]
 ENTRYPOINT ["/opt/etcd-mesos/bin/node", "/opt/etcd-mesos/lib/etcd-mesos.js"]
 CMD ["scheduler"]
+ARG BASE_IMAGE
+LABEL org.opencontainers.image.title="etcd-mesos" \
+      org.opencontainers.image.description="Runs a self-healing etcd cluster on Apache Mesos or DC/OS" \
+      org.opencontainers.image.version="0.1.0" \
+      org.opencontainers.image.licenses="Apache-2.0" \
+      org.opencontainers.image.base.name="${BASE_IMAGE}"

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { build } from 'esbuild';
 import { VERSION } from '../src/base/build.ts';
 import { BUNDLE } from './bundle.ts';
+import { bundledLicenses } from './bundle-licenses.ts';
 
 /*
  * Bundles src/ into dist/: `etcd-mesos.js` with a chunk for each command, source maps, Node.js, and the
@@ -22,7 +23,7 @@ const freshDirectory = path.join(root, `.cache/dist-${process.pid}`);
 /** The program that an installed package adds to PATH. */
 const LAUNCHER = 'src/cli/launcher.sh';
 /** The files that determine the content of dist/. */
-const SOURCES = ['src/**/*.ts', LAUNCHER, 'package-lock.json', 'scripts/build.ts', 'scripts/bundle.ts'];
+const SOURCES = ['src/**/*.ts', LAUNCHER, 'package-lock.json', 'scripts/build.ts', 'scripts/bundle*.ts'];
 
 /** These commands must start quickly, so the build precompiles their code. */
 const PRECOMPILED = ['run-member', 'scheduler'];
@@ -41,16 +42,19 @@ if (!isCurrent) {
 }
 
 async function bundle(): Promise<void> {
-  await build({
+  const { metafile } = await build({
     ...BUNDLE,
     absWorkingDir: root,
-    entryPoints: { 'etcd-mesos': 'src/cli/etcd-mesos.ts' },
+    entryPoints: { 'etcd-mesos': 'src/cli/etcd-mesos.ts', 'health-check': 'src/cli/health-check.ts' },
     outdir: freshDirectory,
     chunkNames: 'chunks/[name]-[hash]',
+    metafile: true,
     sourcemap: true,
     sourcesContent: false,
     define: { __ETCD_MESOS_BUILD__: JSON.stringify(id) },
   });
+  const licenses = await bundledLicenses(root, Object.keys(metafile.inputs));
+  await writeFile(path.join(freshDirectory, 'packages.LEGAL.txt'), licenses);
   const launcher = path.join(freshDirectory, 'etcd-mesos');
   await copyFile(path.join(root, LAUNCHER), launcher);
   for (const program of [launcher, `${launcher}.js`]) await chmod(program, 0o755);
@@ -63,7 +67,7 @@ async function bundle(): Promise<void> {
   await rename(freshDirectory, outputDirectory);
 }
 
-/** Copies the Node.js binary and its license from node_modules to dist/. */
+/** Copies the Node.js binary and its license from node_modules to dist/. The image's build installs neither. */
 async function packNode(): Promise<void> {
   const installed = path.join(root, 'node_modules/node');
   const packed = path.join(freshDirectory, `node-${machine()}`);

@@ -51,7 +51,7 @@ describe.skipIf(missing !== null)('a tarball in a minimal Debian', () => {
 
   it('loads the supervisor, which reports the missing configuration', async () => {
     const { exitCode, stderr } = await sh('bin/node lib/etcd-mesos.js run-member');
-    expect(stderr).toContain('the scheduler starts it as a Mesos task');
+    expect(stderr).toContain('The scheduler starts it as a Mesos task');
     expect(exitCode).toBe(2);
   });
 

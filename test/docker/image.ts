@@ -1,15 +1,16 @@
 import { execFile } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { BARE_DEBIAN, prepareBareDebian } from './bare-debian.ts';
-import { buildImage, dockerSucceeds } from './docker-command.ts';
+import { buildImage, dockerSucceeds, REPOSITORY } from './docker-command.ts';
 
 const run = promisify(execFile);
 
-/** The image of docker/Dockerfile, built from the working tree. */
-export const IMAGE = 'etcd-mesos-test/etcd-mesos:latest';
+/** The image of docker/Dockerfile, built from the working tree. Clones that share an engine get different tags. */
+export const IMAGE = `etcd-mesos-test/etcd-mesos:${hash('sha256', REPOSITORY).slice(0, 12)}`;
 /** The base of {@link IMAGE}. It is built once per machine and Node.js version. */
 export const NODE_BASE = `etcd-mesos-test/node:${process.versions.node}`;
 
@@ -20,8 +21,8 @@ const INSTALL_MS_MAX = 5 * 60_000;
 const AUTHORITY = '/usr/local/share/ca-certificates/host.crt';
 
 /**
- * Builds {@link IMAGE}. The first build compiles etcd and takes minutes. `missing` is the reason why this machine cannot
- * build images, or `null` if the image is ready. Rejects if a build fails.
+ * Builds {@link IMAGE}. The first build compiles etcd and takes minutes. `missing` is the reason why this machine
+ * cannot build images, or `null` if the image is ready. Rejects if a build fails.
  */
 export async function prepareImage(): Promise<{ readonly missing: string | null }> {
   const { missing } = await prepareBareDebian();
