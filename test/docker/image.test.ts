@@ -110,7 +110,7 @@ describe.skipIf(missing !== null)('the image', () => {
     await until('the member is healthy', START_MS_MAX, async () =>
       (await docker(['logs', container])).includes('1 healthy members'),
     );
-    expect(await docker(['top', container])).toMatch(/\/tmp\/\S+\/etcd-mesos\/bin\/etcd /);
+    expect(await docker(['top', container])).toContain(' ./etcd-mesos/bin/etcd ');
   });
 });
 
