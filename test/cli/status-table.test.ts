@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { formatBytes } from '../../src/base/quantities.ts';
 import { paintFor, plain } from '../../src/cli/common/colours.ts';
-import { formatBytes } from '../../src/cli/common/output.ts';
 import { createLiveScreen, type Terminal } from '../../src/cli/local/live-screen.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';

@@ -1,11 +1,12 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { formatAge } from '../../base/duration.ts';
 import { printableAll } from '../../base/printable-text.ts';
+import { formatBytes } from '../../base/quantities.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
 import { isArchiveWarning, type PublishedView } from '../../protocol/api/view.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
-import { formatBytes, printLine } from '../common/output.ts';
+import { printLine } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags } from '../operations/operation.ts';
 import { acrossRestart } from '../operations/scheduler-restart.ts';

@@ -1,8 +1,9 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { formatDuration, parseDurationMs } from '../../base/duration.ts';
+import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { RemovalPlan } from '../../runtime/archive/archive-place.ts';
 import { integerParser } from '../common/option-values.ts';
-import { countOf, formatBytes, prettyJson } from '../common/output.ts';
+import { prettyJson } from '../common/output.ts';
 import { type ArchiveFlags, addArchiveOptions } from './archive-flags.ts';
 
 interface PruneFlags extends ArchiveFlags {

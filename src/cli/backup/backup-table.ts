@@ -1,4 +1,5 @@
 import { printableAll } from '../../base/printable-text.ts';
+import { countOf, formatBytes } from '../../base/quantities.ts';
 import type {
   ArchiveSurvey,
   Finding,
@@ -8,7 +9,6 @@ import type {
 } from '../../runtime/archive/archive-place.ts';
 import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import type { Paint } from '../common/colours.ts';
-import { countOf, formatBytes } from '../common/output.ts';
 
 type EpochSurvey = ArchiveSurvey['epochs'][number];
 type VerifiedEpoch = Verification['epochs'][number];

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports.ts';
+import { formatBytes } from '../../base/quantities.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
-import { formatBytes } from '../common/output.ts';
 
 /** Reports progress as a bar on a terminal, or as an occasional line if the output is piped. */
 export interface Progress {

@@ -1,8 +1,8 @@
 import { printableAll } from '../../base/printable-text.ts';
+import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { Synthesis } from '../../runtime/archive/archive-place.ts';
 import { disagreementText, type RestoreOutcome, timeText } from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
-import { countOf, formatBytes } from '../common/output.ts';
 
 type Line = readonly [label: string, text: string];
 

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
+import { formatBytes } from '../../base/quantities.ts';
 import { DEFRAGMENTED } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { formatBytes } from '../common/output.ts';
 import {
   addOperationOptions,
   newestActivity,

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { countOf } from '../../base/quantities.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { countOf } from '../common/output.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 
 export function register(command: Command): void {

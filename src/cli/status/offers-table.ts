@@ -1,7 +1,7 @@
 import { printableAll } from '../../base/printable-text.ts';
+import { countOf } from '../../base/quantities.ts';
 import type { DebugOffers } from '../../protocol/api/offer-report.ts';
 import type { Paint } from '../common/colours.ts';
-import { countOf } from '../common/output.ts';
 
 /** The maximum number of recent offers to show per member. `--json` prints all offers. */
 const SHOWN_MAX = 20;

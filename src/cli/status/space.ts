@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { printableAll } from '../../base/printable-text.ts';
+import { formatBytes } from '../../base/quantities.ts';
 import { type SpaceAnswer, spaceAnswerSchema } from '../../protocol/api/answers.ts';
-import { alignColumns, formatBytes } from '../common/output.ts';
+import { alignColumns } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
 
 export function register(command: Command): void {

@@ -1,3 +1,4 @@
+import { quote } from '../../base/shell-quote.ts';
 import type { CommandInfo, Resource, TaskInfo } from '../../mesos/wire.ts';
 import { isSameArtifact, readPin, sha256Of } from '../../protocol/artifact-pin.ts';
 import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
@@ -127,11 +128,6 @@ const PROGRAM = 'etcd-mesos';
 const CLEAN_UP_AT_THE_END = `mkfifo .task && { (trap '' TERM; read -r end <.task; rm -rf .task ${PROGRAM} ${TARBALL}) & exec 9>.task; }`;
 /** The task's exit code if the tarball checksum does not match. */
 const EXIT_ARTIFACT = 9;
-
-/** Quotes a string so that `sh` treats it as a single word. */
-function quote(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-}
 
 /**
  * Resolves `pinned`, the tarball, image or source checkout that a seat is set to run. Falls back to the scheduler's

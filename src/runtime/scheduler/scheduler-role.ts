@@ -1,5 +1,4 @@
 import { BUILD_ID, VERSION } from '../../base/build.ts';
-import { describeError, hintOf } from '../../base/errors.ts';
 import { type Clock, type HttpTransport, type Logger, StateStoreError } from '../../base/ports.ts';
 import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts';
 import type { SchedulerPorts } from '../../framework/scheduler.ts';
@@ -7,9 +6,8 @@ import { actInTerms } from '../../framework/terms.ts';
 import { MesosError } from '../../mesos/errors.ts';
 import { EtcdBinaryError } from '../../protocol/etcd-versions.ts';
 import { urlOf } from '../../protocol/launch.ts';
-import { configFileOf, type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
+import { type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { parseLenientJson } from '../../text/json-text.ts';
 import { archiveAccessOf, removeArchivingFiles } from '../archive/scheduler-archive.ts';
 import type { EtcdProgram } from '../artifact/etcd-program.ts';
 import { findEtcdFor, prepareMemberArtifact } from '../artifact/member-artifact.ts';
@@ -21,13 +19,12 @@ import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { readSecret } from '../machine/secret-file.ts';
-import { readTextFile } from '../machine/text-file.ts';
-import { StartError } from '../start-error.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
 import { advertisedHost } from './advertised-host.ts';
 import { createApiFront } from './api-front.ts';
 import { type ApiServer, startApiServer } from './api-server.ts';
+import { readConfigFile } from './config-file.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
 import { schedulerConfigOf } from './scheduler-config.ts';
 
@@ -228,26 +225,7 @@ function portsOf(
 }
 
 async function readOptions(inputs: SchedulerInputs, signal: AbortSignal): Promise<ResolvedOptions> {
-  const name = configFileOf(inputs);
-  return resolveOptions({
-    ...inputs,
-    file: name === null ? null : { name, content: await readConfig(name, signal) },
-  });
-}
-
-async function readConfig(name: string, signal: AbortSignal): Promise<unknown> {
-  try {
-    return parseLenientJson(await readTextFile(name, signal));
-  } catch (cause) {
-    signal.throwIfAborted();
-    throw new StartError('config-unreadable', `${name} cannot be read: ${describeError(cause)}`, {
-      cause,
-      hint: hintOf(
-        cause,
-        'The file must contain a JSON object with option names as keys, as in docs/reference/options.jsonc.',
-      ),
-    });
-  }
+  return resolveOptions({ ...inputs, file: await readConfigFile(inputs, signal) });
 }
 
 async function closeQuietly(server: ApiServer, log: Logger): Promise<void> {
