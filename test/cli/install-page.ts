@@ -16,6 +16,8 @@ export interface MarathonApp {
   readonly fetch: readonly { readonly uri: string }[];
 }
 
+/** The app, together with the fields for agents that cannot run images. */
 export function marathonApp(): MarathonApp {
-  return JSON.parse(codeBlocks('With Marathon', 'json')[0] ?? '') as MarathonApp;
+  const [app, withoutImage] = codeBlocks('With Marathon', 'json').map((text) => JSON.parse(text) as object);
+  return { ...app, ...withoutImage } as MarathonApp;
 }

@@ -75,12 +75,14 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
       ETCD_MESOS_LISTEN: '127.0.0.1',
     },
   });
+  // The local Mesos cannot run the app's image, so the members fall back to the tarball.
   const client = createSchedulerClient(`http://127.0.0.1:${port}`);
   await until(
     'a healthy cluster',
     HEALTHY_MS_MAX,
     async () => (await client.view()).health.state === 'healthy',
   );
+  expect((await client.view()).warnings.filter(({ code }) => code === 'image-not-used')).toHaveLength(3);
 });
 
 /** Resource settings that fit on the small test agents. */
