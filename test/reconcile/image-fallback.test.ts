@@ -56,6 +56,15 @@ test('a member keeps the tarball after a crash, and tries the image again after 
   expect(relaunches(world, [], 'TASK_KILLED')).toEqual(['image']);
 });
 
+test('a denied launch is not blamed on the image', () => {
+  const world = cluster();
+  world.end('etcd-1', 'never-ran', 'TASK_ERROR', 'REASON_TASK_UNAUTHORIZED');
+  const { id, task } = world.seat('etcd-1');
+  world.offered.set(id, { volume: true, complete: true });
+  world.until(() => world.seat('etcd-1').task !== task);
+  expect(kindOf(world.seat('etcd-1'))).toBe('image');
+});
+
 test('image and tarball take turns while neither starts', () => {
   expect(relaunches(cluster(), ['image', 'tarball'])).toEqual(['image', 'tarball', 'image']);
 });

@@ -216,10 +216,10 @@ export class SmallWorld {
   }
 
   /** Terminates the slot's task. `standing` specifies how reliable the termination report is. */
-  end(slot: string, standing: TaskEnd['standing'], state = 'TASK_FAILED'): void {
+  end(slot: string, standing: TaskEnd['standing'], state = 'TASK_FAILED', reason = ''): void {
     const seat = this.seat(slot);
     const source = standing === 'ended' ? 'SOURCE_EXECUTOR' : 'SOURCE_MASTER';
-    const end = { standing, state, source, reason: '', message: 'ended by the test', atMs: this.nowMs };
+    const end = { standing, state, source, reason, message: 'ended by the test', atMs: this.nowMs };
     this.tasks.set(seat.task, { kind: 'over', end, agentId: seat.agentId });
     const member = this.member(slot);
     member.up = false;

@@ -8,6 +8,7 @@ import type {
   SchedulerEvent,
 } from '../../mesos/wire.ts';
 import type { TaskEvidence } from '../../reconcile/observation.ts';
+import { shortenDenial } from './denials.ts';
 import {
   type Maintenance,
   NO_MAINTENANCE,
@@ -42,7 +43,7 @@ export interface MesosView {
   readonly markedGone: ReadonlySet<string>;
   /** Unacknowledged status updates, in arrival order. Each is acknowledged after its effects have been stored. */
   readonly acks: readonly PendingAck[];
-  /** The latest status of each operation, keyed by operation ID. */
+  /** The latest status of each operation, keyed by operation ID. The most recent update is last. */
   readonly operations: ReadonlyMap<string, OperationResult>;
   readonly maintenance: Maintenance;
   readonly counts: MesosCounts;
@@ -278,7 +279,10 @@ function withOperation(view: MesosView, status: OperationStatus): MesosView {
   const isDone = view.operations.get(operationId)?.state === 'OPERATION_FINISHED';
   const before = isDone && isFailedOperation(status.state) ? view.operations.get(operationId) : undefined;
   operations.delete(operationId);
-  operations.set(operationId, before ?? { state: status.state, message: status.message ?? '' });
+  operations.set(
+    operationId,
+    before ?? { state: status.state, message: shortenDenial(status.message ?? '') },
+  );
   keepNewest(operations, OPERATIONS_MAX);
   const uuid = status.uuid?.value ?? '';
   const agentId = status.agent_id?.value ?? null;

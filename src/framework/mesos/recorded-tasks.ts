@@ -1,6 +1,7 @@
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { TaskEvidence } from '../../reconcile/observation.ts';
-import { isFailedOperation, type KnownAgent, type MesosView } from './mesos-view.ts';
+import { isDenial } from './denials.ts';
+import { isFailedOperation, type KnownAgent, type MesosView, type OperationResult } from './mesos-view.ts';
 
 /** Pure functions that look up what Mesos has reported about the seats and tasks in the cluster record. */
 
@@ -50,10 +51,14 @@ export function taskEvidenceOf(
 ): ReadonlyMap<string, TaskEvidence> {
   const tasks = new Map(view.tasks);
   for (const seat of seatsOf(record)) {
-    if (seat.launches > 1 || tasks.get(seat.task) !== undefined) continue;
+    const reported = tasks.get(seat.task);
+    const wasRejected = reported?.kind === 'over' && reported.end.standing === 'never-ran';
+    if (seat.launches > 1 || (reported !== undefined && !wasRejected)) continue;
     for (const operationId of [reserveId(seat.id), createId(seat.id)]) {
       const result = view.operations.get(operationId);
       if (result === undefined || !isFailedOperation(result.state)) continue;
+      // After a denial, Mesos rejects the launch for its missing resources, which would hide the cause.
+      if (tasks.has(seat.task) && !isDenial(result.message)) continue;
       tasks.set(seat.task, {
         kind: 'over',
         agentId: seat.agentId,
@@ -69,6 +74,11 @@ export function taskEvidenceOf(
     }
   }
   return tasks;
+}
+
+/** Returns the most recent result among the operations whose ID contains `idPart`. */
+export function latestOperation(view: MesosView, idPart: string): OperationResult | undefined {
+  return [...view.operations].findLast(([id]) => id.includes(idPart))?.[1];
 }
 
 export const reserveId = (seatId: string): string => `${seatId}:reserve`;

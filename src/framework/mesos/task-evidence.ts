@@ -1,5 +1,6 @@
 import type { ReceivedTaskStatus } from '../../mesos/wire.ts';
 import type { TaskEvidence } from '../../reconcile/observation.ts';
+import { shortenDenial } from './denials.ts';
 import { rowOf, SOURCES } from './task-states.ts';
 
 /**
@@ -21,7 +22,8 @@ export function evidenceOf(status: ReceivedTaskStatus, receivedAtMs: number): Ta
     case 'ended':
     case 'asserted':
     case 'never-ran': {
-      const message = explainExitCode(status.message ?? '');
+      const text = status.message ?? '';
+      const message = standing === 'never-ran' ? shortenDenial(text) : explainExitCode(text);
       return {
         kind: 'over',
         end: { standing, state: status.state, source, reason, message, atMs: receivedAtMs },

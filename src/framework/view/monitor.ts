@@ -12,6 +12,7 @@ import type { LaunchedTask } from '../placement/match-offers.ts';
 import { createOfferJournal } from '../placement/offer-journal.ts';
 import { changesInPass, type PreviousPass } from './activities.ts';
 import { type BlockedInput, explainBlocked } from './blocked.ts';
+import { missingPermissions } from './missing-permissions.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 /** Collects the activity log, counters and explanations that operators see. Does not affect scheduling. */
@@ -110,7 +111,10 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
       counters = withPass(counters, pass, last);
       changesInPass(pass, last).forEach(report);
       offers.note(match.judged, seen.wallMs);
-      blocked = explainBlocked({ ...pass, foreign }, config, offers.summaries(seen.wallMs));
+      blocked = [
+        ...missingPermissions(counted().mesos.view, match.record),
+        ...explainBlocked({ ...pass, foreign }, config, offers.summaries(seen.wallMs)),
+      ];
       record = match.record;
       storeProblem = null;
       last = { seen, decision };

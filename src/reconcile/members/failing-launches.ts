@@ -1,5 +1,6 @@
 import { isSameArtifact } from '../../protocol/artifact-pin.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
+import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 
 /*
@@ -47,8 +48,10 @@ function hasFailedTooOften(seat: DraftSeat): boolean {
 /** Returns a message that tells the operator what will happen if launches keep failing. */
 export function outlookOf(pass: Pass, seat: DraftSeat, hasQuorum: boolean): string {
   if (seat.lost !== null) return 'retries continue until another host has capacity for the member';
-  if (!wouldRunElsewhere(pass, seat))
+  if (!wouldRunElsewhere(pass, seat)) {
+    if (isDeniedLaunch(seat.taskEnd)) return 'retries continue until Mesos permits the launch';
     return 'the member will not be moved because its tarball may be at fault (no other host is running that tarball)';
+  }
   if (seat.data?.started === true && !hasQuorum) return 'the member cannot be moved without a quorum';
   return `the member will be moved to another host if the number of failed launches reaches ${maxFailedLaunches(seat)}`;
 }
@@ -72,12 +75,19 @@ export function isPortConflict(message: string): boolean {
   return /^(Command|Container) exited with status 4\b/.test(message);
 }
 
+/** Whether the ACLs of the master or the agent denied the launch. */
+export function isDeniedLaunch(end: TaskEnd | null): boolean {
+  return end?.reason === 'REASON_TASK_UNAUTHORIZED';
+}
+
 /**
  * Whether moving the member to another host is likely to help. This is true after a port conflict, or if the same
  * tarball already runs successfully on another host.
  */
 function wouldRunElsewhere(pass: Pass, seat: DraftSeat): boolean {
   if (isPortConflict(seat.taskEnd?.message ?? '')) return true;
+  // The master's ACLs apply to every host.
+  if (isDeniedLaunch(seat.taskEnd) && seat.taskEnd?.source === 'SOURCE_MASTER') return false;
   return pass.record.seats.some(
     (other) =>
       other.agentId !== seat.agentId &&

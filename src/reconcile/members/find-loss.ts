@@ -1,3 +1,4 @@
+import { excerpt } from '../../base/printable-text.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { type Loss, PROVEN } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
@@ -69,6 +70,10 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
     const timeoutMs = seat.taskEnd === null ? spec.launchTimeoutMs : offerTimeoutMs(seat.taskEnd);
     const silentMs = seat.taskEnd === null ? silenceMs(pass, seat) : seat.absentMs;
     if (silentMs < timeoutMs) return null;
+    if (seat.taskEnd?.standing === 'never-ran') {
+      const message = `Mesos did not launch the task on ${seat.hostname}: ${excerpt(seat.taskEnd.message)}`;
+      return { cause: 'never-launched', message };
+    }
     return {
       cause: 'never-launched',
       message: `the supervisor on ${seat.hostname} did not start within ${Math.round(silentMs / 1000)} s`,

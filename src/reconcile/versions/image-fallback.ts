@@ -1,6 +1,6 @@
 import { isSameArtifact, readPin, withImageFailure } from '../../protocol/artifact-pin.ts';
 import type { Pinned } from '../decision.ts';
-import { isPortConflict, QUICK_END_MS } from '../members/failing-launches.ts';
+import { isDeniedLaunch, isPortConflict, QUICK_END_MS } from '../members/failing-launches.ts';
 import { type DraftSeat, type Pass, viewOf } from '../pass.ts';
 import { type Launchable, objectionToCurrent } from './artifacts.ts';
 
@@ -41,6 +41,7 @@ function imageFailureOf(pass: Pass, seat: DraftSeat): string | null {
 function hasFailedToStart(pass: Pass, seat: DraftSeat): boolean {
   const { taskEnd } = seat;
   if (taskEnd?.state !== 'TASK_FAILED' && taskEnd?.state !== 'TASK_ERROR') return false;
+  if (isDeniedLaunch(taskEnd)) return false;
   if (viewOf(pass, seat)?.status?.task === seat.task || isPortConflict(taskEnd.message)) return false;
   // A scheduler that has just started has no status either, even if the task ran for months.
   return PULL_FAILURES.includes(taskEnd.reason) || taskEnd.atMs - seat.launchedAtMs < QUICK_END_MS;
