@@ -14,7 +14,7 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import { createOrderKey } from '../../src/protocol/signature.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
-import type { ClusterHealth } from '../../src/reconcile/decision.ts';
+import type { Blocked, ClusterHealth } from '../../src/reconcile/decision.ts';
 import { seatsToUpdate, targetOf } from '../../src/reconcile/updates/update-target.ts';
 import { archiverProblems, createArchiveChecks } from './archive-checks.ts';
 import { createFenceCheck } from './fence-check.ts';
@@ -86,6 +86,8 @@ export interface World {
   masterRequests(): number;
   /** The cluster health as reported by the active scheduler. */
   health(): ClusterHealth | null;
+  /** What the active scheduler is waiting for. */
+  blocked(): readonly Blocked[];
   /** The running members with their hosts. */
   etcds(): readonly string[];
   /** Number of offers that the active scheduler has received. */
@@ -682,6 +684,7 @@ export function createWorld(options: WorldOptions): World {
     crashes: schedulers.crashes,
     passes: schedulers.passes,
     masterRequests: mesos.requests,
+    blocked: () => schedulers.snapshot()?.blocked ?? [],
     health: () => schedulers.snapshot()?.decision?.health ?? null,
     etcds: () => [...etcd.running].map(({ data, host }) => `${data.memberId} on ${host}`),
     offersReceived: () => schedulers.snapshot()?.counters.offersReceived ?? 0,

@@ -13,7 +13,7 @@ import { NAME_SHARE, nameTaskInfoOf } from '../tasks/name-task.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import { choosePlacement, type EvaluatedOffer, type PlacementInput } from './choose-agent.ts';
 import { needOf, type Placement } from './new-seat.ts';
-import { labelledFor, offeredNameShare, offeredSeat } from './offered-seats.ts';
+import { isNameShareAlone, labelledFor, offeredNameShare, offeredSeat } from './offered-seats.ts';
 import type { SeenValues } from './placement-rules.ts';
 import { NO_PORT_HISTORY, type PortHistory } from './port-history.ts';
 import { claimOf, resourcesToRelease, walVolumeId } from './seat-reservation.ts';
@@ -260,7 +260,9 @@ function releaseSeat(matching: Matching, { seat: id }: Want & { kind: 'release' 
     const operationId = { value: destroyId(id, freshId) };
     agent.operations.push({ type: 'DESTROY', id: operationId, destroy: { volumes: destroy } });
   }
-  agent.operations.push(...unreserveOperations(unreserve, unreserveId(id, freshId)));
+  // Mesos may offer the name task's share separately. Its release gets no ID, so that it does not count as the seat's.
+  const isPartial = leaving !== undefined && isNameShareAlone(offer, leaving);
+  agent.operations.push(...unreserveOperations(unreserve, isPartial ? undefined : unreserveId(id, freshId)));
   return true;
 }
 

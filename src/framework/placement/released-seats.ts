@@ -2,14 +2,14 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { seatReleased } from '../../reconcile/seats.ts';
 import { isFailedOperation, type MesosView } from '../mesos/mesos-view.ts';
-import { reserveId, unreserveId } from '../mesos/recorded-tasks.ts';
+import { destroyId, latestOperation, reserveId, unreserveId } from '../mesos/recorded-tasks.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import { labelledFor } from './offered-seats.ts';
 
 /**
  * The state used to decide when to remove a seat from `record.leaving`. A seat is removed once its reservation is gone.
  * A reservation is gone if UNRESERVE succeeded, RESERVE failed, or the agent's offers have omitted it for a while.
- * Removing a seat too early is harmless, because the scheduler still releases the reservation if it is offered again.
+ * A seat that is removed too early is still released if it is offered again, but an uninstall does not wait for it.
  */
 export interface ReleaseState {
   /** Maps each seat ID to the monotonic time at which the seat disappeared from its agent's offers. */
@@ -55,6 +55,9 @@ export function settleReleases(
 }
 
 function wasUnreserved(view: MesosView, seat: Seat): boolean {
+  // UNRESERVE can succeed while the volume remains, for example on a disk that an operator has reserved.
+  const destroyed = latestOperation(view, destroyId(seat.id, ''));
+  if (destroyed !== undefined && isFailedOperation(destroyed.state)) return false;
   const prefix = unreserveId(seat.id, '');
   for (const [id, result] of view.operations) {
     if (id.startsWith(prefix) && result.state === 'OPERATION_FINISHED') return true;

@@ -131,6 +131,8 @@ function whyOutOfReach(pass: Pass, seat: DraftSeat): string | null {
 }
 
 function skipIfOutOfReach(pass: Pass, seat: DraftSeat): void {
+  // An offer proves that the agent is reachable, even if Mesos keeps refusing to release the seat.
+  if (pass.seen.mesos.offered.has(seat.id)) seat.absentMs = 0;
   const why = whyOutOfReach(pass, seat);
   if (why === null) return;
   pass.record.uninstall?.skipped.push(`${seat.id} on ${seat.hostname} (${seat.agentId}): ${why}`);

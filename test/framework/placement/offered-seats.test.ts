@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { agentOffersOf } from '../../../src/framework/placement/agent-offers.ts';
 import { offeredNameShare, offeredSeats } from '../../../src/framework/placement/offered-seats.ts';
+import { NAME_SHARE } from '../../../src/framework/tasks/name-task.ts';
 import type { Resource } from '../../../src/mesos/wire.ts';
 import type { Want } from '../../../src/reconcile/decision.ts';
 import { offer, offers, ROLE, RUN, record, seat } from '../fixtures.ts';
@@ -120,6 +121,17 @@ describe('a recorded seat', () => {
       expect(amount(back, name)).toBe(amount(reservedBy(placed), name));
     }
     expect(back.every((one) => one.disk === undefined)).toBe(true);
+  });
+
+  it('does not count as released when only the share of its name task is unreserved', () => {
+    const share = reservedBy(placed)
+      .filter(({ name }) => name === 'cpus')
+      .map((one) => ({ ...one, scalar: { value: NAME_SHARE.cpus } }));
+    const leaving = placed.record.seats.map((one) => ({ seat: one, reason: 'r', sinceMs: 0 }));
+    const result = match([{ kind: 'release', seat: seatId, reason: 'r' }], [offer({ more: share })], {
+      record: { ...placed.record, seats: [], leaving },
+    });
+    expect(operationsOf(result)).toEqual([{ type: 'UNRESERVE', unreserve: { resources: share } }]);
   });
 
   it('is released as a stray if the record does not list it', () => {

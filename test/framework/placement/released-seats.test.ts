@@ -60,6 +60,16 @@ describe('a leaving seat is removed from the record', () => {
     expect(removed(withOperation('etcd-0-seat2:unreserve:x', 'OPERATION_FINISHED'), [0, []])).toEqual([0]);
   });
 
+  it('only after its volume is destroyed', () => {
+    const operations = new Map([
+      ['etcd-0-seat:destroy:x', { state: 'OPERATION_ERROR', message: '' }],
+      ['etcd-0-seat:unreserve:x', { state: 'OPERATION_FINISHED', message: '' }],
+    ]);
+    expect(removed({ ...over, operations }, [0, []])).toEqual([0]);
+    operations.set('etcd-0-seat:destroy:y', { state: 'OPERATION_FINISHED', message: '' });
+    expect(removed({ ...over, operations }, [0, []])).toEqual([1]);
+  });
+
   it('when its reservation failed', () => {
     expect(removed(withOperation('etcd-0-seat:reserve', 'OPERATION_ERROR'), [0, []])).toEqual([1]);
     expect(removed(withOperation('etcd-0-seat:reserve', 'OPERATION_FINISHED'), [0, []])).toEqual([0]);
