@@ -10,7 +10,7 @@ export class SchedulerError extends CodedError<
   | 'option-frozen'
   /** No cluster record is stored, but there are signs of an existing cluster that the scheduler cannot adopt. */
   | 'not-a-first-start'
-  /** A cluster of an older revision of the DC/OS package, or an unrelated framework, has this name or role. */
+  /** An older revision of the DC/OS package, or another framework, has this name or role. See `docs/migrate.md`. */
   | 'old-cluster'
   /** The master's Mesos version is too old for a new cluster. */
   | 'mesos-too-old'
