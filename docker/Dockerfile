@@ -5,6 +5,26 @@
 # Debian 12 or later with Node.js 24 and npm. The build uses no other image.
 ARG BASE_IMAGE=node:24-bookworm-slim
 
+FROM ${BASE_IMAGE} AS program
+USER 0
+WORKDIR /build
+COPY .npmrc package.json package-lock.json ./
+# Without install scripts, npm does not download a second Node.js.
+RUN npm ci --ignore-scripts
+COPY LICENSE ./
+COPY scripts scripts
+COPY src src
+# The compile cache is valid only for the user who wrote it. The launcher is replaced because it needs a shell.
+RUN node scripts/build.ts \
+ && rm -r dist/.compile-cache \
+ && cp dist/etcd-mesos.js dist/etcd-mesos \
+ && find dist -name '*.map' -delete \
+ && install -D --mode=644 LICENSE /out/licenses/etcd-mesos/LICENSE \
+ && mv dist /out/lib \
+ && mkdir /out/bin \
+ && ln -s ../lib/etcd-mesos /out/bin/etcd-mesos \
+ && ln -s "$(command -v node)" /out/bin/node
+
 FROM ${BASE_IMAGE} AS etcd
 USER 0
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates golang-go
@@ -29,26 +49,6 @@ RUN go list -deps -f '{{with .Module}}{{.Path}} {{.Dir}}{{end}}' tool >modules \
       find "$folder" -maxdepth 1 -type f '(' -iname 'licen[cs]e*' -o -iname 'notice*' -o -iname 'copying*' ')' \
         -exec install -D --mode=644 --target-directory="/out/licenses/$name" '{}' + || exit 1; \
     done
-
-FROM ${BASE_IMAGE} AS program
-USER 0
-WORKDIR /build
-COPY .npmrc package.json package-lock.json ./
-# Without install scripts, npm does not download a second Node.js.
-RUN npm ci --ignore-scripts
-COPY LICENSE ./
-COPY scripts scripts
-COPY src src
-# The compile cache is valid only for the user who wrote it. The launcher is replaced because it needs a shell.
-RUN node scripts/build.ts \
- && rm -r dist/.compile-cache \
- && cp dist/etcd-mesos.js dist/etcd-mesos \
- && find dist -name '*.map' -delete \
- && install -D --mode=644 LICENSE /out/licenses/etcd-mesos/LICENSE \
- && mv dist /out/lib \
- && mkdir /out/bin \
- && ln -s ../lib/etcd-mesos /out/bin/etcd-mesos \
- && ln -s "$(command -v node)" /out/bin/node
 
 FROM ${BASE_IMAGE}
 USER 0
