@@ -1,8 +1,9 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createWriteStream, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { PROGRAM } from '../built-program.ts';
@@ -47,6 +48,14 @@ export function startScheduler(options: {
       env: { ...process.env, ...options.environment },
     },
   );
+  return watchScheduler(child, directory);
+}
+
+/** Wraps a scheduler that has just been spawned, and writes its log to `directory`. */
+export function watchScheduler(
+  child: ChildProcessByStdio<null, Readable, Readable>,
+  directory: string,
+): SchedulerProcess {
   const log = createWriteStream(join(directory, 'scheduler.log'), { flags: 'a' });
   let url: string | null = null;
   let stderr = '';

@@ -1,0 +1,66 @@
+import { expect, test } from 'vitest';
+import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
+import { reservationsOfMaster, tasksOfMaster } from '../../e2e/etcd-on-mesos.ts';
+import type { SchedulerProcess } from '../../e2e/scheduler-process.ts';
+import { until } from '../../wait.ts';
+import { type MarathonApp, renderApp } from '../cosmos.ts';
+import { awaitMembers, startTestDcos, type TestDcos, WAIT_MS_MAX } from './test-dcos.ts';
+
+const transport = createHttpTransport();
+
+test('the package installs without options, uninstalls completely and installs again', async (context) => {
+  const dcos = await startTestDcos(context);
+  const app = renderApp({});
+  const first = await dcos.deploy(app);
+  const { cluster } = await awaitMembers(first);
+
+  await uninstall(dcos, app, first);
+  expect([...(await tasksOfMaster(dcos.mesos, transport))]).toEqual([]);
+  expect([...(await reservationsOfMaster(dcos.mesos, transport))]).toEqual([]);
+
+  expect((await awaitMembers(await dcos.deploy(app))).cluster).not.toBe(cluster);
+});
+
+test('an installation survives the uninstall of another one, and the loss of its sandbox', async (context) => {
+  const dcos = await startTestDcos(context);
+  const [removedApp, keptApp] = [renderApp({}), renderApp({ service: { name: '/team/etcd' } })];
+  const [removed, kept] = await Promise.all([dcos.deploy(removedApp), dcos.deploy(keptApp)]);
+  await awaitMembers(removed);
+  const { cluster } = await awaitMembers(kept);
+
+  await uninstall(dcos, removedApp, removed);
+  await kept.kill();
+  expect((await awaitMembers(await dcos.deploy(keptApp))).cluster).toBe(cluster);
+  expect((await reservationsOfMaster(dcos.mesos, transport)).size).toBe(3);
+});
+
+test('an installation whose members fit on no agent can be uninstalled', async (context) => {
+  const dcos = await startTestDcos(context);
+  const app = renderApp({ node: { cpus: 200 } });
+  const scheduler = await dcos.deploy(app);
+  await until(
+    'the framework is registered',
+    WAIT_MS_MAX,
+    async () => (await frameworkIds(scheduler))?.length === 1,
+  );
+  await uninstall(dcos, app, scheduler);
+});
+
+/** Follows Cosmos' ServiceUninstaller, which removes the app as soon as both of its conditions hold. */
+async function uninstall(dcos: TestDcos, app: MarathonApp, running: SchedulerProcess): Promise<void> {
+  const idsBefore = (await frameworkIds(running)) ?? [];
+  await running.stop();
+  const scheduler = await dcos.deploy({ ...app, env: { ...app.env, SDK_UNINSTALL: 'true' } });
+  await until('Cosmos would remove the app', WAIT_MS_MAX, async () => {
+    const plan = await fetch(`${scheduler.apiUrl()}/${app.labels['DCOS_COMMONS_API_VERSION']}/plans/deploy`);
+    expect(plan.status).toBe(200);
+    expect((await frameworkIds(scheduler)) ?? idsBefore).toEqual(idsBefore);
+    return true;
+  });
+  await scheduler.stop();
+}
+
+async function frameworkIds(scheduler: SchedulerProcess): Promise<readonly string[] | null> {
+  const response = await fetch(`${scheduler.apiUrl()}/v1/state/frameworkId`);
+  return response.ok ? ((await response.json()) as string[]) : null;
+}

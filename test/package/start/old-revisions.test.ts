@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest';
+import { merge } from '../../../scripts/package/render.ts';
+import { isPortFree } from '../../../src/local/cluster/port-range.ts';
+import { listMembers } from '../../e2e/etcd-on-mesos.ts';
+import { skipUnless, skipWithout } from '../../needs.ts';
+import { makeCertificates } from '../../runtime/certificates.ts';
+import { renderApp } from '../cosmos.ts';
+import { EXAMPLE_OF_2015, EXAMPLES_OF_2019, oldDefaults } from '../old-options.ts';
+import { startStrictMode } from './strict-mode.ts';
+import { AGENT, awaitMembers, startTestDcos } from './test-dcos.ts';
+
+test.for([
+  ['the defaults of revision 0', oldDefaults(0)],
+  ['the defaults of revision 1', oldDefaults(1)],
+  // Only one member per machine can use the fixed ports, so they have their own test below.
+  [
+    'the defaults of revision 2, on any ports',
+    merge(oldDefaults(2), { etcd: { client_port: 0, peer_port: 0 } }),
+  ],
+  ['the example of mesosphere/etcd-mesos', EXAMPLE_OF_2015],
+  [
+    'a renamed service without auto-reseed',
+    merge(oldDefaults(1), { etcd: { 'framework-name': 'old', 'auto-reseed': false } }),
+  ],
+  ['the low-load example of revision 2', EXAMPLES_OF_2019.lowLoad],
+] as const)('three members start with %s', async ([, options], context) => {
+  const dcos = await startTestDcos(context);
+  await awaitMembers(await dcos.deploy(renderApp(options)));
+});
+
+test('a member with the defaults of revision 2 uses the ports 2379 and 2380', async (context) => {
+  const areFree = await Promise.all([2379, 2380, 2381].map(isPortFree));
+  skipUnless(context, !areFree.includes(false), 'the ports 2379 to 2381 are free');
+  const dcos = await startTestDcos(context, [{ hostname: 'agent-1', ...AGENT, ports: [2379, 2381] }]);
+  await awaitMembers(await dcos.deploy(renderApp(merge(oldDefaults(2), { node: { count: 1 } }))), 1);
+  expect(await listMembers('http://127.0.0.1:2379')).toMatchObject([{ peerUrls: ['http://127.0.0.1:2380'] }]);
+});
+
+test('the Enterprise example of revision 2 starts in strict mode once tls_enabled is removed', async (context) => {
+  skipWithout(context, 'openssl');
+  const dcos = await startTestDcos(context);
+  const certificates = await makeCertificates('IP:127.0.0.1');
+  context.onTestFinished(async () => await certificates.remove());
+  const master = await startStrictMode(context, dcos, certificates);
+  const app = renderApp({ service: EXAMPLES_OF_2019.enterprise.service, mesos: { master } });
+  await awaitMembers(await dcos.deploy(app, certificates.caFile));
+});
