@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { chmod, cp, glob, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { tmpdir, userInfo } from 'node:os';
 import path from 'node:path';
 import { expect, type TestContext } from 'vitest';
 import type { LocalAgentOptions, LocalCluster } from '../../../src/local/cluster/local-cluster.ts';
@@ -8,7 +8,7 @@ import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { PROGRAM } from '../../built-program.ts';
 import { type SchedulerProcess, watchScheduler } from '../../e2e/scheduler-process.ts';
 import { agentNames } from '../../e2e/small-agents.ts';
-import { startMesos } from '../../mesos-under-test.ts';
+import { isRealMesos, startMesos } from '../../mesos-under-test.ts';
 import { lacksZooKeeper, skipUnless, skipWithout } from '../../needs.ts';
 import { clock, freePorts, until } from '../../wait.ts';
 import { startZooKeeper } from '../../zookeeper-server.ts';
@@ -41,7 +41,6 @@ export async function startTestDcos(
 ): Promise<TestDcos> {
   skipWithout(context, 'etcd', 'setpriv');
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
-  skipUnless(context, process.getuid?.() === 0, 'root, to run the members as service.user');
   const directory = await mkdtemp(path.join(tmpdir(), 'etcd-mesos-package-'));
   context.onTestFinished(async () => await rm(directory, { recursive: true, force: true }));
   await chmod(directory, 0o755);
@@ -150,6 +149,8 @@ function taskVariables(sandbox: string, port: number): NodeJS.ProcessEnv {
     LIBPROCESS_IP: '127.0.0.1',
     PORT0: String(port),
     PORT_API: String(port),
+    // These agents cannot switch to service.user.
+    ...(isRealMesos || userInfo().uid !== 0 ? { ETCD_MESOS_USER: userInfo().username } : {}),
     // Keep the S3 client away from the credentials of the machine that runs the tests.
     HOME: sandbox,
     AWS_EC2_METADATA_DISABLED: 'true',
