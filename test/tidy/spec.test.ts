@@ -2,7 +2,7 @@ import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readProject } from './project-files.ts';
 
-/** Checks that the test titles and constants quoted in docs/contributing/spec match the code. */
+/** Checks that the test titles and constants quoted in the specification and docs/certification.md match the code. */
 
 const files = new Map(readProject().map((file) => [file.path, file.text]));
 const pages = [...files.keys()].filter((name) => name.startsWith('docs/contributing/spec/'));
@@ -36,19 +36,37 @@ function constantsOf(page: string): (Quote & { readonly value: string })[] {
   );
 }
 
-describe('docs/contributing/spec', () => {
-  it('has no broken links', () => {
-    const missing = pages.flatMap(linksOf).filter(({ file }) => !files.has(file));
+const CERTIFICATION = 'docs/certification.md';
+
+describe.each([
+  { name: 'docs/contributing/spec', links: pages.flatMap(linksOf), citedMin: 80 },
+  { name: CERTIFICATION, links: linksOf(CERTIFICATION), citedMin: 40 },
+])('the links of $name', ({ links, citedMin }) => {
+  it('are not broken', () => {
+    const missing = links.filter(({ file }) => !files.has(file));
     expect(missing.map(({ where, file }) => `${where} ${file}`)).toEqual([]);
   });
 
-  it('quotes only test titles that exist in the linked file', () => {
-    const cited = pages.flatMap(linksOf).filter(({ file }) => file.startsWith('test/'));
+  it('quote only test titles that exist in the linked file', () => {
+    const cited = links.filter(({ file }) => file.startsWith('test/'));
     const wrong = cited.filter(({ file, quoted }) => files.get(file)?.includes(`'${quoted}'`) === false);
     expect(wrong.map(({ where, file, quoted }) => `${where} ${file}: ${quoted}`)).toEqual([]);
-    expect(cited.length).toBeGreaterThan(80);
+    expect(cited.length).toBeGreaterThan(citedMin);
   });
+});
 
+describe(CERTIFICATION, () => {
+  it('answers every point of the three lists once', () => {
+    const rows = (files.get(CERTIFICATION) ?? '').matchAll(/^\| ([A-C\d, ]+) \|/gm);
+    const answered = [...rows].flatMap(([, points = '']) => points.split(', '));
+    const all = Object.entries({ A: 32, B: 22, C: 18 }).flatMap(([list, length]) =>
+      Array.from({ length }, (_, at) => `${list}${at + 1}`),
+    );
+    expect(answered.toSorted()).toEqual(all.toSorted());
+  });
+});
+
+describe('docs/contributing/spec', () => {
   it('quotes constants with their current values', () => {
     const quotes = pages.flatMap(constantsOf);
     const wrong = quotes.filter(({ file, quoted, value }) => {
