@@ -6,6 +6,9 @@
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
 
+# `npm run` exports this setting from .npmrc. It would stop an old Node.js from installing the newer toolchain.
+unset npm_config_engine_strict
+
 toolchain=.cache/toolchain
 # All versions are defined in package.json.
 node_pinned=$(sed -n 's/^ *"node": "\([0-9][0-9.]*\)".*/\1/p' package.json)

@@ -88,7 +88,7 @@ export interface ImageArtifact {
 
 /**
  * Controls startup when no cluster record is stored. `auto` adopts an existing cluster or else creates a new cluster.
- * `adopt` fails if no cluster exists. `new` always creates a new cluster.
+ * `adopt` fails if no cluster exists. `new` creates a new cluster without adopting one.
  */
 export type BootstrapMode = 'auto' | 'adopt' | 'new';
 

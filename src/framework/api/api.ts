@@ -68,16 +68,19 @@ function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] 
     status(
       '/v1/state/frameworkId',
       'the framework’s ID, in an array',
-      withView(view, (context, current) =>
-        current.framework.id === null
+      withView(view, (context, { framework, uninstall }) => {
+        // If DC/OS could not read the ID before an uninstall, it removes the scheduler only once there is no ID.
+        if (uninstall?.done === true)
+          return problem(context, 404, 'the service is uninstalled', 'Stop this scheduler.');
+        return framework.id === null
           ? problem(
               context,
               404,
               'the framework has no ID yet, because no master has registered it',
               'Try again later.',
             )
-          : json(context, [current.framework.id]),
-      ),
+          : json(context, [framework.id]);
+      }),
     ),
     status('/v1/metrics/prometheus', 'metrics in the Prometheus text format', async (context) => {
       const text = await metrics.render(view());

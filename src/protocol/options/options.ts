@@ -113,7 +113,7 @@ export const OPTIONS = {
     kind: textKind(/^[A-Za-z_][A-Za-z0-9_.-]{0,31}\$?$/, 'the name of a user that exists on the agents'),
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'the user that runs the scheduler',
+    otherwise: 'the user that runs the scheduler, or nobody if that user has no name',
     about: 'User that the members run as. It must exist on the agents.',
     changes: 'never',
     aliases: [variable2019('FRAMEWORK_USER'), key('service.user')],
@@ -395,7 +395,7 @@ export const OPTIONS = {
     about:
       'How the scheduler starts if it has no stored state. `auto` adopts an existing cluster with the ' +
       'same name, or creates one if none exists. `adopt` exits if there is no cluster to adopt. `new` ' +
-      'always creates a new cluster.',
+      'creates a new cluster without adopting one.',
     changes: 'restart',
   }),
   uninstall: option({

@@ -32,8 +32,8 @@ export async function prepareMesos(temporary: string): Promise<string> {
 export const ZOOKEEPER_HOST = 'master.mesos';
 /** The local master listens only on loopback, so it cannot publish a usable address in ZooKeeper. */
 export const MASTER = isApacheMesos ? `zk://${ZOOKEEPER_HOST}:2181/mesos` : 'http://leader.mesos:5050';
-/** The first port that every agent offers. */
-export const FIRST_PORT = 31_000;
+/** The first port that every agent offers. The range includes etcd's default ports. */
+export const FIRST_PORT = 2300;
 
 export const ZOOKEEPER_COMMAND =
   'exec java -Xmx96m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dzookeeper.admin.enableServer=false ' +

@@ -28,6 +28,8 @@ test('an installation survives the uninstall of another one, and the loss of its
   await awaitMembers(removed);
   const { cluster } = await awaitMembers(kept);
 
+  // Cosmos cannot read the framework ID of a scheduler that is down, and must still finish.
+  await removed.kill();
   await uninstall(dcos, removedApp, removed);
   await kept.kill();
   expect((await awaitMembers(await dcos.deploy(keptApp))).cluster).toBe(cluster);
@@ -48,7 +50,7 @@ test('an installation whose members fit on no agent can be uninstalled', async (
 
 /** Follows Cosmos' ServiceUninstaller, which removes the app as soon as both of its conditions hold. */
 async function uninstall(dcos: TestDcos, app: MarathonApp, running: SchedulerProcess): Promise<void> {
-  const idsBefore = (await frameworkIds(running)) ?? [];
+  const idsBefore = (await frameworkIds(running).catch(() => null)) ?? [];
   await running.stop();
   const scheduler = await dcos.deploy({ ...app, env: { ...app.env, SDK_UNINSTALL: 'true' } });
   await until('Cosmos would remove the app', WAIT_MS_MAX, async () => {
