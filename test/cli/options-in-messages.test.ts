@@ -51,7 +51,8 @@ function optionsOf(command: Command): readonly string[] {
 function sentencesOf(node: ts.Node): readonly string[] {
   const isText =
     ts.isStringLiteralLike(node) || ts.isTemplateHead(node) || ts.isTemplateMiddleOrTemplateTail(node);
-  const own = isText && node.text.trim().includes(' ') ? [node.text] : [];
+  // CSS variables look like options.
+  const own = isText && node.text.trim().includes(' ') && !node.text.includes('var(--') ? [node.text] : [];
   const below: string[] = [];
   ts.forEachChild(node, (child) => void below.push(...sentencesOf(child)));
   return [...own, ...below];

@@ -5,6 +5,7 @@ import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-recor
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Want } from '../../reconcile/decision.ts';
 import { nameLaunched, type PlacedSeat, seatPlaced, seatRelaunched } from '../../reconcile/seats.ts';
+import { pinnedAfterFailure } from '../../reconcile/versions/image-fallback.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { type Ownership, ownershipOf } from '../mesos/labels.ts';
 import { createId, destroyId, reserveId, unreserveId } from '../mesos/recorded-tasks.ts';
@@ -159,7 +160,7 @@ function placeMember(matching: Matching, want: Want & { kind: 'place' }): boolea
 function placedSeat(
   { slot, run }: Want & { kind: 'place' },
   { offer, ports }: Placement,
-  { config, freshId }: MatchInput,
+  { config, freshId, launchFailures }: MatchInput,
 ): PlacedSeat {
   const id = `${slot}-${freshId}`;
   const { agent, zone, region, attributes } = offer;
@@ -181,7 +182,7 @@ function placedSeat(
     nameShare: kind === 'persistent' ? NAME_SHARE : null,
     resources: config.spec.resources,
     task: taskIdOf(slot, freshId),
-    pinned: run,
+    pinned: pinnedAfterFailure(config.spec, run, launchFailures.get(agent.id)?.seat),
   };
 }
 

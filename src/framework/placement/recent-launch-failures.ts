@@ -18,6 +18,8 @@ export interface LaunchFailures {
   readonly pauseMs: number;
   /** A human-readable reason for the most recent failure. */
   readonly reason: string;
+  /** The seat of the most recent failure. */
+  readonly seat?: Seat;
 }
 
 /** How long to prefer other agents after a launch has failed on an agent. */
@@ -55,6 +57,7 @@ function summaryOf(failed: readonly FailedSeat[], nowMs: number): LaunchFailures
   const newest = failed.reduce((one, other) => (other.sinceMs > one.sinceMs ? other : one));
   const pauseMs = backoffMs(failed.length - 1, PAUSE_FIRST_MS, PAUSE_MAX_MS);
   return {
+    seat: newest.seat,
     ports: new Set(failed.flatMap(({ seat }) => Object.values(seat.ports))),
     pauseMs: Math.max(0, newest.sinceMs + pauseMs - nowMs),
     reason: newest.seat.lost?.message ?? 'no task started',

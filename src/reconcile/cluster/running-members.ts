@@ -1,5 +1,6 @@
 import { taskIdOf } from '../../protocol/identifiers.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
+import type { Leaving } from '../../protocol/record/seat.ts';
 import { consequencesOf } from '../losses.ts';
 import { outlookOf } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
@@ -240,7 +241,7 @@ const FIRST_FOUNDER_MS_MAX = 3_000;
 export function releaseLeavingSeats(pass: Pass, membership: Membership | null): void {
   const { agentsGone, offered } = pass.seen.mesos;
   pass.record.leaving = pass.record.leaving.filter(
-    ({ seat }) => !agentsGone.has(seat.agentId) && !hasNothingReserved(pass, seat),
+    (leaving) => !agentsGone.has(leaving.seat.agentId) && !hasNothingReserved(pass, leaving),
   );
   for (const { seat, reason } of pass.record.leaving) {
     const evidence = evidenceOf(pass, seat.task);
@@ -267,7 +268,9 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
 }
 
 /** A seat with sandbox storage has no reservation, so nothing remains to release once its tasks terminate. */
-function hasNothingReserved(pass: Pass, seat: DraftSeat): boolean {
+function hasNothingReserved(pass: Pass, { seat, sinceMs }: Leaving): boolean {
   if (seat.storage !== 'sandbox') return false;
+  // Keep a failed seat until a later pass, because placement learns about failed launches from the record.
+  if (consequencesOf(seat)?.shunsAgent === true && sinceMs === pass.seen.wallMs) return false;
   return evidenceOf(pass, seat.task)?.kind === 'over' && isNameTaskOver(pass, seat);
 }

@@ -1,6 +1,8 @@
 import { isSameArtifact, readPin, withImageFailure } from '../../protocol/artifact-pin.ts';
+import type { Seat, TaskEnd } from '../../protocol/record/seat.ts';
 import type { Pinned } from '../decision.ts';
 import { isDeniedLaunch, isPortConflict, QUICK_END_MS } from '../members/failing-launches.ts';
+import type { Spec } from '../observation.ts';
 import { type DraftSeat, type Pass, viewOf } from '../pass.ts';
 import { type Launchable, objectionToCurrent } from './artifacts.ts';
 
@@ -25,6 +27,28 @@ export function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned)
   };
 }
 
+/**
+ * Chooses what a new seat runs on an agent where `failed` has just been abandoned. This covers the seats that are never
+ * relaunched: those with sandbox storage, and those whose pull outlasts `--launch-timeout`.
+ */
+export function pinnedAfterFailure(spec: Spec, wanted: Pinned, failed: Seat | undefined): Pinned {
+  if (failed === undefined || failed.data !== null || spec.isImageOnly === true) return wanted;
+  const { pinned, taskEnd, lost } = failed;
+  if (wanted.artifact !== spec.artifact || pinned.artifact !== spec.artifact) return wanted;
+  const hasTimedOut = taskEnd === null || taskEnd.state === 'TASK_KILLED';
+  if (!hasTimedOut && !mayBeDueToArtifact(taskEnd)) return wanted;
+  const failure = hasTimedOut ? lost?.message : taskEnd.message;
+  return {
+    ...wanted,
+    artifact: withImageFailure(wanted.artifact, failure?.slice(0, FAILURE_CHARACTERS_MAX)),
+  };
+}
+
+function mayBeDueToArtifact(end: TaskEnd): boolean {
+  const hasFailed = end.state === 'TASK_FAILED' || end.state === 'TASK_ERROR';
+  return hasFailed && !isDeniedLaunch(end) && !isPortConflict(end.message);
+}
+
 /** Returns why the seat should avoid its image, or `null` if it has no image or should try the image. */
 function imageFailureOf(pass: Pass, seat: DraftSeat): string | null {
   const { source, imageFailure } = readPin(seat.pinned.artifact);
@@ -40,9 +64,8 @@ function imageFailureOf(pass: Pass, seat: DraftSeat): string | null {
 /** Whether the seat's task failed before its supervisor responded, for a reason that another artifact might fix. */
 function hasFailedToStart(pass: Pass, seat: DraftSeat): boolean {
   const { taskEnd } = seat;
-  if (taskEnd?.state !== 'TASK_FAILED' && taskEnd?.state !== 'TASK_ERROR') return false;
-  if (isDeniedLaunch(taskEnd)) return false;
-  if (viewOf(pass, seat)?.status?.task === seat.task || isPortConflict(taskEnd.message)) return false;
+  if (taskEnd === null || !mayBeDueToArtifact(taskEnd)) return false;
+  if (viewOf(pass, seat)?.status?.task === seat.task) return false;
   // A scheduler that has just started has no status either, even if the task ran for months.
   return PULL_FAILURES.includes(taskEnd.reason) || taskEnd.atMs - seat.launchedAtMs < QUICK_END_MS;
 }

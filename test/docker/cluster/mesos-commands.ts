@@ -30,7 +30,7 @@ export async function prepareMesos(temporary: string): Promise<string> {
 
 /** The name under which DC/OS has its ZooKeeper, and which the package therefore uses by default. */
 export const ZOOKEEPER_HOST = 'master.mesos';
-/** The local master listens only on loopback, so it cannot publish a usable address in ZooKeeper. */
+/** The local Mesos uses only loopback, so socat carries its connections across the test's network. */
 export const MASTER = isApacheMesos ? `zk://${ZOOKEEPER_HOST}:2181/mesos` : 'http://leader.mesos:5050';
 /** The first port that every agent offers. The range includes etcd's default ports. */
 export const FIRST_PORT = 2300;
@@ -52,14 +52,21 @@ export interface AgentKind {
 
 export function agentCommand({ runsImages, diskMb }: AgentKind): string {
   const ports = `${FIRST_PORT}-${FIRST_PORT + 99}`;
-  const shared = `--master=${MASTER} --ip=$(hostname -i) --hostname=$(hostname)`;
+  const shared = '--ip=$(hostname -i) --hostname=$(hostname)';
   if (!isApacheMesos) {
-    return `exec /mesos/etcd-mesos local agent ${shared} --work-dir=/var/lib/mesos --disk=${diskMb} --ports=${ports}`;
+    return (
+      'socat TCP-LISTEN:5050,bind=127.0.0.1,fork TCP:leader.mesos:5050 & ' +
+      // The local agent runs tasks as its own user.
+      'chown nobody /var/lib/mesos; exec setpriv --reuid=nobody ' +
+      `/mesos/etcd-mesos local agent --master=127.0.0.1:5050 ${shared} ` +
+      `--work-dir=/var/lib/mesos --disk=${diskMb} --ports=${ports}`
+    );
   }
   return [
     // Mesos puts each task in a cgroup below the container's own, which Docker mounts read-only.
     runsImages ? 'for name in freezer memory; do mount -o remount,bind,rw /sys/fs/cgroup/$name; done;' : '',
-    `exec /mesos/sbin/mesos-agent ${shared} --work_dir=/var/lib/mesos --launcher_dir=/mesos/libexec/mesos`,
+    `exec /mesos/sbin/mesos-agent --master=${MASTER} ${shared}`,
+    '--work_dir=/var/lib/mesos --launcher_dir=/mesos/libexec/mesos',
     `--resources='cpus:4;mem:8192;disk:${diskMb};ports:[${ports}]' --no-systemd_enable_support`,
     '--executor_registration_timeout=5mins',
     runsImages
