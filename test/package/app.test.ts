@@ -90,3 +90,23 @@ test.for([
     image,
   );
 });
+
+test('an app that --app-id has renamed can neither run nor uninstall the service', () => {
+  const marathon = { MARATHON_APP_ID: '/other', MARATHON_APP_LABEL_DCOS_PACKAGE_NAME: 'etcd' };
+  for (const added of [marathon, { ...marathon, SDK_UNINSTALL: 'true' }]) {
+    expect(() => schedulerOptions({}, added)).toThrow(
+      'the Marathon app is /other, but service.name is "etcd"',
+    );
+  }
+});
+
+test.for([
+  ['etcd', '/etcd', 'etcd'],
+  ['team/etcd', '/team/etcd', 'etcd'],
+  ['/team/etcd', '/team/etcd', 'etcd'],
+  ['etcd', '/other', 'kubernetes'],
+  ['etcd', '/other', ''],
+] as const)('the service %s may run as the app %s of the package "%s"', ([name, id, packageName]) => {
+  const marathon = { MARATHON_APP_ID: id, MARATHON_APP_LABEL_DCOS_PACKAGE_NAME: packageName };
+  expect(schedulerOptions({ service: { name } }, marathon).frameworkName).toBe(name);
+});

@@ -1,3 +1,4 @@
+import { hideCredentials } from '../../base/hide-credentials.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { nearest } from './near-name.ts';
@@ -100,7 +101,7 @@ function withPorts(
   });
   if (missing.length === 0) return filled;
   warnings.push(
-    `${where} is "${excerpt(text)}", which is ignored because the environment does not set ${missing.join(' or ')}`,
+    `${where} is "${excerpt(hideCredentials(text))}", which is ignored because the environment does not set ${missing.join(' or ')}`,
   );
   return null;
 }
@@ -223,11 +224,11 @@ function badValue(option: OptionKey, where: string, text: string, problem: strin
     return {
       code: 'bad-value',
       where,
-      message: `${where} is "${excerpt(text.replace(/\/\/.*@/, '//…@'))}": an address must not contain credentials`,
+      message: `${where} is "${excerpt(hideCredentials(text))}": an address must not contain credentials`,
       hint: 'Write user:password to a file that only the scheduler can read, and set --zk-auth-file to its path.',
     };
   }
-  const shown = isSecret ? 'invalid' : `"${excerpt(text)}"`;
+  const shown = isSecret ? 'invalid' : `"${excerpt(hideCredentials(text))}"`;
   return {
     code: 'bad-value',
     where,

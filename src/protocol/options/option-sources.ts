@@ -1,4 +1,5 @@
 import { CodedError } from '../../base/errors.ts';
+import { hideCredentials } from '../../base/hide-credentials.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { withDefaults } from './option-defaults.ts';
 import { type OptionFile, readOptionFile } from './option-file.ts';
@@ -15,6 +16,7 @@ import {
   optionSpec,
   type SchedulerOptions,
 } from './options.ts';
+import { packageAppProblems } from './package-app.ts';
 
 /** Reports all invalid options at once. The message has one line per problem. */
 export class OptionsError extends CodedError<OptionProblem['code']> {
@@ -77,7 +79,7 @@ export function resolveOptions(inputs: OptionInputs): ResolvedOptions {
     .flat()
     .some(({ where, value }) => where === CONFIRMED_UNINSTALL && value === 'true');
   if (isConfirmed && entries.get('destroyData') === null) given['destroyData'] = given['uninstall'];
-  throwIfAny(findings.problems);
+  throwIfAny([...packageAppProblems(environment), ...findings.problems]);
   const complete = given as unknown as GivenOptions;
   const options = withDefaults(complete);
   throwIfAny(validateOptions(complete, options).map((problem) => withOrigin(problem, [...entries.values()])));
@@ -134,7 +136,7 @@ function pick(optionKey: OptionKey, layers: readonly (readonly Entry[])[], findi
 /** Describes an option's source and value for an error message, without revealing secrets. */
 function describeEntry({ option, where, text }: Entry): string {
   const isSecret = optionSpec(option).kind.isSecret?.(text) === true;
-  return isSecret ? `${where} is a secret` : `${where} is "${excerpt(text)}"`;
+  return isSecret ? `${where} is a secret` : `${where} is "${excerpt(hideCredentials(text))}"`;
 }
 
 function readEnvironment(environment: OptionInputs['environment'], findings: Findings): readonly Entry[] {

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { CodedError } from '../../base/errors.ts';
+import { hideCredentials } from '../../base/hide-credentials.ts';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import { OPTIONS } from '../../protocol/options/options.ts';
 import { secretProblem } from '../../text/secret-text.ts';
@@ -34,9 +35,13 @@ export async function configuredCluster(environment: Environment): Promise<DcosC
   // Require the scheme, because guessing http:// would send the login unencrypted.
   const url = address.includes('://') ? parseHttpAddress(address, HTTP_PORT) : null;
   if (url === null) {
-    throw new DcosSettingError('bad-setting', `the cluster’s address "${address}" is not a valid URL`, {
-      hint: 'Set core.dcos_url or DCOS_URL to a URL such as https://dcos.example.com.',
-    });
+    throw new DcosSettingError(
+      'bad-setting',
+      `the cluster’s address "${hideCredentials(address)}" is not a valid URL`,
+      {
+        hint: 'Set core.dcos_url or DCOS_URL to a URL such as https://dcos.example.com.',
+      },
+    );
   }
   const problem = login === null ? null : secretProblem(login, 'header');
   if (problem !== null) {

@@ -66,7 +66,7 @@ export async function startTestDcos(
       await provideVolumes(app, sandbox, secretsDirectory);
       await writeFiles(sandbox, tarballCache);
       const [port = 0] = await freePorts(1);
-      const env = { ...withZooKeeper(app.env, zooKeeper.address), ...taskVariables(sandbox, port) };
+      const env = { ...withZooKeeper(app.env, zooKeeper.address), ...taskVariables(app, sandbox, port) };
       const child = spawn(process.execPath, [PROGRAM, ...app.args], {
         cwd: sandbox,
         env,
@@ -140,11 +140,13 @@ function withZooKeeper(env: MarathonApp['env'], address: string): MarathonApp['e
   return Object.fromEntries(entries);
 }
 
-function taskVariables(sandbox: string, port: number): NodeJS.ProcessEnv {
+function taskVariables({ id }: MarathonApp, sandbox: string, port: number): NodeJS.ProcessEnv {
   return {
     PATH: process.env['PATH'],
     MESOS_SANDBOX: sandbox,
     MESOS_ALLOCATION_ROLE: 'slave_public',
+    MARATHON_APP_ID: path.posix.join('/', id),
+    MARATHON_APP_LABEL_DCOS_PACKAGE_NAME: 'etcd',
     MARATHON_APP_ENFORCE_GROUP_ROLE: 'FALSE',
     LIBPROCESS_IP: '127.0.0.1',
     PORT0: String(port),

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { hideCredentials } from '../../../src/base/hide-credentials.ts';
 import { nearest } from '../../../src/protocol/options/near-name.ts';
 import { OptionsError, resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import {
@@ -463,7 +464,7 @@ describe('every option', () => {
         resolve([...master, ...(row.with ?? []), `--${spec.name}=${text}`]),
       );
       expect(others).toEqual([]);
-      expect(problem?.message).toContain(`--${spec.name} is "${text}"`);
+      expect(problem?.message).toContain(`--${spec.name} is "${hideCredentials(text)}"`);
       expect(problem?.hint).toContain('Correct');
       expect(problem?.message).toContain(spec.kind.accepts);
     }

@@ -1,0 +1,23 @@
+import { excerpt } from '../../base/printable-text.ts';
+import { contradiction, type OptionProblem } from './option-reading.ts';
+
+/**
+ * Checks that a Marathon app of the DC/OS package is named after its service. `dcos package install --app-id` renames
+ * only the app. Its scheduler would share the cluster of another app, and uninstalling it would destroy that cluster.
+ */
+export function packageAppProblems(
+  environment: Readonly<Record<string, string | undefined>>,
+): readonly OptionProblem[] {
+  if (environment['MARATHON_APP_LABEL_DCOS_PACKAGE_NAME'] !== 'etcd') return [];
+  const { MARATHON_APP_ID: appId, ETCD_MESOS_FRAMEWORK_NAME: service } = environment;
+  if (!appId || !service || appId === service || appId === `/${service}`) return [];
+  const app = excerpt(appId);
+  return [
+    contradiction(
+      'MARATHON_APP_ID',
+      `the Marathon app is ${app}, but service.name is "${excerpt(service)}", which may belong to another installation`,
+      `Set service.name to "${app}" and update the app. If you installed it with --app-id by mistake, ` +
+        `remove it with dcos marathon app remove --force ${app}.`,
+    ),
+  ];
+}
