@@ -1,9 +1,10 @@
-import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { describeError } from '../src/base/errors.ts';
+import { readSmallFile } from '../src/runtime/machine/text-file.ts';
 import { parseAddresses } from './package/addresses.ts';
 import { checkOptions } from './package/check-options.ts';
+import { parseOptionsFile } from './package/options-file.ts';
 import { nextSteps, writePackage } from './package/output.ts';
 
 const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR]
@@ -25,14 +26,21 @@ try {
 
 async function run(): Promise<string> {
   const text = { type: 'string' } as const;
-  const { values } = parseArgs({
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
     options: { assets: text, image: text, output: text, check: text, help: { type: 'boolean', short: 'h' } },
   });
   if (values.help === true) return `${USAGE}\n`;
+  // Without the `--`, npm keeps the flags for itself and passes only their values.
+  if (positionals.length > 0)
+    throw new Error(
+      `a value has no option before it; is the -- after "npm run package" missing?\n\n${USAGE}`,
+    );
   if (values.check !== undefined) {
     if (Object.keys(values).length > 1)
       throw new Error(`--check cannot be combined with other options\n\n${USAGE}`);
-    const warnings = checkOptions(await readJson(userPath(values.check)));
+    const bytes = await readSmallFile(userPath(values.check));
+    const warnings = checkOptions(parseOptionsFile(bytes, values.check));
     return [...warnings.map((warning) => `warning: ${warning}`), `${values.check} is valid\n`].join('\n');
   }
   if (values.assets === undefined) throw new Error(`--assets is missing\n\n${USAGE}`);
@@ -46,12 +54,4 @@ async function run(): Promise<string> {
 /** npm runs scripts in the project's root, and passes the user's working directory in INIT_CWD. */
 function userPath(given: string): string {
   return path.resolve(process.env['INIT_CWD'] ?? '.', given);
-}
-
-async function readJson(file: string): Promise<unknown> {
-  try {
-    return JSON.parse(await readFile(file, 'utf8'));
-  } catch (cause) {
-    throw new Error(`${file} cannot be read as JSON: ${describeError(cause)}`, { cause });
-  }
 }

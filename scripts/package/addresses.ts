@@ -1,4 +1,5 @@
 import { VERSION } from '../../src/base/build.ts';
+import { hideCredentials } from '../../src/base/hide-credentials.ts';
 import { OPTIONS } from '../../src/protocol/options/options.ts';
 import type { Downloads } from './universe-files.ts';
 
@@ -15,17 +16,21 @@ export function parseAddresses(assets: string, image?: string): Addresses {
   // The URL is printed in shell commands and in an nginx configuration, so it must not need quoting.
   if (url === null || !/^https?:\/\/[\w.:[\]-]+\/[\w./~+-]*$/.test(url.href)) {
     throw new Error(
-      `--assets is "${assets}"; it must be an http or https URL such as https://downloads.example/etcd, ` +
-        'with only letters, digits and . _ ~ + - / in its path',
+      `--assets is "${hideCredentials(assets)}"; it must be an http or https URL such as https://downloads.example/etcd, ` +
+        'with no query and only letters, digits and . _ ~ + - / in its path',
     );
   }
   const folder = url.pathname.replace(/\/+$/, '');
+  if (folder.endsWith('/repo.json')) {
+    throw new Error(`--assets is "${assets}"; it must be the URL of the directory, without repo.json`);
+  }
   const name = image ?? `${url.host}${folder.toLowerCase()}/etcd-mesos:${VERSION}`;
   const { kind } = OPTIONS.artifactImage;
   // Without a dot or a port, the host would be mistaken for a user on Docker Hub.
   if (image === undefined && (kind.parse(name) === null || !/[.:]|^localhost$/.test(url.host))) {
     throw new Error(`no image name can be derived from "${assets}"; set --image to ${kind.accepts}`);
   }
-  if (kind.parse(name) === null) throw new Error(`--image is "${name}"; it must be ${kind.accepts}`);
+  if (kind.parse(name) === null)
+    throw new Error(`--image is "${hideCredentials(name)}"; it must be ${kind.accepts}`);
   return { url: url.origin + folder, image: name.trim() };
 }

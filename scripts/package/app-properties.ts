@@ -2,6 +2,7 @@ import { matching, tokenKind } from '../../src/protocol/options/option-kinds.ts'
 import { OPTIONS } from '../../src/protocol/options/options.ts';
 import { type Properties, secretProperty } from './json-schema.ts';
 
+export const SCHEDULER_MEM_MB = 1024;
 const HOST_DIRECTORY = matching(/^(\/[^/]+)+\/?$/);
 
 /** The package options that configure the Marathon app and have no equivalent among the scheduler's options. */
@@ -42,7 +43,7 @@ export const APP_PROPERTIES: Properties = {
     type: 'integer',
     // A scheduler needs about 160 MiB just to start, and more while it archives.
     minimum: 384,
-    default: 1024,
+    default: SCHEDULER_MEM_MB,
   },
   'scheduler.image': {
     description: 'Container image of the scheduler. Default: the image that the package was built for.',

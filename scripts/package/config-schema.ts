@@ -1,5 +1,6 @@
 import { neededDiskMb } from '../../src/protocol/options/disk-and-memory.ts';
 import { findOption } from '../../src/protocol/options/option-names.ts';
+import { SCHEDULER_MEM_MB } from './app-properties.ts';
 import { type JsonSchema, splitKey } from './json-schema.ts';
 import { RENAMED_KEYS } from './old-keys.ts';
 import { CURRENT_PROPERTIES, OLD_PROPERTIES } from './properties.ts';
@@ -54,6 +55,10 @@ function rules(): readonly JsonSchema[] {
     forbid('Set archive.s3_url or archive.directory, or remove the other archive options.', {
       allOf: [isAnyChanged(/^archive\.(?!s3_)/), { not: isAnyChanged(/^archive\.(s3_url|directory)$/) }],
     }),
+    forbid(
+      `Use scheduler.mem instead of etcd.mem to give the scheduler more than ${SCHEDULER_MEM_MB} MiB.`,
+      has('etcd.mem', { not: { maximum: SCHEDULER_MEM_MB } }),
+    ),
     diskRule('node.disk'),
     diskRule('etcd.disk-limit'),
   ];

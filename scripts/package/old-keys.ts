@@ -1,4 +1,5 @@
 import { findRetired } from '../../src/protocol/options/option-names.ts';
+import { SCHEDULER_MEM_MB } from './app-properties.ts';
 import type { Properties, Property, Scalar } from './json-schema.ts';
 
 /*
@@ -63,7 +64,10 @@ export const RETIRED_PROPERTIES: Properties = {
   ...onlyOldDefault('etcd.tls_enabled', 'boolean', false, 'TLS is not supported: members use plain HTTP.'),
   ...withoutEffect('etcd.use_auto_tls', 'boolean'),
   ...withoutEffect('etcd.initial_cluster_token', 'string'),
-  ...onlyOldDefault('etcd.mem', 'number', 128, "Use scheduler.mem to set the scheduler's memory."),
+  'etcd.mem': {
+    description: `Obsolete. Values up to ${SCHEDULER_MEM_MB} are accepted and have no effect. Use scheduler.mem instead.`,
+    type: 'number',
+  },
   ...onlyOldDefault(
     'etcd.admin-port',
     'string',

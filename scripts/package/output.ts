@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { quote } from '../../src/base/shell-quote.ts';
 import { packDcosCli } from '../dcos-cli.ts';
 import type { Addresses } from './addresses.ts';
 import { CLI_ZIP, ICONS, REVISION, repositoryFile, universeFiles } from './universe-files.ts';
@@ -35,18 +36,25 @@ export function nextSteps(directory: string, { url, image }: Addresses): string 
   const repository = new URL(`${url}/${REPOSITORY}`);
   return `Wrote the package to ${directory}
 
-1. Build and push the image. To use another registry, run this command again with --image.
-     docker build --file docker/Dockerfile --tag ${image} .
-     docker push ${image}
+1. ${imageStep(image)}
 
 2. Publish the directory at ${url}/. DC/OS needs a special Content-Type for ${REPOSITORY}.
    With nginx:
      location = ${repository.pathname} { types {} default_type "${REPOSITORY_TYPE}"; }
    With S3:
-     aws s3 cp ${REPOSITORY} s3://BUCKET/PREFIX/ --content-type "${REPOSITORY_TYPE}"
+     aws s3 cp --recursive ${quote(directory)} s3://BUCKET/PREFIX/
+     aws s3 cp ${quote(path.join(directory, REPOSITORY))} s3://BUCKET/PREFIX/ --content-type "${REPOSITORY_TYPE}"
 
 3. Install the package.
      dcos package repo add --index=0 etcd-mesos ${repository.href}
      dcos package install etcd
 `;
+}
+
+function imageStep(image: string): string {
+  // A digest names an image that is already built, and cannot be used as a tag.
+  if (image.includes('@')) return `Check that the agents can pull ${image}.`;
+  return `Build and push the image. To use another registry, run this command again with --image.
+     docker build --file docker/Dockerfile --tag ${image} .
+     docker push ${image}`;
 }

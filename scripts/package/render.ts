@@ -1,11 +1,9 @@
-import type { ErrorObject } from 'ajv';
 import ajv from 'ajv-draft-04';
 import mustache from 'mustache';
-import { nearest } from '../../src/protocol/options/near-name.ts';
 import { appTemplate } from './app-template.ts';
 import { configSchema } from './config-schema.ts';
 import { type MarathonApp, marathonApp } from './marathon-app.ts';
-import { CURRENT_PROPERTIES } from './properties.ts';
+import { describeProblems } from './schema-problems.ts';
 import { type Downloads, resources } from './universe-files.ts';
 
 /* Follows the steps of Cosmos, the DC/OS package manager: fill in the defaults, validate, render the template. */
@@ -62,26 +60,4 @@ function viewOf(value: unknown): unknown {
 
 function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-/** Reports broken rules only if every value is valid, because a value of the wrong type also breaks unrelated rules. */
-function describeProblems(errors: readonly ErrorObject[]): string {
-  const badValues = errors.filter(({ schemaPath }) => !schemaPath.startsWith('#/allOf/'));
-  if (badValues.length > 0) return badValues.map(describeBadValue).join('\n');
-  const rules = errors.filter(({ keyword }) => keyword === 'required');
-  return rules.map(({ params }) => String(params['missingProperty'])).join('\n');
-}
-
-function describeBadValue({ keyword, instancePath, params, data, message, schema }: ErrorObject): string {
-  const path = instancePath.split('/').slice(1);
-  if (keyword === 'additionalProperties') {
-    const unknown = [...path, String(params['additionalProperty'])].join('.');
-    if (Object.hasOwn(CURRENT_PROPERTIES, unknown))
-      return `${unknown} must be nested, as in {"node": {"count": 5}}`;
-    const near = nearest(unknown, Object.keys(CURRENT_PROPERTIES));
-    return `unknown option ${unknown}${near === null ? '' : `; did you mean ${near}?`}`;
-  }
-  const key = path.join('.');
-  const shown = /token|secret/.test(key) ? 'invalid' : JSON.stringify(data);
-  return `${key} is ${shown}; it ${keyword === 'enum' ? `must be one of ${JSON.stringify(schema)}` : message}`;
 }

@@ -1,8 +1,18 @@
 import * as z from 'zod';
+import { nearest } from './options/near-name.ts';
 import type { OptionFile } from './options/option-file.ts';
 
 /** The DC/OS package groups all its options in sections, such as `service` and `node`. */
 const sectionsSchema = z.record(z.string(), z.record(z.string(), z.unknown()));
+
+const SERVICE_KEYS = [
+  'name',
+  'user',
+  'service_account',
+  'service_account_secret',
+  'role',
+  'pre_reserved_role',
+];
 
 /** Stands for the file that DC/OS creates from `service.service_account_secret` when it starts the scheduler. */
 export const ACCOUNT_IN_SECRET_STORE = 'dcos-secret-store';
@@ -27,5 +37,12 @@ export function packagePermissionOptions({ name, content }: OptionFile): OptionF
     storage: node['storage'],
   };
   const given = Object.entries(relevant).filter(([, value]) => value !== undefined);
-  return { name, content: Object.fromEntries(given) };
+  return { name, content: Object.fromEntries([...given, ...misspelledEntries(service)]) };
+}
+
+/** These entries are passed on to be reported as unknown. Dropping them would grant the wrong permissions. */
+function misspelledEntries(service: Readonly<Record<string, unknown>>): readonly [string, unknown][] {
+  return Object.entries(service)
+    .filter(([key]) => !SERVICE_KEYS.includes(key) && nearest(key, SERVICE_KEYS) !== null)
+    .map(([key, value]) => [`service.${key}`, value]);
 }

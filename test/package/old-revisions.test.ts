@@ -47,15 +47,19 @@ test.for([
   expect(schedulerOptions(nested({ [key]: value }))).toMatchObject(expected);
 });
 
+test.for([256, 512, 1024])('etcd.mem: %i is covered by the default memory of the scheduler', (mem) => {
+  expect(renderApp({ etcd: { mem } }).mem).toBe(1024);
+});
+
 test('etcd.framework-name produces the same app as service.name', () => {
   expect(renderApp({ etcd: { 'framework-name': 'old' } })).toEqual(renderApp({ service: { name: 'old' } }));
 });
 
 test.for([
-  [EXAMPLES_OF_2019.autoTls, 'TLS is not supported'],
+  [EXAMPLES_OF_2019.autoTls, 'etcd.tls_enabled is true. TLS is not supported'],
   [EXAMPLES_OF_2019.enterprise, 'TLS is not supported'],
   [{ service: { virtual_network_enabled: true } }, 'members always use host networking'],
-  [{ etcd: { mem: 512 } }, 'Use scheduler.mem'],
+  [{ etcd: { mem: 1025 } }, 'Use scheduler.mem'],
   [{ etcd: { 'admin-port': '8080' } }, 'Marathon chooses the port'],
   [{ etcd: { 'dns-suffix': '.example' } }, 'Use scheduler.webui_url'],
   [{ etcd: { 'disk-limit': 100 } }, 'Raise etcd.disk-limit'],

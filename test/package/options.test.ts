@@ -5,8 +5,10 @@ import { OFFERED_OPTIONS } from '../../scripts/package/package-keys.ts';
 import { CURRENT_PROPERTIES } from '../../scripts/package/properties.ts';
 import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
 import { optionSpec } from '../../src/protocol/options/options.ts';
+import { packagePermissionOptions } from '../../src/protocol/package-permission-options.ts';
 import { nested, renderApp, schedulerOptions } from './cosmos.ts';
 import { API_TOKEN, EVERY_OPTION } from './every-option.ts';
+import { oldDefaults } from './old-options.ts';
 
 test('the package keeps the scheduler’s defaults, except for the settings that DC/OS needs', () => {
   const argv = [
@@ -60,7 +62,11 @@ test.for([
   [{ 'node.count': 3 }, 'node.count must be nested'],
   [{ node: { count: 4 } }, 'node.count is 4; it must be one of [1,3,5,7]'],
   [{ node: { disk: 200 } }, 'Raise node.disk to at least 560 MiB'],
-  [{ node: 3 }, /^node is 3; it must be object$/],
+  [{ node: 3 }, /^node is 3; it must be an object$/],
+  [{ nodes: { count: 3 } }, 'did you mean node?'],
+  [{ node: { count: '3' } }, /^node.count is "3"; it must be a whole number, without quotes$/],
+  [{ service: [{ api_token: 'hunter2' }] }, /^service is an array; it must be an object$/],
+  [{ etcd: { zk: 'zk://me:hunter2@zk/a' } }, 'etcd.zk is "zk://…@zk/a"; it must not contain credentials'],
   [{ service: { name: 'My_etcd' } }, 'service.name is "My_etcd"'],
   [{ service: { name: 'a'.repeat(64) } }, 'service.name is'],
   [{ service: { name: '' } }, 'service.name is ""'],
@@ -82,6 +88,28 @@ test.for([
   [{ node: { placement_constraint: 'rack:NEAR' } }, 'node.placement_constraint is "rack:NEAR"'],
 ] as const)('--check reports the scheduler’s objection to %j with package keys', ([options, message]) => {
   expect(() => checkOptions(options)).toThrow(message);
+});
+
+test('--check explains every format in words instead of quoting its pattern', () => {
+  for (const [key, { pattern }] of Object.entries(CURRENT_PROPERTIES)) {
+    if (pattern !== undefined)
+      expect(() => renderApp(nested({ [key]: '@ \n@' })), key).toThrow('; it must be ');
+  }
+});
+
+test('permissions accepts every key of the package, and reports a misspelled key that it depends on', () => {
+  const read = (content: object): unknown =>
+    resolveOptions({
+      argv: ['--master=mesos.example:5050'],
+      environment: {},
+      file: packagePermissionOptions({ name: 'options.json', content }),
+    });
+  for (const options of [...Object.values(EVERY_OPTION), ...[0, 1, 2].map(oldDefaults)]) {
+    expect(() => read(options)).not.toThrow();
+  }
+  expect(() => read({ service: { service_acount: 'etcd' } })).toThrow(
+    'unknown option service.service_acount',
+  );
 });
 
 test('the examples in docs/dcos.md are valid', () => {

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { parseAddresses } from '../../scripts/package/addresses.ts';
+import { parseOptionsFile } from '../../scripts/package/options-file.ts';
+import { nextSteps } from '../../scripts/package/output.ts';
+
+test('--check reads a file with Windows line endings', () => {
+  expect(parseOptionsFile(Buffer.from('{\r\n"a": "é"\r\n}\r\n'), 'a.json')).toEqual({ a: 'é' });
+});
+
+test.for([
+  ['\uFEFF{}', 'utf8', 'Save it as UTF-8 without a byte order mark'],
+  ['\uFEFF{}', 'utf16le', 'Save it as UTF-8 without a byte order mark'],
+  ['{"a": "é"}', 'latin1', 'invalid UTF-8 byte'],
+  ['{"node": {},}', 'utf8', 'comments or trailing commas'],
+  ['{"node": {"count": 5}, "node": {}}', 'utf8', 'the key "node" twice'],
+  ['{"api_token": hunter2}', 'utf8', /line 1 column 15 has an unexpected h$/],
+] as const)('--check rejects %j in %s', ([text, encoding, message]) => {
+  expect(() => parseOptionsFile(Buffer.from(text, encoding), 'a.json')).toThrow(message);
+});
+
+test.for([
+  ['https://files.example/etcd?signature=hunter2', '"https://files.example/etcd?…"'],
+  ['https://me:hunter/2@files.example', '"https://…@files.example"'],
+  ['me:hunter2@files.example', '"…@files.example"'],
+  ['https://files.example/repo.json', 'without repo.json'],
+] as const)('--assets %s is rejected with %s', ([assets, message]) => {
+  expect(() => parseAddresses(assets)).toThrow(message);
+});
+
+test('the next steps upload the whole directory, and do not build an image that has a digest', () => {
+  const image = `registry.example/a@sha256:${'a'.repeat(64)}`;
+  const steps = nextSteps('/my files', { url: 'https://files.example', image });
+  expect(steps).toContain("aws s3 cp --recursive '/my files' ");
+  expect(steps).toContain("aws s3 cp '/my files/repo.json' ");
+  expect(steps).not.toContain('docker build');
+});
