@@ -210,6 +210,9 @@ export async function readDocument(
   });
 }
 
+const anyObjectSchema = z.looseObject({}).catch({});
+const anyVersionSchema = z.looseObject({ format: z.string(), version: z.number() });
+
 /**
  * Decodes the result of {@link encodeDocument}.
  * @param name the object name to use in error messages
@@ -224,7 +227,7 @@ export function decodeDocument<T>(schema: z.ZodType<T>, name: string, bytes: Uin
       hint: 'Restore the file from a copy of the archive.',
     });
   }
-  const { [HASH_MEMBER]: _, ...document } = z.looseObject({}).catch({}).parse(json);
+  const { [HASH_MEMBER]: _, ...document } = anyObjectSchema.parse(json);
   return parsed(schema, name, document);
 }
 
@@ -235,7 +238,7 @@ export function decodeRecord<T>(schema: z.ZodType<T>, name: string, bytes: Uint8
 
 function jsonOfKnown(name: string, bytes: Uint8Array): unknown {
   const json = jsonOf(new TextDecoder().decode(bytes));
-  const head = z.looseObject({ format: z.string(), version: z.number() }).safeParse(json);
+  const head = anyVersionSchema.safeParse(json);
   if (head.success && head.data.version > FORMAT_VERSION) {
     throw new ArchiveError(
       'unsupported',
