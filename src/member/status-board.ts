@@ -49,13 +49,19 @@ export function createStatusBoard(clock: Clock): StatusBoard {
   };
 }
 
-/** The status fields that change constantly while etcd is handling writes. */
-const MOVING = ['ageMs', 'raftIndex', 'raftAppliedIndex', 'revision', 'dbSizeBytes', 'dbSizeInUseBytes'];
+/** Blanks out the probe fields that change constantly while etcd is handling writes. */
+const WITHOUT_MOVING = {
+  ageMs: undefined,
+  raftIndex: undefined,
+  raftAppliedIndex: undefined,
+  revision: undefined,
+  dbSizeBytes: undefined,
+  dbSizeInUseBytes: undefined,
+};
 
 /** Serializes the status fields whose changes are published immediately. */
-function significantPart({ probe, floor: _, ...rest }: StatusDraft): string {
-  const steady = JSON.stringify(probe, (key, value: unknown) => (MOVING.includes(key) ? undefined : value));
-  return JSON.stringify(rest) + steady;
+function significantPart(draft: StatusDraft): string {
+  return JSON.stringify({ ...draft, floor: undefined, probe: { ...draft.probe, ...WITHOUT_MOVING } });
 }
 
 function progressPart({ probe, floor }: StatusDraft): string {

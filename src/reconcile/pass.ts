@@ -38,13 +38,22 @@ export function startPass(spec: Spec, record: ClusterRecord, seen: Observation):
   return {
     spec,
     seen,
-    record: structuredClone(record) as Draft<ClusterRecord>,
+    record: copyJson(record) as Draft<ClusterRecord>,
     wants: [],
     actions: [],
     blocked: [],
     fullWanted: null,
     wakeMs: IDLE_WAKE_MS,
   };
+}
+
+/** Makes a deep copy of JSON data, several times faster than `structuredClone`. */
+function copyJson(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyJson);
+  const copy: Record<string, unknown> = { ...value };
+  for (const key in copy) if (typeof copy[key] === 'object') copy[key] = copyJson(copy[key]);
+  return copy;
 }
 
 export function wakeWithin(pass: Pass, durationMs: number): void {
