@@ -5,8 +5,10 @@ import { createSystemRandom } from '../src/runtime/machine/random.ts';
 
 export const clock = createSystemClock();
 
-/** The polling interval of {@link until}. */
-const INTERVAL_MS = 20;
+/** {@link until} pauses this many times as long as its check took, so that expensive checks run less often. */
+const PAUSE_FACTOR = 20;
+const PAUSE_MS_MIN = 20;
+const PAUSE_MS_MAX = 100;
 
 /**
  * Polls `check` until it returns a value other than `null`, `undefined` or `false`, and returns that value. If `check`
@@ -21,6 +23,7 @@ export async function until<T>(
   const endMs = clock.monotonicMs() + limitMs;
   let reason = '';
   while (clock.monotonicMs() < endMs) {
+    const startedMs = clock.monotonicMs();
     try {
       const value = await check();
       if (value !== null && value !== undefined && value !== false) return value;
@@ -29,7 +32,8 @@ export async function until<T>(
       if (error instanceof GiveUp) throw error;
       reason = `: ${describeError(error)}`;
     }
-    await clock.sleep(INTERVAL_MS);
+    const pauseMs = (clock.monotonicMs() - startedMs) * PAUSE_FACTOR;
+    await clock.sleep(Math.min(Math.max(pauseMs, PAUSE_MS_MIN), PAUSE_MS_MAX));
   }
   throw new Error(`timed out after ${limitMs / 1000} s waiting for "${what}"${reason}`);
 }
