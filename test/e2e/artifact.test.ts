@@ -22,7 +22,8 @@ import { createKvClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
-import { type BuiltArtifact, buildArtifact } from '../../src/runtime/artifact/artifact.ts';
+import type { BuiltArtifact } from '../../src/runtime/artifact/artifact.ts';
+import { builtTarball } from '../built-tarball.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { findProgram, lacks, skipWithout } from '../needs.ts';
 import { clock, until } from '../wait.ts';
@@ -45,7 +46,7 @@ beforeAll(async () => {
   if (lacks('etcd', 'etcdctl')) return;
   await promisify(execFile)(process.execPath, [join(ROOT, 'scripts/build.ts')]);
   top = mkdtempSync(join(tmpdir(), 'etcd-mesos-artifact-'));
-  artifact = await buildArtifact({ cacheDirectory: join(top, 'packed') });
+  artifact = await builtTarball();
 });
 afterAll(() => {
   if (top !== '') rmSync(top, { recursive: true, force: true });

@@ -38,8 +38,7 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
   const name = packing.stdout.trim();
   const sandbox = path.join(directory, 'sandbox');
   await mkdir(sandbox);
-  await run('tar', ['-xzf', path.join(directory, name), '-C', sandbox]);
-  const { stdout: fileList } = await run('tar', ['-tzf', path.join(directory, name)]);
+  const { stdout: fileList } = await run('tar', ['-xvzf', path.join(directory, name), '-C', sandbox]);
   const others = fileList
     .trim()
     .split('\n')
