@@ -1,3 +1,4 @@
+import { hideCredentials } from '../base/hide-credentials.ts';
 import { MesosError } from './errors.ts';
 
 /** Finds the Mesos masters. */
@@ -47,7 +48,7 @@ function parseMasterAddress(address: string): string {
     throw badAddress(address, 'expected a host, host:port or URL, with a port from 1 to 65535');
   if (url.port === '0') throw badAddress(address, 'its port is 0');
   if (url.username !== '' || url.password !== '') {
-    throw badAddress(hideUserInfo(address), 'an address must not contain credentials');
+    throw badAddress(hideCredentials(address), 'an address must not contain credentials');
   }
   if (url.search !== '' || url.hash !== '') throw badAddress(address, 'it has a query or a fragment');
   const path = url.pathname.replace(/\/+$/, '');
@@ -60,10 +61,6 @@ function parseMasterAddress(address: string): string {
 
 function parseUrl(text: string): URL | null {
   return /\s/.test(text) ? null : URL.parse(text);
-}
-
-function hideUserInfo(address: string): string {
-  return address.replace(/\/\/.*@/, '//…@');
 }
 
 function badAddress(address: string, why: string): MesosError {

@@ -12,6 +12,8 @@ export interface ArtifactPin {
   readonly etcd: string | null;
   /** Where agents get the artifact from, or `null` if unknown. */
   readonly source: ArtifactSource | null;
+  /** The SHA-256 of the tarball that has the same software as the image. */
+  readonly fallbackSha256?: string | undefined;
   /** Why the agent could not start the image. If set, the member's task runs the scheduler's tarball instead. */
   readonly imageFailure?: string | undefined;
 }
@@ -40,6 +42,10 @@ export type ArtifactSource = z.infer<typeof sourceSchema>;
 const detailsSchema = z.object({
   etcd: z.string().min(1).nullable(),
   source: sourceSchema,
+  fallbackSha256: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/)
+    .optional(),
   imageFailure: z.string().optional(),
 });
 
@@ -52,8 +58,8 @@ export function readPin(text: string): ArtifactPin {
   return details.success ? { id, ...details.data } : { id, etcd: null, source: null };
 }
 
-export function writePin({ id, etcd, source, imageFailure }: ArtifactPin): string {
-  return source === null ? id : `${id} ${JSON.stringify({ etcd, source, imageFailure })}`;
+export function writePin({ id, etcd, source, fallbackSha256, imageFailure }: ArtifactPin): string {
+  return source === null ? id : `${id} ${JSON.stringify({ etcd, source, fallbackSha256, imageFailure })}`;
 }
 
 /** Sets or clears {@link ArtifactPin.imageFailure}. Anything other than an image is returned unchanged. */

@@ -3,21 +3,23 @@ import { readPin, writePin } from '../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { SmallWorld } from './small-world.ts';
 
+const TARBALL = 'a'.repeat(64);
 const image = (etcd: string): string =>
   writePin({
     id: `image:etcd-mesos:${etcd}`,
     etcd,
     source: { from: 'image', image: `etcd-mesos:${etcd}`, containerizer: 'mesos' },
+    fallbackSha256: TARBALL,
   });
 
 type Kind = 'image' | 'tarball';
 const kindOf = ({ pinned }: Seat): Kind =>
   readPin(pinned.artifact).imageFailure === undefined ? 'image' : 'tarball';
 
-function cluster(): SmallWorld {
+function cluster(etcd = '3.6.16'): SmallWorld {
   const world = new SmallWorld();
-  world.clusterVersion = '3.6.0';
-  world.spec = { ...world.spec, artifact: image('3.6.16') };
+  world.clusterVersion = etcd.replace(/\d+$/, '0');
+  world.spec = { ...world.spec, artifact: image(etcd) };
   world.until(() => world.isWhole());
   return world;
 }
@@ -92,3 +94,35 @@ test('a replacement on another agent tries the image of its predecessor', () => 
   world.until(() => replacement() !== undefined);
   expect(replacement()?.pinned.artifact).toBe(image('3.6.16'));
 });
+
+test('an upgraded scheduler falls back to the tarball that matches the old image', () => {
+  const world = cluster();
+  world.spec = {
+    ...world.spec,
+    artifact: image('3.6.17'),
+    kept: new Map([[TARBALL, 'http://scheduler/old']]),
+  };
+  expect(relaunches(world, ['image'])).toEqual(['image', 'tarball']);
+  expect(readPin(world.seat('etcd-1').pinned.artifact).etcd).toBe('3.6.16');
+});
+
+test('a failed image does not upgrade etcd to the next minor version', () => {
+  const world = cluster('3.5.30');
+  world.spec = { ...world.spec, artifact: image('3.6.17') };
+  expect(new Set(relaunches(world, ['image']))).toEqual(new Set(['image']));
+});
+
+test.each([true, false])(
+  'a wrong image can be corrected before the cluster forms (image only: %s)',
+  (isImageOnly) => {
+    const world = new SmallWorld();
+    world.spec = { ...world.spec, artifact: image('3.6.99'), isImageOnly };
+    world.failing = (seat) => readPin(seat.pinned.artifact).etcd === '3.6.99';
+    world.until(() => world.record.seats.length === 3);
+    for (const { slot } of world.record.seats) world.end(slot, 'ended');
+    world.until(() => world.record.seats.some((seat) => seat.quickEnds > 2));
+    world.spec = { ...world.spec, artifact: image('3.6.17') };
+    world.until(() => world.isWhole());
+    expect(world.record.seats.map((seat) => seat.pinned.artifact)).toEqual(Array(3).fill(image('3.6.17')));
+  },
+);

@@ -143,7 +143,7 @@ export function artifactOf(
     return { kind: 'image', image, containerizer, etcdVersion: pin.etcd };
   }
   if (isSameArtifact(pinned, spec.artifact)) return artifact;
-  const sha256 = sha256Of(pin);
+  const sha256 = pin.fallbackSha256 ?? sha256Of(pin);
   const kept = sha256 === null ? undefined : spec.kept.get(sha256);
   if (sha256 !== null && kept !== undefined) return { kind: 'uri', uri: kept, sha256 };
   switch (pin.source?.from) {

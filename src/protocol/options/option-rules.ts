@@ -165,6 +165,21 @@ function artifactProblems(options: SchedulerOptions): readonly OptionProblem[] {
       'Remove this option. The scheduler detects the version of the local etcd binary.',
     ],
     [
+      artifactImage !== null && artifactUri !== null && artifactEtcdVersion === null,
+      '--artifact-etcd-version',
+      '--artifact-image and --artifact-uri are set without --artifact-etcd-version',
+      'Set --artifact-etcd-version. The image and the tarball must both contain that version.',
+    ],
+    [
+      artifactImage !== null &&
+        artifactEtcdVersion !== null &&
+        tarball === null &&
+        (etcdBinary !== null || etcdctlBinary !== null || artifact === 'checkout'),
+      '--artifact-etcd-version',
+      'with --artifact-image and --artifact-etcd-version, members run only from the image and no local etcd is used',
+      'Remove --artifact-etcd-version, or remove --etcd-binary, --etcdctl-binary and --artifact.',
+    ],
+    [
       containerizer === 'docker' && artifactImage === null,
       '--containerizer',
       '--containerizer is "docker", but --artifact-image is not set',

@@ -9,7 +9,7 @@ import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Pinned } from '../decision.ts';
 import { clusterVersionOf } from '../members/membership.ts';
-import { type Draft, type DraftSeat, type Pass, seatsOf } from '../pass.ts';
+import { type Draft, type DraftSeat, freshStatus, type Pass, seatsOf } from '../pass.ts';
 import { objectionToVersion } from './etcd-upgrades.ts';
 import { needsFullBackup, objectionToSubstitute } from './upgrade-backup.ts';
 
@@ -26,6 +26,7 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
   const { spec } = pass;
   const current = { artifact: spec.artifact, etcd: pinned.etcd };
   if (isSameArtifact(pinned.artifact, spec.artifact)) return { run: current, instead: null };
+  if (hasNeverRun(pass, pinned)) return { run: current, instead: null };
   const pin = readPin(pinned.artifact);
   if (pin.source !== null && pin.source.from !== 'scheduler') {
     return { run: { ...pinned, artifact: withImageFailure(pinned.artifact, undefined) }, instead: null };
@@ -40,6 +41,15 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
   const hint =
     'Find the scheduler that built the missing tarball, and copy artifacts/ from its state directory';
   return { objection: `${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}` };
+}
+
+/** Whether a new cluster has not managed to start `pinned`. The operator can then correct a wrong image or URI. */
+export function hasNeverRun(pass: Pass, pinned: Pinned): boolean {
+  const { epoch, seats } = pass.record;
+  if (epoch.phase !== 'preparing') return false;
+  return seats
+    .filter((seat) => isSameArtifact(seat.pinned.artifact, pinned.artifact))
+    .every((seat) => seat.data === null && freshStatus(pass, seat) === null);
 }
 
 /** Returns why the scheduler's configured version may not run in place of `pinned`, or `null` if it may. */

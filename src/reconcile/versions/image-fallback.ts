@@ -4,7 +4,8 @@ import type { Pinned } from '../decision.ts';
 import { isDeniedLaunch, isPortConflict, QUICK_END_MS } from '../members/failing-launches.ts';
 import type { Spec } from '../observation.ts';
 import { type DraftSeat, type Pass, viewOf } from '../pass.ts';
-import { type Launchable, objectionToCurrent } from './artifacts.ts';
+import { hasNeverRun, type Launchable, objectionToCurrent } from './artifacts.ts';
+import { changesMinor } from './etcd-upgrades.ts';
 
 /** The number of characters of Mesos's error message that the cluster record keeps. */
 const FAILURE_CHARACTERS_MAX = 300;
@@ -20,7 +21,16 @@ export function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned)
   const { spec } = pass;
   if (spec.isImageOnly === true || !isSameArtifact(seat.pinned.artifact, next.artifact)) return null;
   const failure = imageFailureOf(pass, seat);
-  if (failure === null || objectionToCurrent(pass, next) !== null) return null;
+  if (failure === null) return null;
+  const pin = readPin(seat.pinned.artifact);
+  const isOutdated = !isSameArtifact(next.artifact, spec.artifact);
+  if (isOutdated && hasNeverRun(pass, next)) return null;
+  if (isOutdated && spec.kept.has(pin.fallbackSha256 ?? '')) {
+    return { run: { ...next, artifact: withImageFailure(seat.pinned.artifact, failure) }, instead: null };
+  }
+  // A registry outage must not change the minor version of etcd, because that is hard to undo.
+  if (pin.imageFailure === undefined && changesMinor(pin.etcd, readPin(spec.artifact).etcd)) return null;
+  if (objectionToCurrent(pass, next) !== null) return null;
   return {
     run: { artifact: withImageFailure(spec.artifact, failure), etcd: next.etcd },
     instead: `${seat.hostname} could not start the image`,

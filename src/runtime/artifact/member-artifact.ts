@@ -61,7 +61,8 @@ export async function prepareMemberArtifact(
     // Reverse the list so that the current tarball wins if two tarballs have the same hash.
     const kept = new Map(served.toReversed().map(({ sha256, name }) => [sha256, uriOf(name)]));
     const image = imageOf(options, readPin(current.name).etcd);
-    return { ...current, name: image === null ? current.name : pinOf(image), served, kept, warnings };
+    const name = image === null ? current.name : pinOf(image, own[0]?.sha256);
+    return { ...current, name, served, kept, warnings };
   };
   const onlyImage = isImageOnly(options) ? imageOf(options, options.artifactEtcdVersion) : null;
   if (onlyImage !== null) return withEarlier({ artifact: onlyImage, name: pinOf(onlyImage) });
@@ -102,11 +103,12 @@ function imageOf(
   return image === null ? null : { kind: 'image', image, containerizer, etcdVersion };
 }
 
-function pinOf({ image, containerizer, etcdVersion }: ImageArtifact): string {
+function pinOf({ image, containerizer, etcdVersion }: ImageArtifact, fallbackSha256?: string): string {
   return writePin({
     id: `image:${image}`,
     etcd: etcdVersion,
     source: { from: 'image', image, containerizer },
+    fallbackSha256,
   });
 }
 

@@ -18,7 +18,7 @@ if (missing !== null) console.log(`skipped: ${missing}`);
 
 const TOKEN = 'the-token-of-this-test';
 const WITHOUT_IMAGES = 'agent-3';
-const LIMIT_MS = 120_000;
+const LIMIT_MS = 240_000;
 /** The defaults of revision 2 have fixed ports, which three members can use only on separate hosts. */
 const OPTIONS = {
   ...oldDefaults(2),

@@ -749,6 +749,16 @@ describe('rules between options', () => {
     ],
     ['--artifact-sha256', [...MASTER, '--artifact-uri=http://x/a'], 'without --artifact-sha256'],
     ['--artifact-sha256', [...MASTER, `--artifact-sha256=${'a'.repeat(64)}`], 'without --artifact-uri'],
+    [
+      '--artifact-etcd-version',
+      [...MASTER, '--artifact-image=a:1', '--artifact-uri=http://x/a', `--artifact-sha256=${'a'.repeat(64)}`],
+      'without --artifact-etcd-version',
+    ],
+    [
+      '--artifact-etcd-version',
+      [...MASTER, '--artifact-image=a:1', '--artifact-etcd-version=3.6.17', '--etcd-binary=etcd'],
+      'no local etcd is used',
+    ],
     ['--etcd-binary', [...MASTER, '--etcd-binary=etcd', '--artifact-file=a'], 'contains its own etcd'],
     [
       '--artifact',
