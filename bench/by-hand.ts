@@ -5,30 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { etcdArguments } from '../src/etcd/arguments.ts';
 import { createEtcdClient } from '../src/etcd/client.ts';
-import type { EtcdVersion } from '../src/protocol/etcd-versions.ts';
+import { parseEtcdVersion } from '../src/protocol/etcd-versions.ts';
 import { etcdOptions } from '../src/protocol/launch.ts';
+import { findEtcdProgram } from '../src/runtime/artifact/etcd-program.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
 import { freePorts } from '../test/wait.ts';
+import { type TimedCluster, until, untilHealthy, untilListening } from './timed-cluster.ts';
 
-/**
- * The baseline cluster, which is managed the way an operator would do it manually, but without delays. The members get
- * the same arguments as under a supervisor and are polled every {@link POLL_MS}.
- */
-export interface ManualCluster {
-  /** Starts three members of a new cluster and waits until each completes a linearizable read. */
-  bootstrap(): Promise<void>;
-  /** Returns the index of a follower. */
-  follower(): Promise<number>;
-  kill(index: number): Promise<void>;
-  /** Restarts a killed member with its data, and waits until it completes a linearizable read. */
-  restart(index: number): Promise<void>;
-  /** Replaces a member with a learner, promotes the learner, and waits until it serves a linearizable read. */
-  replace(index: number): Promise<void>;
-  close(): Promise<void>;
-}
-
-const POLL_MS = 10;
-const LIMIT_MS = 60_000;
 const clock = createSystemClock();
 
 interface ManualMember {
@@ -39,10 +22,12 @@ interface ManualMember {
   process: ChildProcess | null;
 }
 
-export async function createHandCluster(etcd: {
-  binary: string;
-  version: EtcdVersion;
-}): Promise<ManualCluster> {
+/**
+ * The baseline cluster, which is managed the way an operator would do it manually, but without delays. The members get
+ * the same arguments as under a supervisor.
+ */
+export async function createHandCluster(): Promise<TimedCluster> {
+  const etcd = await findEtcdProgram('etcd');
   const directory = await mkdtemp(join(tmpdir(), 'etcd-by-hand-'));
   const members: ManualMember[] = [];
   let created = 0;
@@ -59,7 +44,7 @@ export async function createHandCluster(etcd: {
   };
   const start = (member: ManualMember, state: 'new' | 'existing'): void => {
     const args = etcdArguments({
-      version: etcd.version,
+      version: parseEtcdVersion(`etcd Version: ${etcd.version}`),
       name: member.name,
       dataDirectory: member.directory,
       logDirectory: null,
@@ -72,7 +57,7 @@ export async function createHandCluster(etcd: {
       initialCluster: members.map((each) => ({ name: each.name, peerUrl: peerUrl(each) })),
       options: etcdOptions.parse({}),
     });
-    member.process = spawn(etcd.binary, args, { stdio: 'ignore', env: { PATH: '/usr/bin:/bin' } });
+    member.process = spawn(etcd.path, args, { stdio: 'ignore', env: { PATH: '/usr/bin:/bin' } });
   };
   const kill = async (member: ManualMember): Promise<void> => {
     const running = member.process;
@@ -83,51 +68,61 @@ export async function createHandCluster(etcd: {
     await exit;
   };
   const at = (index: number): ManualMember => members[index] as ManualMember;
+  const follower = async (): Promise<number> => {
+    const status = await onMember(at(0), (client, signal) => client.status(signal));
+    return status.leaderId === status.memberId ? 1 : 0;
+  };
+  const restart: TimedCluster['etcd'] = async () => {
+    const member = at(await follower());
+    return async () => {
+      await kill(member);
+      start(member, 'new');
+      await untilHealthyMember(member);
+    };
+  };
+  const replace = async (index: number): Promise<void> => {
+    const old = at(index);
+    const others = members.filter((member) => member !== old);
+    const contact = others[0] as ManualMember;
+    await onMember(contact, async (client, signal) => {
+      const list = await client.members(signal);
+      const id = list.find(({ name }) => name === old.name)?.id ?? '';
+      await client.memberRemove(id, signal);
+    });
+    const next = await createMember();
+    const added = await onMember(contact, (client, signal) => client.memberAddLearner(peerUrl(next), signal));
+    members.splice(index, 1, next);
+    start(next, 'existing');
+    await untilListening(clientUrl(next));
+    await until(async (signal) => {
+      const learner = createEtcdClient({ url: clientUrl(next) }, clock);
+      const leader = createEtcdClient({ url: clientUrl(contact) }, clock);
+      try {
+        const target = await leader.status(signal);
+        const reached = await learner.status(signal);
+        return BigInt(reached.raftAppliedIndex) >= BigInt(target.raftAppliedIndex);
+      } finally {
+        learner.close();
+        leader.close();
+      }
+    });
+    await onMember(contact, (client, signal) => client.memberPromote(added.memberId, signal));
+    await untilHealthyMember(next);
+  };
 
   return {
-    bootstrap: async () => {
+    directory,
+    deploy: async () => async () => {
       for (let index = 0; index < 3; index += 1) members.push(await createMember());
       for (const member of members) start(member, 'new');
       await Promise.all(members.map((member) => untilHealthyMember(member)));
     },
-    follower: async () => {
-      const status = await onMember(at(0), (client, signal) => client.status(signal));
-      return status.leaderId === status.memberId ? 1 : 0;
-    },
-    kill: (index) => kill(at(index)),
-    restart: async (index) => {
-      start(at(index), 'new');
-      await untilHealthyMember(at(index));
-    },
-    replace: async (index) => {
-      const old = at(index);
-      const others = members.filter((member) => member !== old);
-      const contact = others[0] as ManualMember;
-      await onMember(contact, async (client, signal) => {
-        const list = await client.members(signal);
-        const id = list.find(({ name }) => name === old.name)?.id ?? '';
-        await client.memberRemove(id, signal);
-      });
-      const next = await createMember();
-      const added = await onMember(contact, (client, signal) =>
-        client.memberAddLearner(peerUrl(next), signal),
-      );
-      members.splice(index, 1, next);
-      start(next, 'existing');
-      await until(async (signal) => {
-        const learner = createEtcdClient({ url: clientUrl(next) }, clock);
-        const leader = createEtcdClient({ url: clientUrl(contact) }, clock);
-        try {
-          const target = await leader.status(signal);
-          const reached = await learner.status(signal);
-          return BigInt(reached.raftAppliedIndex) >= BigInt(target.raftAppliedIndex);
-        } finally {
-          learner.close();
-          leader.close();
-        }
-      });
-      await onMember(contact, (client, signal) => client.memberPromote(added.memberId, signal));
-      await untilHealthyMember(next);
+    etcd: restart,
+    supervisor: restart,
+    agent: async () => {
+      const index = await follower();
+      await kill(at(index));
+      return async () => await replace(index);
     },
     close: async () => {
       await Promise.all(members.map((member) => kill(member)));
@@ -152,32 +147,4 @@ const clientUrl = (member: ManualMember): string => `http://127.0.0.1:${member.c
 
 function untilHealthyMember(member: ManualMember): Promise<void> {
   return untilHealthy(clientUrl(member));
-}
-
-/** Waits until the member at `url` completes a linearizable read. */
-export async function untilHealthy(url: string): Promise<void> {
-  const client = createEtcdClient({ url }, clock);
-  try {
-    await until(async (signal) => {
-      await client.confirmQuorum(signal);
-      return true;
-    });
-  } finally {
-    client.close();
-  }
-}
-
-/** Calls `check` every {@link POLL_MS} until it returns true. An error counts as false. */
-export async function until(check: (signal: AbortSignal) => Promise<boolean>): Promise<void> {
-  const endMs = clock.monotonicMs() + LIMIT_MS;
-  let last: unknown = null;
-  while (clock.monotonicMs() < endMs) {
-    try {
-      if (await check(AbortSignal.timeout(2_000))) return;
-    } catch (error) {
-      last = error;
-    }
-    await clock.sleep(POLL_MS);
-  }
-  throw new Error(`timed out after ${LIMIT_MS} ms`, { cause: last });
 }

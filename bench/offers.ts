@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createWorld } from '../test/sim/world.ts';
 import { freePorts } from '../test/wait.ts';
-import { until } from './by-hand.ts';
 import { type Benchmark, type BenchResult, type Comparison, summarise } from './harness.ts';
 import { OFFERS, startOffersMaster } from './offers-master.ts';
 import { startScheduler, stop } from './scheduler-process.ts';
+import { until } from './timed-cluster.ts';
 
 /**
  * Measures the cost of processing offers from 10,000 agents to launch one member. Also counts the offers that the
@@ -87,7 +87,7 @@ async function measure(
 }
 
 const startForOneMember = (master: string, directory: string, port: number): ChildProcess =>
-  startScheduler(master, directory, port, ['--cluster-size=1', '--log-level=error']);
+  startScheduler(master, directory, port, ['--artifact=checkout', '--cluster-size=1', '--log-level=error']);
 
 async function withTimeout<T>(what: string, result: Promise<T>): Promise<T> {
   const { promise, reject } = Promise.withResolvers<never>();

@@ -1,10 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const PROGRAM = join(import.meta.dirname, '../dist/etcd-mesos.js');
 
-/** Starts the built scheduler as a child process, on loopback, with its state below `directory`. */
+/** Starts the built scheduler as a child process, on loopback, with its state and log below `directory`. */
 export function startScheduler(
   master: string,
   directory: string,
@@ -17,10 +18,12 @@ export function startScheduler(
     `--state-dir=${join(directory, 'state')}`,
     `--port=${port}`,
     '--listen=127.0.0.1',
-    '--artifact=checkout',
     ...more,
   ];
-  return spawn(process.execPath, [PROGRAM, ...args], { stdio: 'ignore' });
+  const log = openSync(join(directory, 'scheduler.log'), 'a');
+  const child = spawn(process.execPath, [PROGRAM, ...args], { stdio: ['ignore', log, log] });
+  closeSync(log);
+  return child;
 }
 
 /** Sends SIGTERM if the process is still running, and waits for it to exit. */

@@ -1,0 +1,132 @@
+import type { ChildProcess } from 'node:child_process';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { LocalCluster } from '../src/local/cluster/local-cluster.ts';
+import { identify, isAlive } from '../src/local/containers/process-table.ts';
+import { type PublishedMember, type PublishedView, publishedViewSchema } from '../src/protocol/api/view.ts';
+import { memberStatusSchema } from '../src/protocol/member-status.ts';
+import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
+import { createApacheMesos } from '../test/real-mesos/apache-mesos.ts';
+import { freePorts } from '../test/wait.ts';
+import { PROGRAM, startScheduler, stop } from './scheduler-process.ts';
+import { type TimedCluster, until, untilHealthy, untilListening } from './timed-cluster.ts';
+
+export interface Setup {
+  readonly name: string;
+  /** The Apache Mesos installation, or `null` for the local Mesos. */
+  readonly home: string | null;
+  /** The value of `--artifact`. */
+  readonly artifact: 'checkout' | 'serve';
+}
+
+/** Polling the view costs the scheduler CPU time, so it is done less often than polling a port. */
+const VIEW_POLL_MS = 40;
+
+/** Starts a Mesos with four agents. The scheduler starts with an empty state directory, so nothing is cached. */
+export async function createScheduledCluster({ home, artifact }: Setup): Promise<TimedCluster> {
+  const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
+  const mesos = await startMesos(home, join(directory, 'mesos'));
+  const [port = 0] = await freePorts(1);
+  const api = `http://127.0.0.1:${port}`;
+  const agentOf = ({ hostname }: PublishedMember) =>
+    mesos.agents.findIndex((agent) => agent.hostname === hostname);
+  let scheduler: ChildProcess | null = null;
+  return {
+    directory,
+    deploy: async () => async () => {
+      scheduler = startScheduler(mesos.masterUrl, directory, port, [
+        `--artifact=${artifact}`,
+        '--cpus=0.5',
+        '--mem=512',
+      ]);
+      await untilListening(api);
+      await untilMembersServe(api, 3, () => true);
+      await until(async () => (await view(api)).endpoints.client.length === 3);
+    },
+    etcd: async () => {
+      const { member, etcdPid } = await follower(api);
+      return async () => await killAndAwait(etcdPid, etcdPid, member);
+    },
+    supervisor: async () => {
+      const { member, etcdPid } = await follower(api);
+      const pid = mesos.tasks(agentOf(member)).find((task) => task.taskId === member.task)?.taskPid;
+      return async () => await killAndAwait(pid ?? Number.NaN, etcdPid, member);
+    },
+    agent: async () => {
+      const { member } = await follower(api);
+      await mesos.killHost(agentOf(member));
+      mesos.wipe(agentOf(member));
+      return async () => {
+        await mesos.markGone(agentOf(member));
+        await untilMembersServe(api, 1, ({ slot, task }) => slot === member.slot && task !== member.task);
+      };
+    },
+    close: async () => {
+      await stop(scheduler);
+      await mesos.close();
+      await rm(directory, { recursive: true, force: true });
+    },
+  };
+}
+
+async function startMesos(home: string | null, directory: string): Promise<LocalCluster> {
+  const path = process.env['PATH'] ?? '';
+  return await startLocalCluster({
+    directory,
+    agents: [1, 2, 3, 4].map((index) => ({
+      hostname: `agent-${index}`,
+      cpus: 4,
+      memMb: 4096,
+      diskMb: 20_480,
+    })),
+    program: [process.execPath, PROGRAM],
+    // The default of Apache Mesos.
+    allocationIntervalMs: 1000,
+    ...(home === null ? {} : { programs: createApacheMesos({ home, isolation: 'posix', path }) }),
+  });
+}
+
+async function killAndAwait(pid: number, etcdPid: number, member: PublishedMember): Promise<void> {
+  const etcd = identify(etcdPid);
+  process.kill(pid, 'SIGKILL');
+  // Wait for the old etcd to exit, or it could pass the health check.
+  await until(async () => etcd === null || !isAlive(etcd));
+  await untilHealthy(clientUrl(member));
+}
+
+/** Waits until `count` of the wanted members are placed and serve as voters. A learner fails the health check. */
+async function untilMembersServe(
+  api: string,
+  count: number,
+  isWanted: (member: PublishedMember) => boolean,
+): Promise<void> {
+  let members: PublishedMember[] = [];
+  await until(async () => {
+    members = (await view(api)).members.filter((member) => member.ports !== null && isWanted(member));
+    return members.length === count;
+  }, VIEW_POLL_MS);
+  await Promise.all(members.map(clientUrl).map(untilHealthy));
+}
+
+async function follower(
+  api: string,
+): Promise<{ readonly member: PublishedMember; readonly etcdPid: number }> {
+  const member = (await view(api)).members.find(({ role, leader }) => role === 'voter' && !leader);
+  if (member === undefined) throw new Error('the view has no follower');
+  const url = `http://${member.host}:${member.ports?.supervisor ?? 0}/v1/status`;
+  const etcdPid = memberStatusSchema.parse(await fetchJson(url)).etcd?.pid ?? 0;
+  if (etcdPid === 0) throw new Error(`${member.slot} is not running etcd`);
+  return { member, etcdPid };
+}
+
+const clientUrl = (member: PublishedMember): string => `http://${member.host}:${member.ports?.client ?? 0}`;
+
+async function view(api: string): Promise<PublishedView> {
+  return publishedViewSchema.parse(await fetchJson(`${api}/v1/view`));
+}
+
+async function fetchJson(url: string): Promise<unknown> {
+  const response = await fetch(url, { signal: AbortSignal.timeout(2_000) });
+  return await response.json();
+}

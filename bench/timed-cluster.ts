@@ -1,0 +1,59 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { createEtcdClient } from '../src/etcd/client.ts';
+import { createSystemClock } from '../src/runtime/machine/clock.ts';
+
+/** The first deployment, or the loss of a follower's etcd, supervisor or agent. */
+export type Scenario = 'deploy' | 'etcd' | 'supervisor' | 'agent';
+
+/** A three-member cluster. For each scenario, a method does the preparation and returns the work to be timed. */
+export interface TimedCluster extends Record<Scenario, () => Promise<() => Promise<void>>> {
+  readonly directory: string;
+  close(): Promise<void>;
+}
+
+const POLL_MS = 10;
+const LIMIT_MS = 60_000;
+const clock = createSystemClock();
+
+/** Waits for the port to open. A gRPC client that connected earlier would add its reconnect backoff to the timing. */
+export async function untilListening(url: string): Promise<void> {
+  const { hostname, port } = new URL(url);
+  await until(async (signal) => {
+    const socket = connect(Number(port), hostname);
+    await once(socket, 'connect', { signal }).finally(() => socket.destroy());
+    return true;
+  });
+}
+
+/** Waits until the member at `url` completes a linearizable read. */
+export async function untilHealthy(url: string): Promise<void> {
+  await untilListening(url);
+  const client = createEtcdClient({ url }, clock);
+  try {
+    await until(async (signal) => {
+      await client.confirmQuorum(signal);
+      return true;
+    });
+  } finally {
+    client.close();
+  }
+}
+
+/** Calls `check` until it returns true. An error counts as false. */
+export async function until(
+  check: (signal: AbortSignal) => Promise<boolean>,
+  pollMs = POLL_MS,
+): Promise<void> {
+  const endMs = clock.monotonicMs() + LIMIT_MS;
+  let last: unknown = null;
+  while (clock.monotonicMs() < endMs) {
+    try {
+      if (await check(AbortSignal.timeout(2_000))) return;
+    } catch (error) {
+      last = error;
+    }
+    await clock.sleep(pollMs);
+  }
+  throw new Error(`timed out after ${LIMIT_MS} ms`, { cause: last });
+}
