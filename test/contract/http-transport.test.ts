@@ -1,4 +1,6 @@
+import { getEventListeners } from 'node:events';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
+import { Readable } from 'node:stream';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type HttpRequest, type HttpTransport, HttpTransportError } from '../../src/base/ports.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
@@ -18,7 +20,7 @@ afterEach(async () => {
 });
 
 const SUBJECTS: Readonly<Record<string, Serve>> = {
-  undici: async (handler) => {
+  'node:http': async (handler) => {
     const server = await serveOnLoopback(handler);
     const transport = createHttpTransport();
     cleanups.push(server.close, () => transport.close());
@@ -179,7 +181,43 @@ describe.each(Object.entries(SUBJECTS))('the %s transport', (_name, serve) => {
   });
 });
 
-describe('the undici transport', () => {
+describe('the node:http transport', () => {
+  async function connected(handler: MemoryHandler) {
+    const server = await serveOnLoopback(handler);
+    const transport = createHttpTransport();
+    cleanups.push(server.close, () => transport.close());
+    return { transport, base: server.base };
+  }
+
+  it('releases connections and abort listeners although the responses are never read', async () => {
+    const { transport, base } = await connected(() => ({ status: 202, body: 'ok' }));
+    const { signal } = new AbortController();
+    for (let count = 0; count < 200; count += 1) await transport.request(post(base, { signal }));
+    await until('the listeners are removed', 5_000, () => getEventListeners(signal, 'abort').length === 0);
+    expect((await transport.request(post(base))).status).toBe(202);
+  });
+
+  it('aborts a request that waits for a connection, and ends the others when it is closed', async () => {
+    const { transport, base } = await connected(() => new Promise(() => {}));
+    const hanging = Promise.allSettled(Array.from({ length: 70 }, () => transport.request(post(base))));
+    const waiting = transport.request(post(base, { signal: AbortSignal.timeout(50) }));
+    await expect(waiting).rejects.toMatchObject({ code: 'aborted' });
+    await transport.close();
+    expect(new Set((await hanging).map(({ status }) => status))).toEqual(new Set(['rejected']));
+  });
+
+  it('relays the body of any method, whatever length the client declared', async () => {
+    const { transport, base } = await connected(({ body }) => ({ status: 200, body: `got ${body ?? ''}` }));
+    const request = post(base, { headers: { 'content-length': '2' } });
+    const body = Readable.from([Buffer.from('all of it')]);
+    expect(await textOf((await transport.relay({ ...request, method: 'DELETE', body })).body)).toBe(
+      'got all of it',
+    );
+    expect(await textOf((await transport.relay({ ...request, method: 'GET', body: null })).body)).toBe(
+      'got ',
+    );
+  });
+
   it('throws connect-failed if nothing listens, or if the host name does not exist', async () => {
     const transport = createHttpTransport();
     cleanups.push(() => transport.close());

@@ -1,16 +1,17 @@
-import { Readable } from 'node:stream';
-import { Agent, buildConnector, type Dispatcher, errors, request as send } from 'undici';
+import { Agent, type ClientRequest, request as httpRequest } from 'node:http';
+import { request as httpsRequest, Agent as SecureAgent } from 'node:https';
 import { describeError } from '../../base/errors.ts';
 import type { HttpRequest, HttpResponse, HttpTransport } from '../../base/ports.ts';
 import { HttpTransportError } from '../../base/ports.ts';
 import type { Relay } from '../../framework/api/api-standby.ts';
+import { exchange, type RequestBody } from './http-exchange.ts';
 import { protocolMistakeOf } from './protocol-mistake.ts';
 import { isUntrusted, trustedContext } from './trusted-certificates.ts';
 
-/** The timeout for opening a connection, including the TLS handshake. */
-const CONNECT_TIMEOUT_MS = 5000;
 /** How long an idle connection stays open. */
 const KEEP_ALIVE_MS = 4000;
+/** How long a connection may be silent before TCP checks that the server still exists. */
+const TCP_PROBE_MS = 60_000;
 /** The connection limit per server. Further requests wait for a free connection. */
 const CONNECTIONS_MAX = 64;
 
@@ -32,32 +33,38 @@ export interface HttpTransportOptions {
  * Creates an HTTP/1.1 client with its own connection pool. The client never retries and has only a connect timeout.
  * Callers set an overall timeout with the request's signal.
  */
-export function createHttpTransport(options: HttpTransportOptions = {}): ClosableHttpTransport {
-  const agent = new Agent({
-    allowH2: false,
-    bodyTimeout: 0,
-    headersTimeout: 0,
-    connect: createConnector(options),
-    connections: CONNECTIONS_MAX,
-    keepAliveTimeout: KEEP_ALIVE_MS,
-    pipelining: 1,
-  });
-  const exchange = async (
-    request: SentRequest,
-    method: Dispatcher.HttpMethod,
-    body: string | Readable | null,
-  ): Promise<HttpResponse> => {
+export function createHttpTransport({
+  ca = null,
+  isInsecure = false,
+}: HttpTransportOptions = {}): ClosableHttpTransport {
+  const pool = {
+    keepAlive: true,
+    keepAliveMsecs: TCP_PROBE_MS,
+    maxSockets: CONNECTIONS_MAX,
+    timeout: KEEP_ALIVE_MS,
+  };
+  const agent = new Agent(pool);
+  let secureAgent: SecureAgent | null = null;
+  let isClosed = false;
+  const open = ({ url, method, headers }: SentRequest, body: RequestBody): ClientRequest => {
+    const target = new URL(url);
+    const options = { method, headers: withLength(headers, body), auth: null };
+    if (target.protocol !== 'https:') return httpRequest(target, { ...options, agent });
+    // Loading the system's certificates is slow, so it waits for the first HTTPS request.
+    secureAgent ??= new SecureAgent({
+      ...pool,
+      ...(isInsecure ? { rejectUnauthorized: false } : { secureContext: trustedContext(ca) }),
+    });
+    return httpsRequest(target, { ...options, agent: secureAgent });
+  };
+  const send = async (request: SentRequest, body: RequestBody): Promise<HttpResponse> => {
     try {
-      const response = await send(request.url, {
-        dispatcher: agent,
-        method,
-        headers: { ...request.headers },
-        body,
-        signal: request.signal,
-      });
+      request.signal.throwIfAborted();
+      if (isClosed) throw new Error('the HTTP client is closed');
+      const response = await exchange(open(request, body), body, request.signal);
       return {
-        status: response.statusCode,
-        headers: joinRepeated(response.headers),
+        status: response.head.statusCode ?? 0,
+        headers: joinRepeated(response.head.headersDistinct),
         body: withTypedErrors(request, response.body),
       };
     } catch (error) {
@@ -65,33 +72,24 @@ export function createHttpTransport(options: HttpTransportOptions = {}): Closabl
     }
   };
   return {
-    request: async (request) => await exchange(request, request.method, request.body ?? null),
-    relay: async (request) => {
-      const body = request.body === null ? null : Readable.from(request.body);
-      return await exchange(request, request.method as Dispatcher.HttpMethod, body);
-    },
+    request: async (request) => await send(request, request.body ?? null),
+    relay: async (request) => await send(request, request.body),
     close: async () => {
-      await agent.destroy();
+      isClosed = true;
+      for (const each of secureAgent === null ? [agent] : [agent, secureAgent]) {
+        for (const queued of Object.values(each.requests).flat()) queued?.destroy();
+        each.destroy();
+      }
     },
   };
 }
 
-/** Creates a connector that defers the slow loading of system certificates until the first HTTPS connection. */
-function createConnector({ ca = null, isInsecure = false }: HttpTransportOptions): buildConnector.connector {
-  const common = { allowH2: false, timeout: CONNECT_TIMEOUT_MS };
-  const connect = buildConnector(common);
-  let connectSecurely: buildConnector.connector | null = null;
-  return (target, done) => {
-    if (target.protocol !== 'https:') {
-      connect(target, done);
-      return;
-    }
-    connectSecurely ??= buildConnector({
-      ...common,
-      ...(isInsecure ? { rejectUnauthorized: false } : { secureContext: trustedContext(ca) }),
-    });
-    connectSecurely(target, done);
-  };
+/** Declares where the body ends. Node.js does not do this for every method, and a relayed length may be wrong. */
+function withLength(headers: SentRequest['headers'], body: RequestBody): SentRequest['headers'] {
+  const { 'content-length': _relayed, ...others } = headers;
+  if (body === null) return others;
+  if (typeof body === 'string') return { ...others, 'content-length': String(Buffer.byteLength(body)) };
+  return { ...others, 'transfer-encoding': 'chunked' };
 }
 
 type SentRequest = Pick<HttpRequest, 'url' | 'headers' | 'signal'> & { readonly method: string };
@@ -107,10 +105,10 @@ async function* withTypedErrors(
   }
 }
 
-function joinRepeated(headers: NodeJS.Dict<string | string[]>): Record<string, string> {
+function joinRepeated(headers: NodeJS.Dict<string[]>): Record<string, string> {
   const joined: Record<string, string> = {};
   for (const [name, value] of Object.entries(headers)) {
-    if (value !== undefined) joined[name] = Array.isArray(value) ? value.join(', ') : value;
+    if (value !== undefined) joined[name] = value.join(', ');
   }
   return joined;
 }
@@ -127,7 +125,6 @@ const CONNECT_CODES: ReadonlySet<string> = new Set([
   'EACCES',
   'EPROTO',
   'ETIMEDOUT',
-  'UND_ERR_CONNECT_TIMEOUT',
 ]);
 
 function transportErrorOf(request: SentRequest, error: unknown, hasResponse = false): HttpTransportError {
@@ -136,7 +133,7 @@ function transportErrorOf(request: SentRequest, error: unknown, hasResponse = fa
     return new HttpTransportError('aborted', `${name} was aborted`, { cause: error });
   const options = { cause: error };
   const reason = reasonOf(error);
-  if (error instanceof errors.HTTPParserError || error instanceof errors.HeadersOverflowError) {
+  if (error instanceof Error && 'code' in error && String(error.code).startsWith('HPE_')) {
     return new HttpTransportError('malformed', `${name}: the response is not HTTP (${reason})`, options);
   }
   if (isUntrusted(error)) {

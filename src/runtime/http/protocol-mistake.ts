@@ -16,7 +16,7 @@ export function protocolMistakeOf(error: unknown): string | null {
     if ('code' in cause && PLAIN_CODES.has(String(cause.code))) {
       return 'the server does not use HTTPS: use http:// instead of https://';
     }
-    if ('data' in cause && String(cause.data).startsWith(TLS_ALERT)) {
+    if ('rawPacket' in cause && String(cause.rawPacket).startsWith(TLS_ALERT)) {
       return 'the server uses HTTPS: use https:// instead of http://';
     }
     cause = cause.cause;

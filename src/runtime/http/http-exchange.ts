@@ -1,0 +1,71 @@
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { PassThrough, pipeline, type Readable } from 'node:stream';
+
+/** The timeout for opening a connection, including the TLS handshake. */
+const CONNECT_TIMEOUT_MS = 5000;
+
+export type RequestBody = string | AsyncIterable<Uint8Array> | null;
+
+/**
+ * Sends a request, and resolves when the response's headers arrive. Rejects with raw Node.js errors. `signal` also
+ * aborts the response's body.
+ */
+export function exchange(
+  request: ClientRequest,
+  body: RequestBody,
+  signal: AbortSignal,
+): Promise<{ readonly head: IncomingMessage; readonly body: Readable }> {
+  return new Promise((resolve, reject) => {
+    // This buffer takes in a short response, so that the connection is released even if the caller never reads it.
+    const received = new PassThrough();
+    let head: IncomingMessage | null = null;
+    const fail = (error: Error): void => {
+      reject(error);
+      received.destroy(error);
+    };
+    const abort = (): void => fail(new Error('the request was aborted', { cause: signal.reason }));
+    signal.addEventListener('abort', abort, { once: true });
+    // The reader gets the error from its iteration.
+    received.on('error', () => undefined);
+    received.once('close', () => {
+      if (head?.readableEnded !== true || !request.writableEnded) request.destroy();
+    });
+    request.on('error', (error) => {
+      // A server may reset the connection after a complete response.
+      if (head?.complete !== true) fail(error);
+    });
+    request.once('close', () => {
+      signal.removeEventListener('abort', abort);
+      if (head === null) fail(new Error('the server closed the connection'));
+    });
+    request.once('response', (response) => {
+      head = response;
+      response.on('error', () => fail(new Error('the server closed the connection')));
+      resolve({ head, body: response.pipe(received) });
+    });
+    // Writing earlier would turn a failed TLS handshake into a generic write error.
+    request.once('socket', (socket) => whenConnected(socket, () => send(request, body, fail)));
+  });
+}
+
+function whenConnected(socket: Socket, onConnected: () => void): void {
+  if (!socket.connecting) {
+    onConnected();
+    return;
+  }
+  const timer = setTimeout(() => {
+    const error = new Error(`timed out after ${CONNECT_TIMEOUT_MS} ms`);
+    socket.destroy(Object.assign(error, { code: 'ETIMEDOUT' }));
+  }, CONNECT_TIMEOUT_MS);
+  socket.once('close', () => clearTimeout(timer));
+  socket.once('encrypted' in socket ? 'secureConnect' : 'connect', () => {
+    clearTimeout(timer);
+    onConnected();
+  });
+}
+
+function send(request: ClientRequest, body: RequestBody, fail: (error: Error) => void): void {
+  if (body === null || typeof body === 'string') request.end(body);
+  else pipeline(body, request, (error) => error && fail(error));
+}
