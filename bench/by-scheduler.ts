@@ -20,8 +20,8 @@ export interface Setup {
   readonly artifact: 'checkout' | 'serve';
 }
 
-/** Polling the view costs the scheduler CPU time, so it is done less often than polling a port. */
-const VIEW_POLL_MS = 40;
+/** Polling the view costs the scheduler CPU time. A member's address is in the view long before it serves. */
+const VIEW_POLL_MS = 150;
 
 /** Starts a Mesos with four agents. The scheduler starts with an empty state directory, so nothing is cached. */
 export async function createScheduledCluster({ home, artifact }: Setup): Promise<TimedCluster> {
@@ -106,6 +106,7 @@ async function untilMembersServe(
     members = (await view(api)).members.filter((member) => member.ports !== null && isWanted(member));
     return members.length === count;
   }, VIEW_POLL_MS);
+  for (const member of members) await untilListening(clientUrl(member));
   await Promise.all(members.map(clientUrl).map(untilHealthy));
 }
 

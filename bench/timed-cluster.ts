@@ -40,12 +40,16 @@ export async function untilHealthy(url: string): Promise<void> {
   }
 }
 
-/** Calls `check` until it returns true. An error counts as false. */
+/**
+ * Calls `check` until it returns true. An error counts as false. Polling slows down during a long wait, because it
+ * takes CPU time from the processes that are being timed.
+ */
 export async function until(
   check: (signal: AbortSignal) => Promise<boolean>,
   pollMs = POLL_MS,
 ): Promise<void> {
-  const endMs = clock.monotonicMs() + LIMIT_MS;
+  const startMs = clock.monotonicMs();
+  const endMs = startMs + LIMIT_MS;
   let last: unknown = null;
   while (clock.monotonicMs() < endMs) {
     try {
@@ -53,7 +57,7 @@ export async function until(
     } catch (error) {
       last = error;
     }
-    await clock.sleep(pollMs);
+    await clock.sleep(Math.max(pollMs, (clock.monotonicMs() - startMs) / 50));
   }
   throw new Error(`timed out after ${LIMIT_MS} ms`, { cause: last });
 }

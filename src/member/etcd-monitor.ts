@@ -191,6 +191,8 @@ export class EtcdMonitor {
         const { needsUser } = await client.confirmQuorum(within);
         return { atMs, needsUser, members: await unlessRefused(client.members(within)) };
       });
+      // Poll at once when the quorum is new, because a new member's IDs are trusted only after a quorum read.
+      if (this.#confirmed === null && hasLeader(this.#seen)) this.#pause.abort();
       if (!confirmation.isOutdated) this.#confirmed = confirmed;
     } catch {
       this.#confirmed = null;

@@ -52,7 +52,8 @@ interface Session {
 interface Run {
   readonly startedAtMs: number;
   servingSinceMs: number | null;
-  saidServesPeers: boolean;
+  /** Aborts when etcd logs that it accepts peer connections, or exits. */
+  readonly starting: AbortController;
   loggedRemoval: boolean;
 }
 
@@ -62,6 +63,8 @@ const KILL_MS_MAX = 10_000;
 const RECHECK_MS = 5_000;
 /** How long to wait for etcd to log that it accepts peer connections. After that, it is assumed to accept them. */
 const PEERS_MS_MAX = 1_500;
+/** etcd opens its ports before it reads its data, so this limit does not depend on the size of the database. */
+const LISTEN_MS_MAX = 100;
 
 /** Starts etcd, restarts it whenever it exits, and stops it on request. */
 export class EtcdProcess {
@@ -91,8 +94,14 @@ export class EtcdProcess {
   /** True once etcd has logged that it accepts peer connections, or has been running for {@link PEERS_MS_MAX}. */
   get servesPeers(): boolean {
     if (this.#state.kind !== 'running') return false;
-    const { saidServesPeers, startedAtMs } = this.#state.run;
-    return saidServesPeers || this.#options.clock.monotonicMs() - startedAtMs >= PEERS_MS_MAX;
+    const { starting, startedAtMs } = this.#state.run;
+    return starting.signal.aborted || this.#options.clock.monotonicMs() - startedAtMs >= PEERS_MS_MAX;
+  }
+
+  /** Resolves when etcd has opened its ports or has exited, but after {@link LISTEN_MS_MAX} at the latest. */
+  async whenListening(): Promise<void> {
+    if (this.#state.kind !== 'running') return;
+    await this.#options.clock.sleep(LISTEN_MS_MAX, this.#state.run.starting.signal);
   }
 
   /** Starts etcd. If the first attempt fails, the call rejects with a `ProcessError`, but retries continue. */
@@ -152,7 +161,7 @@ export class EtcdProcess {
       const run: Run = {
         startedAtMs: clock.monotonicMs(),
         servingSinceMs: null,
-        saidServesPeers: false,
+        starting: new AbortController(),
         loggedRemoval: false,
       };
       const exit = await this.#runOnce(session, run, started);
@@ -192,6 +201,7 @@ export class EtcdProcess {
       if (session.stopping) process.signal('SIGTERM');
       const { code, signal } = await process.exit;
       ended.abort();
+      run.starting.abort();
       return { code, signal, line: words.text() };
     } catch (error) {
       if (!(error instanceof ProcessError)) throw error;
@@ -202,8 +212,8 @@ export class EtcdProcess {
 
   #noteLine(run: Run, line: string): void {
     run.loggedRemoval ||= reportsRemoval(line);
-    if (!run.saidServesPeers && reportsServingPeers(line)) {
-      run.saidServesPeers = true;
+    if (!run.starting.signal.aborted && reportsServingPeers(line)) {
+      run.starting.abort();
       this.#options.onChange();
     }
     this.#options.onLine(line);

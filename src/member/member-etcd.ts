@@ -159,6 +159,8 @@ export class MemberEtcd {
     });
     const running = { monitor, client };
     if (!ended.aborted) this.#running = running;
+    // After a refused connection, the gRPC client would back off for longer than etcd needs to start.
+    await this.process.whenListening();
     await monitor.run(ended);
     client.close();
     if (this.#running === running) this.#running = null;

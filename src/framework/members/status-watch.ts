@@ -29,6 +29,9 @@ const WAIT_MS = 1_000;
 /** Extra time allowed for the response to arrive, on top of the long-poll duration. */
 const RESPONSE_MS = 2_000;
 const RETRY_FIRST_MS = 100;
+/** The retry delay and its duration after Mesos reports on a new task, whose supervisor is about to listen. */
+const RETRY_STARTING_MS = 35;
+const STARTING_MS = 1_500;
 /** How long failed polls are retried without backoff, in case the supervisor is still starting. */
 const EAGER_MS = 10_000;
 /** The maximum retry delay for a supervisor that has never responded. Other supervisors use `RETRY_MAX_MS`. */
@@ -43,6 +46,8 @@ interface Watch {
   /** When the supervisor last responded, according to the monotonic clock. */
   answeredAtMs: number;
   failingSinceMs: number | null;
+  /** When Mesos last sent an update for the task. */
+  updatedAtMs: number;
   /** When the member first reported that it was not serving clients. */
   notServingSinceMs: number | null;
 }
@@ -80,13 +85,14 @@ export function createStatusWatch(options: {
     let retryMs = RETRY_FIRST_MS;
     while (!isEnded(watch)) {
       const askedAtMs = clock.monotonicMs();
+      const sequence = watch.status?.sequence;
       try {
         await poll(watch);
         retryMs = RETRY_FIRST_MS;
         onChange();
         // Avoid a busy loop if the supervisor responds to every request immediately.
-        if (clock.monotonicMs() - askedAtMs < POLL_INTERVAL_MIN_MS)
-          await clock.sleep(POLL_INTERVAL_MIN_MS, watch.ended.signal);
+        const pauseMs = watch.status?.sequence === sequence ? UNCHANGED_PAUSE_MS : CHANGED_PAUSE_MS;
+        if (clock.monotonicMs() - askedAtMs < pauseMs) await clock.sleep(pauseMs, watch.ended.signal);
       } catch {
         if (isEnded(watch)) return;
         const first = watch.failingSinceMs === null;
@@ -122,6 +128,7 @@ export function createStatusWatch(options: {
           status: null,
           answeredAtMs: 0,
           failingSinceMs: null,
+          updatedAtMs: Number.NEGATIVE_INFINITY,
           notServingSinceMs: null,
         };
         watches.set(target.seat, watch);
@@ -129,7 +136,11 @@ export function createStatusWatch(options: {
       }
     },
     askNow(task) {
-      for (const watch of watches.values()) if (watch.target.task === task) watch.retry.abort();
+      for (const watch of watches.values()) {
+        if (watch.target.task !== task) continue;
+        watch.updatedAtMs = clock.monotonicMs();
+        watch.retry.abort();
+      }
     },
     views() {
       const nowMs = clock.monotonicMs();
@@ -142,10 +153,12 @@ export function createStatusWatch(options: {
   };
 }
 
-/** The minimum interval between requests to one supervisor. */
-const POLL_INTERVAL_MIN_MS = 20;
+/** The minimum intervals between requests to one supervisor, depending on whether its status has changed. */
+const UNCHANGED_PAUSE_MS = 20;
+const CHANGED_PAUSE_MS = 2;
 
 function nextRetryMs(watch: Watch, retryMs: number, nowMs: number): number {
+  if (watch.status === null && nowMs - watch.updatedAtMs < STARTING_MS) return RETRY_STARTING_MS;
   const eager = nowMs - (watch.failingSinceMs ?? nowMs) < EAGER_MS;
   if (eager || watch.retry.signal.aborted) return RETRY_FIRST_MS;
   return Math.min(retryMs * 1.5, watch.status === null ? RETRY_AWAITED_MS : RETRY_MAX_MS);

@@ -17,6 +17,9 @@ import { ownerOf } from './process-table.ts';
 import { removeOldSandboxes, sandboxOf } from './sandbox.ts';
 import { prepareGroup, prepareTask, type TaskPreparationOptions } from './task-preparation.ts';
 
+/** The delay between a task's start and the start of the next spare executor. */
+const REFILL_MS = 1_000;
+
 /** The wait status that Mesos reports for an executor that was killed (SIGKILL). */
 const KILLED_STATUS = 9;
 
@@ -167,7 +170,8 @@ function addContainer(
     logger: options.logger,
     onEvent: (taskContainer, event) => {
       report(runtime, taskContainer ?? id, event);
-      if (event.kind === 'running') pool.fill();
+      // Starting the next executor at once would take CPU time from the task while it starts.
+      if (event.kind === 'running') void options.clock.sleep(REFILL_MS).then(pool.fill);
       if (event.kind === (isShared ? 'executor-ended' : 'exited')) forget(runtime, container);
     },
     onEnd: () => handleExecutorKilled(runtime, container),
