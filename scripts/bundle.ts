@@ -1,4 +1,5 @@
 import type { BuildOptions } from 'esbuild';
+import { lazyBuiltins } from './bundle-builtins.ts';
 
 /** Defines `require` in the ES module bundle. Bundled CommonJS code needs it to load Node's built-in modules. */
 const REQUIRE_FOR_COMMONJS = [
@@ -15,5 +16,6 @@ export const BUNDLE = {
   target: 'node22.22',
   legalComments: 'external',
   banner: { js: REQUIRE_FOR_COMMONJS },
+  plugins: [lazyBuiltins],
   logLevel: 'warning',
 } as const satisfies BuildOptions;

@@ -3,7 +3,6 @@ import module from 'node:module';
 import { join } from 'node:path';
 import { BUILD_ID } from '../base/build.ts';
 import { enterSandbox } from '../runtime/machine/enter-sandbox.ts';
-import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 
 /*
  * The entry point of the bundled program. It checks the Node.js version before loading code that older versions cannot
@@ -17,7 +16,9 @@ if (major < 22 || (major === 22 && minor < 22)) {
   );
   process.exit(1);
 }
-keepNewSpaceSmall();
 enterSandbox();
-if (BUILD_ID !== 'source') module.enableCompileCache(join(import.meta.dirname, '.compile-cache'));
+// A member's volume may have another path in every task. Only a portable cache (Node.js 24.12) does not grow with that.
+if (BUILD_ID !== 'source' && (major > 24 || (major === 24 && minor >= 12))) {
+  module.enableCompileCache({ directory: join(import.meta.dirname, '.compile-cache'), portable: true });
+}
 await import('./main.ts');

@@ -1,6 +1,7 @@
 import { Command, CommanderError } from 'commander';
 import { BUILD_ID, VERSION } from '../base/build.ts';
 import { printable } from '../base/printable-text.ts';
+import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS } from './commands.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
@@ -38,6 +39,8 @@ async function main(args: readonly string[]): Promise<void> {
   }
   const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
   surviveLostOutput(isService);
+  // This call would slow down the start of a service. The scheduler makes it later, and members use a Node.js option.
+  if (!isService) keepNewSpaceSmall();
   try {
     await program.parseAsync(normalizeBooleanFlags(words, program), { from: 'user' });
   } catch (error) {
@@ -66,6 +69,9 @@ async function failForLostOutput(cause: unknown): Promise<never> {
 
 /** Reports the error and exits, even if timers or connections are still open. */
 async function fail(error: unknown): Promise<never> {
-  const { reportFailure } = await import('./failure.ts');
-  process.exit(await reportFailure(error));
+  // The import fails if the program was deleted while it ran, for example together with a member's volume.
+  const failure = await import('./failure.ts').catch(() => null);
+  if (failure !== null) process.exit(await failure.reportFailure(error));
+  process.stderr.write(`etcd-mesos: ${printable(String(error))}\n`);
+  process.exit(1);
 }
