@@ -4,7 +4,7 @@ import { describeError } from '../src/base/errors.ts';
 import { buildArtifact } from '../src/runtime/artifact/artifact.ts';
 
 /*
- * Packs the tarball that a member's task downloads, from the current content of dist/:
+ * Packs a compressed tarball for --artifact-file or --artifact-uri, from the current content of dist/:
  *
  *     npm run artifact -- [--output DIR] [--etcd PATH] [--etcdctl PATH] [--node PATH]
  *
@@ -21,7 +21,7 @@ const { values } = parseArgs({
 try {
   const { output, ...parts } = values;
   process.stdout.write(
-    `${JSON.stringify(await buildArtifact({ cacheDirectory: output, ...parts }), null, 2)}\n`,
+    `${JSON.stringify(await buildArtifact({ cacheDirectory: output, isCompressed: true, ...parts }), null, 2)}\n`,
   );
 } catch (error) {
   const hint = (error as { hint?: string }).hint;

@@ -71,11 +71,19 @@ export interface FixedPorts {
 
 /** Where an agent gets the binaries that a member needs. */
 export type Artifact =
-  /** A tarball that contains Node.js, etcd-mesos and etcd. The checksum is verified before unpacking. */
-  | { readonly kind: 'uri'; readonly uri: string; readonly sha256: string }
+  | TarballArtifact
   | ImageArtifact
   /** Members run directly from a source checkout on the scheduler's machine. All paths are absolute. */
   | { readonly kind: 'checkout'; readonly node: string; readonly entry: string; readonly etcdBinary: string };
+
+/** A tarball that contains Node.js, etcd-mesos and etcd. The checksum is verified before unpacking. */
+export interface TarballArtifact {
+  readonly kind: 'uri';
+  readonly uri: string;
+  readonly sha256: string;
+  /** See `ArtifactPin.filesSha256`. */
+  readonly filesSha256?: string | undefined;
+}
 
 /** A container image built from `docker/Dockerfile`. */
 export interface ImageArtifact {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { describeError, hasCode } from '../base/errors.ts';
 import { logPosition, slotName } from '../protocol/identifiers.ts';
+import { TARBALL_LAYOUT } from '../protocol/tarball-layout.ts';
 import { DRAFT_SUFFIX, replaceFile, syncDirectory } from './durable-file.ts';
 import {
   fenceSchema,
@@ -158,10 +159,10 @@ async function claim(root: string, owner: StoredOwner): Promise<void> {
 
 /**
  * Whether to ignore this file when checking that a volume is empty. The check ignores file system entries such as
- * `lost+found`, and temporary files left behind by a crashed supervisor.
+ * `lost+found`, the member's program, and temporary files left behind by a crashed supervisor.
  */
 function isAllowedOnBlank(name: string): boolean {
-  return FILE_SYSTEM_NAMES.test(name) || name.endsWith(DRAFT_SUFFIX);
+  return FILE_SYSTEM_NAMES.test(name) || name === TARBALL_LAYOUT.onVolume || name.endsWith(DRAFT_SUFFIX);
 }
 const FILE_SYSTEM_NAMES =
   /^(lost\+found|a?quota\.(user|group|project)|\.snapshots?|\.zfs|\.nfs[0-9a-f]+|\.Trash-\d+)$/;

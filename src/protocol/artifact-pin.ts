@@ -12,6 +12,8 @@ export interface ArtifactPin {
   readonly etcd: string | null;
   /** Where agents get the artifact from, or `null` if unknown. */
   readonly source: ArtifactSource | null;
+  /** A hash over the tarball's unpacked files. Without it, the program cannot be kept on the member's volume. */
+  readonly filesSha256?: string | undefined;
   /** The SHA-256 of the tarball that has the same software as the image. */
   readonly fallbackSha256?: string | undefined;
   /** Why the agent could not start the image. If set, the member's task runs the scheduler's tarball instead. */
@@ -39,13 +41,12 @@ const sourceSchema = z.discriminatedUnion('from', [
 ]);
 export type ArtifactSource = z.infer<typeof sourceSchema>;
 
+const sha256Schema = z.string().regex(/^[0-9a-f]{64}$/);
 const detailsSchema = z.object({
   etcd: z.string().min(1).nullable(),
   source: sourceSchema,
-  fallbackSha256: z
-    .string()
-    .regex(/^[0-9a-f]{64}$/)
-    .optional(),
+  filesSha256: sha256Schema.optional(),
+  fallbackSha256: sha256Schema.optional(),
   imageFailure: z.string().optional(),
 });
 
@@ -58,8 +59,16 @@ export function readPin(text: string): ArtifactPin {
   return details.success ? { id, ...details.data } : { id, etcd: null, source: null };
 }
 
-export function writePin({ id, etcd, source, fallbackSha256, imageFailure }: ArtifactPin): string {
-  return source === null ? id : `${id} ${JSON.stringify({ etcd, source, fallbackSha256, imageFailure })}`;
+export function writePin({
+  id,
+  etcd,
+  source,
+  filesSha256,
+  fallbackSha256,
+  imageFailure,
+}: ArtifactPin): string {
+  const details = { etcd, source, filesSha256, fallbackSha256, imageFailure };
+  return source === null ? id : `${id} ${JSON.stringify(details)}`;
 }
 
 /** Sets or clears {@link ArtifactPin.imageFailure}. Anything other than an image is returned unchanged. */

@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module';
 import { networkInterfaces } from 'node:os';
 import path from 'node:path';
 import * as z from 'zod';
@@ -13,6 +14,7 @@ import { createProcOrphans } from '../member/proc-orphans.ts';
 import { createSupervisor, type Supervisor } from '../member/supervisor.ts';
 import { LAUNCH_VARIABLE, type Launch, launchSchema } from '../protocol/launch.ts';
 import { parsePublicOrderKey } from '../protocol/signature.ts';
+import { removeProgram, runsFromVolume, withEtcdVerified } from './artifact/program-on-volume.ts';
 import { withFailureLogs } from './log/failure-logs.ts';
 import { rotateLogs } from './log/log-rotation.ts';
 import { createLogger } from './log/logger.ts';
@@ -50,13 +52,19 @@ export async function runMember(options: {
   const { version, warnings } = await checkEtcd({ processes, clock }, run);
   for (const warning of warnings) log.warn('known defect', { warning });
   const volumePath = path.resolve(workDirectory, launch.volume.path);
+  const isOnVolume = runsFromVolume(path.resolve(workDirectory, launch.etcdBinary), volumePath);
+  if (!isOnVolume) {
+    removeProgram(volumePath).catch((error: unknown) =>
+      log.warn('could not remove an unused program', { error }),
+    );
+  }
   const hosts = listenHosts(launch.host, localAddresses());
   const loadEtcdClient = createClientLoader(clock);
   const supervisor = createSupervisor({
     launch,
     schedulerKey,
     clock,
-    processes,
+    processes: isOnVolume ? withEtcdVerified(processes, volumePath, (error) => stop.abort(error)) : processes,
     volume: createFileVolume(volumePath, volumeOptions(launch, workDirectory)),
     orphans: createOrphans(launch, volumePath, clock),
     etcd: async (url) => (await loadEtcdClient()).connect(url),
@@ -73,23 +81,24 @@ export async function runMember(options: {
   const running = supervisor.run(signal);
   try {
     const server = await serve(supervisor, running, { launch, hosts, log });
-    // Preload the etcd client while the supervisor is idle, so that it is ready when etcd starts.
-    void loadEtcdClient();
     await running;
     await server?.close();
+    stop.signal.throwIfAborted();
   } finally {
     stop.abort();
     await running;
   }
 }
 
-/** Returns a function that imports the etcd client on first use. */
+/** Returns a function that imports the etcd client on first use, which is while etcd starts. */
 function createClientLoader(clock: Clock): () => Promise<{ connect(url: string): EtcdClient }> {
   const load = async () => {
     const [{ createEtcdClient }, { createHttpTransport }] = await Promise.all([
       import('../etcd/client.ts'),
       import('./http/http-transport.ts'),
     ]);
+    // All code is loaded now. Node.js would write its cache only on a normal exit.
+    flushCompileCache();
     const transport = createHttpTransport();
     return { connect: (url: string) => createEtcdClient({ url }, clock, transport) };
   };

@@ -1,7 +1,9 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  appendFileSync,
   createReadStream,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -9,6 +11,7 @@ import {
   readlinkSync,
   realpathSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -22,8 +25,7 @@ import { createKvClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
-import type { BuiltArtifact } from '../../src/runtime/artifact/artifact.ts';
-import { builtTarball } from '../built-tarball.ts';
+import { type BuiltArtifact, buildArtifact } from '../../src/runtime/artifact/artifact.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { findProgram, lacks, skipWithout } from '../needs.ts';
 import { clock, until } from '../wait.ts';
@@ -32,7 +34,21 @@ import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-proc
 
 const ROOT = resolve(import.meta.dirname, '../..');
 /** The only programs required on an agent host. Every Linux base system includes them. */
-const BASE_SYSTEM = ['sh', 'sha256sum', 'tar', 'gzip', 'mkfifo', 'rm', 'setpriv', 'mount', 'umount'];
+const BASE_SYSTEM = [
+  'sh',
+  'sha256sum',
+  'tar',
+  'gzip',
+  'ln',
+  'mkdir',
+  'mkfifo',
+  'rm',
+  'sort',
+  'stat',
+  'setpriv',
+  'mount',
+  'umount',
+];
 const LIMIT_MS = 120_000;
 
 let top = '';
@@ -46,7 +62,7 @@ beforeAll(async () => {
   if (lacks('etcd', 'etcdctl')) return;
   await promisify(execFile)(process.execPath, [join(ROOT, 'scripts/build.ts')]);
   top = mkdtempSync(join(tmpdir(), 'etcd-mesos-artifact-'));
-  artifact = await builtTarball();
+  artifact = await buildArtifact({ cacheDirectory: top });
 });
 afterAll(() => {
   if (top !== '') rmSync(top, { recursive: true, force: true });
@@ -75,7 +91,7 @@ function start(...args: readonly string[]): void {
   scheduler = startScheduler({
     masterUrl: cluster.masterUrl,
     directory,
-    args: ['--cluster-size', '1', '--cpus', '0.1', '--mem', '256', '--disk', '1024', ...args],
+    args: ['--cluster-size', '1', '--cpus', '0.1', '--mem', '256', '--disk', '2048', ...args],
   });
   cleanups.push(() => scheduler.stop());
 }
@@ -96,12 +112,14 @@ test('a member downloads node, etcd-mesos and etcd from the scheduler, and uses 
     .map((pid) => readlinkSync(`/proc/${pid}/exe`))
     // Exclude the Mesos executor, which has the same environment variables as its task.
     .filter((program) => basename(program) !== 'mesos-executor');
-  // The shell keeps running so that it can delete the unpacked binaries when the supervisor exits.
+  // The shell keeps running so that it can clean up the sandbox when the supervisor exits.
   const shell = realpathSync(findProgram('sh') ?? '');
-  expect(programs.toSorted()).toEqual(
-    [join(sandbox, 'etcd-mesos/bin/etcd'), join(sandbox, 'etcd-mesos/bin/node'), shell].toSorted(),
-  );
-  expect(readdirSync(sandbox)).not.toContain('etcd-mesos.tar.gz');
+  expect(programs.map((program) => program.replace(/.*\/(?=etcd-mesos-program\/)/, '')).toSorted()).toEqual([
+    shell,
+    'etcd-mesos-program/bin/etcd',
+    'etcd-mesos-program/bin/node',
+  ]);
+  await until('the download to be removed', LIMIT_MS, () => !readdirSync(sandbox).includes('etcd-mesos.tar'));
   expect((await scheduler.view()).members[0]).toMatchObject({
     role: 'voter',
     healthy: true,
@@ -111,6 +129,7 @@ test('a member downloads node, etcd-mesos and etcd from the scheduler, and uses 
     id: `sha256:${artifact.sha256}`,
     etcd: artifact.etcdVersion,
     source: { from: 'scheduler' },
+    filesSha256: artifact.filesSha256,
   });
 
   const client = createKvClient({ url: clientUrlOf(seat) }, clock);
@@ -119,6 +138,52 @@ test('a member downloads node, etcd-mesos and etcd from the scheduler, and uses 
   const [found] = await client.range('greeting', 'greeting~', 1, AbortSignal.timeout(10_000));
   expect(found?.value).toBe('hello');
 });
+
+test('a relaunch runs the program on the volume, and downloads it again only if it is damaged', async () => {
+  start('--artifact-file', artifact.path);
+  const first = await servingTask(null);
+  const client = createKvClient({ url: clientUrlOf(first.seat) }, clock);
+  cleanups.push(async () => client.close());
+  await client.put('greeting', 'hello', AbortSignal.timeout(10_000));
+  const [program = ''] = globSync(join(cluster.directory, 'agents/agent-1/volumes/**/etcd-mesos-program'));
+  const unpackedAt = () => statSync(join(program, 'bin/node')).ctimeMs;
+  const cacheFiles = () => readdirSync(join(program, 'lib/.compile-cache'), { recursive: true }).toSorted();
+  const before = [unpackedAt(), cacheFiles()];
+
+  process.kill(first.supervisorPid, 'SIGKILL');
+  const second = await servingTask(first.seat.task);
+  expect([unpackedAt(), cacheFiles()]).toEqual(before);
+  expect(second.seat.launches).toBe(2);
+
+  appendFileSync(join(program, 'lib/etcd-mesos.js'), 'damage');
+  process.kill(second.supervisorPid, 'SIGKILL');
+  const third = await servingTask(second.seat.task);
+  expect(readFileSync(join(program, 'lib/etcd-mesos.js'), 'utf8')).not.toMatch(/damage$/);
+
+  // This time the supervisor survives, and finds out when it restarts etcd.
+  rmSync(program, { recursive: true });
+  process.kill(third.etcdPid, 'SIGKILL');
+  const fourth = await servingTask(third.seat.task);
+  expect(fourth.seat.id).toBe(first.seat.id);
+  const [found] = await until('a read', LIMIT_MS, () =>
+    client.range('greeting', 'greeting~', 1, AbortSignal.timeout(10_000)).catch(() => null),
+  );
+  expect(found?.value).toBe('hello');
+});
+
+/** Waits until the member is healthy in a task other than `before`. */
+async function servingTask(before: string | null) {
+  return await until('the member to serve', LIMIT_MS, async () => {
+    const [member] = (await scheduler.view()).members;
+    const record = readRecord(stateOf(directory));
+    const seat = record.seats.find(({ task }) => task === member?.task && task !== before);
+    const supervisorPid = cluster.tasks(0).find(({ taskId }) => taskId === seat?.task)?.taskPid;
+    const etcdPid = etcdProcesses(record.cluster)[0]?.pid;
+    if (member?.healthy !== true || seat === undefined || supervisorPid == null || etcdPid === undefined)
+      return null;
+    return record.epoch.phase === 'formed' ? { seat, supervisorPid, etcdPid } : null;
+  });
+}
 
 test('nothing runs from a tarball with the wrong checksum', async () => {
   const bytes = readFileSync(artifact.path);
@@ -146,7 +211,7 @@ test('nothing runs from a tarball with the wrong checksum', async () => {
   const outputs = files
     .filter((path) => path.endsWith('/stderr'))
     .map((path) => readFileSync(join(agent, path)));
-  expect(outputs.join('')).toContain('etcd-mesos.tar.gz: FAILED');
+  expect(outputs.join('')).toContain('etcd-mesos.tar: FAILED');
 });
 
 async function serveFile(path: string): Promise<string> {

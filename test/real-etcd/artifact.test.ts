@@ -5,8 +5,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { VERSION } from '../../src/base/build.ts';
-import type { BuiltArtifact } from '../../src/runtime/artifact/artifact.ts';
-import { builtTarball } from '../built-tarball.ts';
+import { type BuiltArtifact, buildArtifact } from '../../src/runtime/artifact/artifact.ts';
 import { lacks } from '../needs.ts';
 
 const run = promisify(execFile);
@@ -19,7 +18,7 @@ describe.skipIf(lacks('etcd', 'etcdctl'))('a tarball of this build in an empty d
   let artifact: BuiltArtifact;
   beforeAll(async () => {
     directory = await mkdtemp(path.join(tmpdir(), 'artifact-real-'));
-    artifact = await builtTarball();
+    artifact = await buildArtifact({ cacheDirectory: directory });
     await run('tar', ['-xf', artifact.path, '-C', directory]);
     top = path.join(directory, 'etcd-mesos');
   });

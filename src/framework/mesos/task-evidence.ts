@@ -1,4 +1,5 @@
 import type { ReceivedTaskStatus } from '../../mesos/wire.ts';
+import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import type { TaskEvidence } from '../../reconcile/observation.ts';
 import { shortenDenial } from './denials.ts';
 import { rowOf, SOURCES } from './task-states.ts';
@@ -34,18 +35,21 @@ export function evidenceOf(status: ReceivedTaskStatus, receivedAtMs: number): Ta
 }
 
 /** Exit codes of a member's task; see `docs/reference/exit-codes.md`. */
-const EXIT_REASONS: ReadonlyMap<string, string> = new Map([
-  ['2', 'the launch configuration is invalid'],
-  ['4', 'a reserved port is already in use'],
-  ['7', 'etcd or setpriv is missing on the agent, fails to run, or has an unsupported or unexpected version'],
-  ['9', 'the downloaded tarball has the wrong checksum'],
+const EXIT_REASONS: ReadonlyMap<number, string> = new Map([
+  [TASK_EXIT.badLaunch, 'the launch configuration is invalid'],
+  [TASK_EXIT.portInUse, 'a reserved port is already in use'],
+  [
+    TASK_EXIT.etcdUnusable,
+    'etcd or setpriv is missing on the agent, fails to run, or has an unsupported or unexpected version',
+  ],
+  [TASK_EXIT.wrongChecksum, 'the downloaded tarball has the wrong checksum'],
+  [TASK_EXIT.needsDownload, 'the volume has no usable copy of the program, so the next task downloads it'],
+  [TASK_EXIT.cannotUnpack, 'the tarball could not be unpacked, probably because the agent’s disk is full'],
 ]);
 
 /** Appends an explanation of the exit code, because Mesos reports only the number. */
 function explainExitCode(message: string): string {
-  const explanation = EXIT_REASONS.get(
-    /^(?:Command|Container) exited with status (\d+)$/.exec(message)?.[1] ?? '',
-  );
+  const explanation = EXIT_REASONS.get(exitStatusIn(message) ?? 0);
   return explanation === undefined
     ? message
     : `${message}: ${explanation}; see the task’s stderr for details`;

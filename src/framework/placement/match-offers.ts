@@ -11,6 +11,7 @@ import { type Ownership, ownershipOf } from '../mesos/labels.ts';
 import { createId, destroyId, reserveId, unreserveId } from '../mesos/recorded-tasks.ts';
 import { artifactOf, memberTaskInfoOf } from '../tasks/member-task.ts';
 import { NAME_SHARE, nameTaskInfoOf } from '../tasks/name-task.ts';
+import type { PreviousTask } from '../tasks/tarball-command.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import { choosePlacement, type EvaluatedOffer, type PlacementInput } from './choose-agent.ts';
 import { needOf, type Placement } from './new-seat.ts';
@@ -220,11 +221,12 @@ function relaunchMember(matching: Matching, want: Want & { kind: 'relaunch' }): 
     atMs: input.wallMs,
   });
   const next = matching.record.seats.find(({ id }) => id === seat.id) as Seat;
+  const previous = { artifact: artifactOf(seat.pinned.artifact, input.config), end: seat.taskEnd };
   const agent = operationsOn(matching, available.rest);
   agent.operations.push(
     ...unreserveOperations(resized?.unreserve ?? []),
     ...reserveOperations(resized?.reserve ?? []),
-    launchOperation(matching, next, available.task),
+    launchOperation(matching, next, available.task, previous),
   );
   const text = `launched again on ${next.hostname}`;
   agent.launched.push({ task, slot: next.slot, text, reason: want.reason });
@@ -309,13 +311,19 @@ function idOf(value: string | undefined): { readonly id?: { readonly value: stri
   return value === undefined ? {} : { id: { value } };
 }
 
-function launchOperation(matching: Matching, seat: Seat, resources: readonly Resource[]): Operation {
+function launchOperation(
+  matching: Matching,
+  seat: Seat,
+  resources: readonly Resource[],
+  previous?: PreviousTask,
+): Operation {
   const { config, schedulerKey } = matching.input;
   const info = memberTaskInfoOf({
     framework: config.framework,
     artifact: artifactOf(seat.pinned.artifact, config),
     owner: ownerFor(seat, matching.record),
     seat,
+    previous,
     schedulerKey,
     killGraceMs: config.spec.killGraceMs,
     resources,

@@ -1,7 +1,7 @@
 import type { ReservationInfo, Resource } from '../../mesos/wire.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { type Ownership, ownerOf, reservationLabels } from '../mesos/labels.ts';
-import { VOLUME_PATH, WAL_VOLUME_PATH } from '../tasks/member-task.ts';
+import { VOLUME_PATH, WAL_VOLUME_PATH } from '../tasks/volume-paths.ts';
 import type { Piece, Placement } from './new-seat.ts';
 
 /** Pure functions that list the resources for reserving a seat, creating its volumes and releasing the seat. */

@@ -4,15 +4,15 @@ import { isSameArtifact, readPin, sha256Of } from '../../protocol/artifact-pin.t
 import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
 import { LAUNCH_VARIABLE, LAUNCH_VERSION, type Launch } from '../../protocol/launch.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import type { Artifact, FrameworkConfig, SchedulerConfig } from '../config.ts';
 import { type Ownership, taskLabels } from '../mesos/labels.ts';
 import { DISCOVERY } from './dns-names.ts';
 import { containerOf, nodeCommandIn } from './member-container.ts';
 import { clientCheckOf } from './name-task.ts';
+import { type PreviousTask, tarballCommandOf } from './tarball-command.ts';
+import { VOLUME_PATH, WAL_VOLUME_PATH } from './volume-paths.ts';
 
-/** The sandbox paths of the data volume and the optional WAL volume. */
-export const VOLUME_PATH = 'etcd-volume';
-export const WAL_VOLUME_PATH = 'etcd-wal';
 /** The environment variable that holds the task ID, so that the task's processes can be identified. */
 export const TASK_VARIABLE = 'ETCD_MESOS_TASK';
 
@@ -21,6 +21,8 @@ export interface MemberTaskInput {
   readonly artifact: Artifact;
   readonly owner: Ownership;
   readonly seat: Seat;
+  /** Absent for a seat's first task. */
+  readonly previous?: PreviousTask | undefined;
   /** The schedulers' public key in SPKI format, encoded as base64. */
   readonly schedulerKey: string;
   readonly killGraceMs: number;
@@ -76,7 +78,7 @@ export function launchOf(input: MemberTaskInput): Launch {
 function etcdIn(artifact: Artifact): Pick<Launch, 'etcdBinary' | 'etcdVersion'> {
   switch (artifact.kind) {
     case 'uri':
-      return { etcdBinary: `./${PROGRAM}/bin/etcd` };
+      return { etcdBinary: `./${TARBALL_LAYOUT.directory}/${TARBALL_LAYOUT.etcd}` };
     case 'image':
       return { etcdBinary: IMAGE_LAYOUT.etcdBinary, etcdVersion: artifact.etcdVersion ?? undefined };
     case 'checkout':
@@ -95,39 +97,17 @@ function commandOf(input: MemberTaskInput): CommandInfo {
       { name: 'GOMEMLIMIT', value: `${etcdMb}MiB` },
     ],
   };
-  const heap = `--max-old-space-size=${supervisorHeapMb}`;
+  const heapOptions = [`--max-old-space-size=${supervisorHeapMb}`, '--max-semi-space-size=1'];
+  const heap = heapOptions.join(' ');
   const common = { shell: true, user: input.framework.user, environment };
   if (artifact.kind === 'image') {
-    return { ...common, ...nodeCommandIn(artifact, [heap, IMAGE_LAYOUT.entry, 'run-member']) };
+    return { ...common, ...nodeCommandIn(artifact, [...heapOptions, IMAGE_LAYOUT.entry, 'run-member']) };
   }
   if (artifact.kind === 'checkout') {
     return { ...common, value: `exec ${quote(artifact.node)} ${heap} ${quote(artifact.entry)} run-member` };
   }
-  return {
-    ...common,
-    // The task's command unpacks the tarball itself, so that it can verify the SHA-256 checksum first.
-    uris: [{ value: artifact.uri, extract: false, cache: false, output_file: TARBALL }],
-    value: [
-      `{ echo '${artifact.sha256}  ${TARBALL}' | sha256sum -c - >&2 || { rm -f ${TARBALL}; exit ${EXIT_ARTIFACT}; }; }`,
-      CLEAN_UP_AT_THE_END,
-      `tar -xf ${TARBALL}`,
-      `rm -f ${TARBALL}`,
-      `exec ./${PROGRAM}/bin/node ${heap} ./${PROGRAM}/lib/etcd-mesos.js run-member`,
-    ].join(' && '),
-  };
+  return { ...common, ...tarballCommandOf(artifact, input, heap) };
 }
-
-const TARBALL = 'etcd-mesos.tar.gz';
-/** The top-level directory in the tarball. */
-const PROGRAM = 'etcd-mesos';
-/**
- * A shell command that deletes the task's binaries when the task terminates, but keeps its logs. Mesos keeps old
- * sandboxes for days, so frequent restarts would otherwise fill the agent's disk. The cleanup waits in the background
- * on a pipe, which closes when the task's last process exits.
- */
-const CLEAN_UP_AT_THE_END = `mkfifo .task && { (trap '' TERM; read -r end <.task; rm -rf .task ${PROGRAM} ${TARBALL}) & exec 9>.task; }`;
-/** The task's exit code if the tarball checksum does not match. */
-const EXIT_ARTIFACT = 9;
 
 /**
  * Resolves `pinned`, the tarball, image or source checkout that a seat is set to run. Falls back to the scheduler's
@@ -145,7 +125,8 @@ export function artifactOf(
   if (isSameArtifact(pinned, spec.artifact)) return artifact;
   const sha256 = pin.fallbackSha256 ?? sha256Of(pin);
   const kept = sha256 === null ? undefined : spec.kept.get(sha256);
-  if (sha256 !== null && kept !== undefined) return { kind: 'uri', uri: kept, sha256 };
+  if (sha256 !== null && kept !== undefined)
+    return { kind: 'uri', uri: kept, sha256, filesSha256: pin.filesSha256 };
   switch (pin.source?.from) {
     case 'uri':
       return sha256 === null ? artifact : { kind: 'uri', uri: pin.source.uri, sha256 };

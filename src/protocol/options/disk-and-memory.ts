@@ -10,6 +10,8 @@ export const LOG_MB = 512;
 const RAFT_SNAPSHOTS_MB = 64;
 /** How many database copies must fit on disk: the live one, a snapshot from the leader and a defragmented copy. */
 const DATABASE_COPIES = 3;
+/** The size of Node.js, etcd-mesos, etcd and etcdctl together. */
+const PROGRAM_MB = 160;
 /** Matches etcd's default quota. */
 const QUOTA_BYTES_DEFAULT = 2 * 1024 ** 3;
 const QUOTA_BYTES_MIN = 16 * 1024 ** 2;
@@ -37,6 +39,14 @@ export function defaultQuotaBytes(options: DiskOptions & Pick<SchedulerOptions, 
 /** Returns the smallest data volume for a database quota, which defaults to the smallest quota. */
 export function neededDiskMb(walDiskMb: number | null, quotaBytes = QUOTA_BYTES_MIN): number {
   return Math.ceil((DATABASE_COPIES * quotaBytes) / MIB) + besideDatabaseMb({ walDiskMb });
+}
+
+/**
+ * Whether the data volume may also hold the member's program. The program borrows from the third copy of the database,
+ * which exists only if a snapshot from the leader arrives during a defragmentation.
+ */
+export function hasRoomForProgram({ diskMb, walDiskMb }: DiskOptions, quotaBytes: number): boolean {
+  return diskMb - neededDiskMb(walDiskMb, quotaBytes) + quotaBytes / MIB >= PROGRAM_MB;
 }
 
 export function diskAndMemoryProblems(options: SchedulerOptions): readonly OptionProblem[] {

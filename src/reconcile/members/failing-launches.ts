@@ -1,6 +1,7 @@
 import { isSameArtifact } from '../../protocol/artifact-pin.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
+import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 
 /*
@@ -70,9 +71,14 @@ function maxFailedLaunches({ data, taskEnd }: DraftSeat): number {
   return isPortTaken ? 1 : WITHOUT_DATA_MAX;
 }
 
-/** The supervisor exits with status 4 if its own port is in use. */
+/** Whether the task's last message says that the supervisor's own port is in use. */
 export function isPortConflict(message: string): boolean {
-  return /^(Command|Container) exited with status 4\b/.test(message);
+  return exitStatusIn(message) === TASK_EXIT.portInUse;
+}
+
+/** Mesos reports these reasons if it fails to get an image or a tarball, or takes too long. */
+export function isFailedDownload({ reason }: TaskEnd): boolean {
+  return reason === 'REASON_CONTAINER_LAUNCH_FAILED' || reason === 'REASON_EXECUTOR_REGISTRATION_TIMEOUT';
 }
 
 /** Whether the ACLs of the master or the agent denied the launch. */

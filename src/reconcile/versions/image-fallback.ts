@@ -1,7 +1,13 @@
 import { isSameArtifact, readPin, withImageFailure } from '../../protocol/artifact-pin.ts';
 import type { Seat, TaskEnd } from '../../protocol/record/seat.ts';
+import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import type { Pinned } from '../decision.ts';
-import { isDeniedLaunch, isPortConflict, QUICK_END_MS } from '../members/failing-launches.ts';
+import {
+  isDeniedLaunch,
+  isFailedDownload,
+  isPortConflict,
+  QUICK_END_MS,
+} from '../members/failing-launches.ts';
 import type { Spec } from '../observation.ts';
 import { type DraftSeat, type Pass, viewOf } from '../pass.ts';
 import { hasNeverRun, type Launchable, objectionToCurrent } from './artifacts.ts';
@@ -9,8 +15,6 @@ import { changesMinor } from './etcd-upgrades.ts';
 
 /** The number of characters of Mesos's error message that the cluster record keeps. */
 const FAILURE_CHARACTERS_MAX = 300;
-/** Mesos reports these reasons if a pull fails or takes too long. */
-const PULL_FAILURES = ['REASON_CONTAINER_LAUNCH_FAILED', 'REASON_EXECUTOR_REGISTRATION_TIMEOUT'];
 
 /**
  * Decides whether a seat's next task runs the scheduler's tarball instead of its image. Offers do not show whether an
@@ -55,6 +59,7 @@ export function pinnedAfterFailure(spec: Spec, wanted: Pinned, failed: Seat | un
 }
 
 function mayBeDueToArtifact(end: TaskEnd): boolean {
+  if (exitStatusIn(end.message) === TASK_EXIT.needsDownload) return false;
   const hasFailed = end.state === 'TASK_FAILED' || end.state === 'TASK_ERROR';
   return hasFailed && !isDeniedLaunch(end) && !isPortConflict(end.message);
 }
@@ -77,5 +82,5 @@ function hasFailedToStart(pass: Pass, seat: DraftSeat): boolean {
   if (taskEnd === null || !mayBeDueToArtifact(taskEnd)) return false;
   if (viewOf(pass, seat)?.status?.task === seat.task) return false;
   // A scheduler that has just started has no status either, even if the task ran for months.
-  return PULL_FAILURES.includes(taskEnd.reason) || taskEnd.atMs - seat.launchedAtMs < QUICK_END_MS;
+  return isFailedDownload(taskEnd) || taskEnd.atMs - seat.launchedAtMs < QUICK_END_MS;
 }

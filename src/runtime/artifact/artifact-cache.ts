@@ -1,8 +1,6 @@
-import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { constants, copyFile, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { promisify } from 'node:util';
 import { makeDirectory } from '../machine/make-directory.ts';
 
 /*
@@ -20,8 +18,6 @@ export interface CachedTarball {
 
 /** The maximum number of cached tarballs to serve. The newest tarballs take priority. */
 const SERVED_MAX = 64;
-/** The timeout for extracting the manifest. Extraction is fast because the manifest is the tarball's first file. */
-const MANIFEST_TIMEOUT_MS = 20_000;
 
 /** Lists the cached tarballs, newest first. Skips any tarball whose size does not match its index file. */
 export async function listTarballs(cacheDirectory: string): Promise<readonly CachedTarball[]> {
@@ -57,27 +53,15 @@ export async function cacheTarball(tarball: CachedTarball, cacheDirectory: strin
   const name = `etcd-mesos-kept-${sha256.slice(0, 16)}`;
   const staging = path.join(cacheDirectory, `staging-${randomUUID()}`);
   const at = (suffix: string): string => path.join(cacheDirectory, `${name}${suffix}`);
+  const extension = tarball.path.endsWith('.tar') ? '.tar' : '.tar.gz';
   try {
     await copyFile(tarball.path, staging, constants.COPYFILE_FICLONE);
-    await rename(staging, at('.tar.gz'));
+    await rename(staging, at(extension));
     // The index is written last, so it never describes an incomplete tarball.
-    const index: TarballIndex = { name: `${name}.tar.gz`, sha256, sizeBytes };
+    const index: TarballIndex = { name: name + extension, sha256, sizeBytes };
     await writeFile(staging, `${JSON.stringify(index)}\n`);
     await rename(staging, at('.json'));
   } finally {
     await rm(staging, { force: true });
-  }
-}
-
-/** Reads the etcd version from a tarball's manifest. Returns `null` if the version cannot be read. */
-export async function etcdVersionIn(tarball: string): Promise<string | null> {
-  const args = ['-xOf', tarball, '--occurrence=1', 'etcd-mesos/MANIFEST.json'];
-  try {
-    const options = { timeout: MANIFEST_TIMEOUT_MS, maxBuffer: 4 * 1024 * 1024 };
-    const { stdout } = await promisify(execFile)('tar', args, options);
-    const { etcd } = JSON.parse(stdout) as { etcd?: unknown };
-    return typeof etcd === 'string' ? etcd : null;
-  } catch {
-    return null;
   }
 }

@@ -1,13 +1,16 @@
 import { execFile } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { access, constants, glob, readFile } from 'node:fs/promises';
+import { access, constants, glob, readFile, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { BUILD_ID } from '../../base/build.ts';
 import { CodedError } from '../../base/errors.ts';
 import { judgeVersion, parseEtcdVersion } from '../../protocol/etcd-versions.ts';
+import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { describeMissing, findExecutable } from '../machine/executables.ts';
+import { fileChunks } from '../machine/file-hash.ts';
+import type { ArtifactManifest } from './manifest.ts';
+import { strippedBinary } from './stripped-binary.ts';
+import type { TarFile } from './tar-stream.ts';
 
 /** A failure to build the tarball. */
 export class ArtifactError extends CodedError<
@@ -19,7 +22,7 @@ export class ArtifactError extends CodedError<
   | 'program-unsuitable'
   /** A file changed while it was being packed. */
   | 'changed'
-  /** tar failed, or the disk is full. */
+  /** The tarball cannot be written, for example because the disk is full. */
   | 'pack-failed'
 > {}
 
@@ -37,30 +40,9 @@ export interface ArtifactParts {
 
 /** The files that go into a tarball. Packing the same files always produces the same bytes. */
 export interface ArtifactContents {
-  readonly manifest: ArtifactManifest;
-  /** Maps each path under the tarball's top-level directory to the source file on this machine. */
-  readonly sources: ReadonlyMap<string, string>;
-}
-
-/** The contents of a tarball's `MANIFEST.json`. */
-export interface ArtifactManifest {
-  readonly name: 'etcd-mesos';
-  readonly version: string;
-  /** The etcd-mesos build ID. */
-  readonly build: string;
-  /** The Node.js version, for example `v24.21.0`. */
-  readonly node: string;
-  /** The etcd version, for example `3.6.12`. */
-  readonly etcd: string;
-  /** All files except the manifest itself, sorted by path. */
-  readonly files: readonly ArtifactFile[];
-}
-export interface ArtifactFile {
-  /** Relative to the tarball's top-level directory. */
-  readonly path: string;
-  readonly sizeBytes: number;
-  /** Lower-case hex. */
-  readonly sha256: string;
+  readonly versions: Omit<ArtifactManifest, 'files'>;
+  /** Sorted by path. Reading a file throws if it has changed since it was found. */
+  readonly files: readonly TarFile[];
 }
 
 const PROGRAM_TIMEOUT_MS = 20_000;
@@ -68,7 +50,7 @@ const PROGRAM_TIMEOUT_MS = 20_000;
 const CODE_FILES = ['etcd-mesos.js', 'package.json', 'chunks/*.js', '**/*.LEGAL.txt'];
 
 /**
- * Finds the programs, checks their versions and hashes all files. Rejects with an {@link ArtifactError} or an
+ * Finds the programs and checks their versions. Rejects with an {@link ArtifactError} or an
  * `EtcdBinaryError`.
  */
 export async function readContents(parts: ArtifactParts): Promise<ArtifactContents> {
@@ -78,36 +60,41 @@ export async function readContents(parts: ArtifactParts): Promise<ArtifactConten
     locate('etcdctl', parts.etcdctl ?? 'etcdctl'),
   ]);
   const code = parts.code ?? ownBuildDirectory();
-  const [build, nodeVersion, etcdVersion] = await Promise.all([
-    readBuild(code),
-    checkNode(node),
-    checkEtcd(etcd),
-    run(etcdctl, ['version']),
-  ]);
-  const sources = new Map([
-    ['bin/etcd', etcd],
+  const build = await readBuild(code);
+  const sources = new Map<string, string>([
+    [TARBALL_LAYOUT.etcd, etcd],
     ['bin/etcdctl', etcdctl],
-    ['bin/node', node],
+    [TARBALL_LAYOUT.node, node],
   ]);
   for await (const file of glob(CODE_FILES, { cwd: code })) sources.set(`lib/${file}`, path.join(code, file));
-  const files: ArtifactFile[] = [];
-  for (const file of [...sources.keys()].sort()) {
-    files.push({ path: file, ...(await fingerprint(sources.get(file) ?? '')) });
-  }
+  const [nodeVersion, etcdVersion, files] = await Promise.all([
+    checkNode(node),
+    checkEtcd(etcd),
+    Promise.all([...sources.keys()].sort().map((name) => sourceFile(name, sources.get(name) ?? ''))),
+    run(etcdctl, ['version']),
+  ]);
   return {
-    manifest: { name: 'etcd-mesos', ...build, node: nodeVersion, etcd: etcdVersion, files },
-    sources,
+    versions: { name: 'etcd-mesos', ...build, node: nodeVersion, etcd: etcdVersion, runsFromVolume: true },
+    files,
   };
 }
 
-export async function fingerprint(file: string): Promise<{ sizeBytes: number; sha256: string }> {
-  const hash = createHash('sha256');
-  let sizeBytes = 0;
-  for await (const chunk of createReadStream(file, { highWaterMark: 1024 * 1024 }) as AsyncIterable<Buffer>) {
-    hash.update(chunk);
-    sizeBytes += chunk.byteLength;
-  }
-  return { sizeBytes, sha256: hash.digest('hex') };
+async function sourceFile(name: string, source: string): Promise<TarFile> {
+  const before = await stat(source);
+  const stripped = name === TARBALL_LAYOUT.node ? await strippedBinary(source) : null;
+  return {
+    path: name,
+    isExecutable: name.startsWith('bin/'),
+    sizeBytes: stripped?.sizeBytes ?? before.size,
+    async *read() {
+      yield* stripped?.read() ?? fileChunks(source);
+      const { ino, size, mtimeMs } = await stat(source);
+      if (ino === before.ino && size === before.size && mtimeMs === before.mtimeMs) return;
+      throw new ArtifactError('changed', `${source} changed while it was being packed`, {
+        hint: 'Try again.',
+      });
+    },
+  };
 }
 
 /** Returns the dist/ directory. In a build, this code runs from either dist/ or dist/chunks/. */
@@ -142,7 +129,10 @@ async function locate(name: string, given: string): Promise<string> {
 /** Rejects a Node.js binary that is too old or needs a shared libnode, which agents may not have. */
 async function checkNode(node: string): Promise<string> {
   const script = 'JSON.stringify([process.version, Boolean(process.config.variables.node_shared)])';
-  const [version, isShared] = JSON.parse(await run(node, ['-p', script])) as [string, boolean];
+  const [version, isShared] =
+    node === process.execPath
+      ? [process.version, Boolean((process.config.variables as { node_shared?: boolean }).node_shared)]
+      : (JSON.parse(await run(node, ['-p', script])) as [string, boolean]);
   const [major = 0, minor = 0] = version.slice(1).split('.').map(Number);
   const problem = isShared
     ? 'needs the shared library libnode'

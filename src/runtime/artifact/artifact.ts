@@ -1,23 +1,14 @@
-import { spawn } from 'node:child_process';
-import { createHash, randomUUID } from 'node:crypto';
-import { createWriteStream } from 'node:fs';
-import { chmod, copyFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { hash, randomUUID } from 'node:crypto';
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { Transform } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
-import { createGzip } from 'node:zlib';
 import { describeError } from '../../base/errors.ts';
+import { type Fingerprint, fileChunks, fingerprint } from '../machine/file-hash.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
-import {
-  type ArtifactContents,
-  ArtifactError,
-  type ArtifactManifest,
-  type ArtifactParts,
-  fingerprint,
-  readContents,
-} from './artifact-contents.ts';
+import { ArtifactError, type ArtifactParts, readContents } from './artifact-contents.ts';
+import { type ArtifactManifest, filesSha256Of, textOf } from './manifest.ts';
+import { GZIP_LEVEL, manifestOf, packCompressed, packPlain } from './pack.ts';
 
-export { ArtifactError, type ArtifactManifest } from './artifact-contents.ts';
+export { ArtifactError } from './artifact-contents.ts';
 
 /** A tarball with everything that a member's task needs. */
 export interface BuiltArtifact {
@@ -26,6 +17,8 @@ export interface BuiltArtifact {
   /** The tarball's hash in lower-case hex. */
   readonly sha256: string;
   readonly sizeBytes: number;
+  /** See `ArtifactPin.filesSha256`. */
+  readonly filesSha256: string;
   /** For example, `3.6.12`. */
   readonly etcdVersion: string;
   /** For example, `v24.21.0`. */
@@ -38,20 +31,19 @@ export interface BuiltArtifact {
 export interface ArtifactOptions extends ArtifactParts {
   /** The directory for built tarballs, created if missing. Old tarballs are kept because members may still use them. */
   readonly cacheDirectory: string;
+  /** Compresses the tarball to a third. This costs seconds here and on every agent. Default: false. */
+  readonly isCompressed?: boolean;
   /** Aborts the build and removes its temporary files. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The top-level directory in the tarball. */
-const ARTIFACT_FOLDER = 'etcd-mesos';
-const PACK_TIMEOUT_MS = 10 * 60_000;
+/** The age at which a temporary directory is assumed to belong to a killed process. */
+const LEFTOVER_MS = 20 * 60_000;
 /** The name prefix of temporary directories. */
 const STAGING = 'staging-';
-/** The tarball's compression level. Higher levels take several times as long and save only 1% of the size. */
-const GZIP_LEVEL = 6;
 
 /**
- * Packs node, etcd-mesos, etcd and etcdctl into `etcd-mesos-<version>-<sha256>.tar.gz`:
+ * Packs node, etcd-mesos, etcd and etcdctl into `etcd-mesos-<version>-<sha256>.tar` or `.tar.gz`:
  *
  *     etcd-mesos/MANIFEST.json    versions, size and sha256 of every file
  *     etcd-mesos/bin/             node, etcd, etcdctl
@@ -61,27 +53,38 @@ const GZIP_LEVEL = 6;
  * reused if its contents and hash match. Rejects with an {@link ArtifactError} or an `EtcdBinaryError`.
  */
 export async function buildArtifact(options: ArtifactOptions): Promise<BuiltArtifact> {
-  const { signal } = options;
+  const { signal, isCompressed = false } = options;
   const cacheDirectory = path.resolve(options.cacheDirectory);
   await createCache(cacheDirectory);
   await removeLeftovers(cacheDirectory);
   const contents = await readContents(options);
-  const manifestText = `${JSON.stringify(contents.manifest, null, 2)}\n`;
-  const key = createHash('sha256').update(`${process.versions.zlib} ${GZIP_LEVEL}\n${manifestText}`);
-  const indexFile = path.join(cacheDirectory, `${key.digest('hex').slice(0, 16)}.json`);
-
-  const cached = await findCached(indexFile, cacheDirectory, contents.manifest);
-  if (cached !== null) return cached;
+  const format = isCompressed ? `${process.versions.zlib} ${GZIP_LEVEL}` : 'tar';
+  const indexFileOf = (manifest: ArtifactManifest): string =>
+    path.join(cacheDirectory, `${hash('sha256', `${format}\n${textOf(manifest)}`).slice(0, 16)}.json`);
+  if ((await readdir(cacheDirectory)).length > 0) {
+    const manifest = await manifestOf(contents);
+    const cached = await findCached(indexFileOf(manifest), cacheDirectory, manifest);
+    if (cached !== null) return cached;
+  }
   const staging = path.join(cacheDirectory, `${STAGING}${randomUUID()}`);
   try {
-    await stage(contents, manifestText, path.join(staging, ARTIFACT_FOLDER), signal);
-    const packed = await pack(staging, path.join(staging, 'archive'), signal);
-    const name = `${ARTIFACT_FOLDER}-${contents.manifest.version}-${packed.sha256.slice(0, 16)}.tar.gz`;
+    await mkdir(staging);
+    const pack = isCompressed ? packCompressed : packPlain;
+    const { manifest, ...packed } = await pack(contents, path.join(staging, 'archive'), signal);
+    const extension = isCompressed ? '.tar.gz' : '.tar';
+    const name = `etcd-mesos-${manifest.version}-${packed.sha256.slice(0, 16)}${extension}`;
     await rename(path.join(staging, 'archive'), path.join(cacheDirectory, name));
     // Write the cache index last, so that it never points to an incomplete tarball.
     await writeFile(path.join(staging, 'index'), `${JSON.stringify({ name, ...packed })}\n`);
-    await rename(path.join(staging, 'index'), indexFile);
-    return describe(path.join(cacheDirectory, name), packed, contents.manifest);
+    await rename(path.join(staging, 'index'), indexFileOf(manifest));
+    return describe(path.join(cacheDirectory, name), packed, manifest);
+  } catch (cause) {
+    signal?.throwIfAborted();
+    if (cause instanceof ArtifactError) throw cause;
+    throw new ArtifactError('pack-failed', 'the tarball could not be packed', {
+      cause,
+      hint: `Packing requires about 200 MB of free space in ${cacheDirectory}.`,
+    });
   } finally {
     await rm(staging, { recursive: true, force: true });
   }
@@ -102,7 +105,7 @@ async function createCache(directory: string): Promise<void> {
 async function removeLeftovers(cacheDirectory: string): Promise<void> {
   for (const name of await readdir(cacheDirectory)) {
     const staging = path.join(cacheDirectory, name);
-    if (!name.startsWith(STAGING) || Date.now() - (await modifiedMs(staging)) < 2 * PACK_TIMEOUT_MS) continue;
+    if (!name.startsWith(STAGING) || Date.now() - (await modifiedMs(staging)) < LEFTOVER_MS) continue;
     await rm(staging, { recursive: true, force: true });
   }
 }
@@ -112,16 +115,12 @@ async function modifiedMs(file: string): Promise<number> {
   return (await stat(file).catch(() => null))?.mtimeMs ?? Date.now();
 }
 
-interface Packed {
-  readonly sha256: string;
-  readonly sizeBytes: number;
-}
-
-function describe(file: string, packed: Packed, manifest: ArtifactManifest): BuiltArtifact {
+function describe(file: string, packed: Fingerprint, manifest: ArtifactManifest): BuiltArtifact {
   return {
     path: file,
     sha256: packed.sha256,
     sizeBytes: packed.sizeBytes,
+    filesSha256: filesSha256Of(textOf(manifest)),
     etcdVersion: manifest.etcd,
     nodeVersion: manifest.node,
     version: manifest.version,
@@ -136,83 +135,11 @@ async function findCached(
   manifest: ArtifactManifest,
 ): Promise<BuiltArtifact | null> {
   try {
-    const index = JSON.parse(await readFile(indexFile, 'utf8')) as Packed & { readonly name: string };
+    const index = JSON.parse(await readFile(indexFile, 'utf8')) as Fingerprint & { readonly name: string };
     const file = path.join(cacheDirectory, path.basename(index.name));
-    const found = await fingerprint(file);
+    const found = await fingerprint(fileChunks(file));
     return found.sha256 === index.sha256 ? describe(file, found, manifest) : null;
   } catch {
     return null;
   }
-}
-
-/** Copies the files and verifies the copies' hashes, so that the manifest matches the packed files. */
-async function stage(
-  contents: ArtifactContents,
-  manifestText: string,
-  folder: string,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  for (const file of contents.manifest.files) {
-    signal?.throwIfAborted();
-    const source = contents.sources.get(file.path) ?? '';
-    const target = path.join(folder, file.path);
-    await mkdir(path.dirname(target), { recursive: true });
-    await copyFile(source, target);
-    await chmod(target, file.path.startsWith('bin/') ? 0o755 : 0o644);
-    if ((await fingerprint(target)).sha256 !== file.sha256) {
-      throw new ArtifactError('changed', `${source} changed while it was being packed`, {
-        hint: 'Try again.',
-      });
-    }
-  }
-  await writeFile(path.join(folder, 'MANIFEST.json'), manifestText, { mode: 0o644 });
-}
-
-async function pack(staging: string, target: string, signal: AbortSignal | undefined): Promise<Packed> {
-  const args = [
-    ...['--create', '--format=ustar', '--sort=name', '--mtime=@0', '--mode=u=rwX,go=rX'],
-    ...['--owner=0', '--group=0', '--numeric-owner', `--directory=${staging}`, ARTIFACT_FOLDER],
-  ];
-  const tar = spawn('tar', args, {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin', LC_ALL: 'C' },
-    timeout: PACK_TIMEOUT_MS,
-  });
-  let errorText = '';
-  tar.stderr.on('data', (chunk: Buffer) => {
-    errorText = (errorText + chunk.toString()).slice(-2000);
-  });
-  const ended = new Promise<void>((resolve, reject) => {
-    tar.once('error', reject);
-    tar.once('close', (code) =>
-      code === 0 ? resolve() : reject(new Error(`tar exited with code ${code}: ${errorText.trim()}`)),
-    );
-  });
-  const hash = createHash('sha256');
-  let sizeBytes = 0;
-  const measure = new Transform({
-    transform(chunk: Buffer, _encoding, done) {
-      hash.update(chunk);
-      sizeBytes += chunk.byteLength;
-      done(null, chunk);
-    },
-  });
-  try {
-    const written = pipeline(
-      tar.stdout,
-      createGzip({ level: GZIP_LEVEL }),
-      measure,
-      createWriteStream(target, { flush: true }),
-      ...(signal === undefined ? [] : [{ signal }]),
-    );
-    await Promise.all([ended, written]);
-  } catch (cause) {
-    tar.kill('SIGKILL');
-    signal?.throwIfAborted();
-    throw new ArtifactError('pack-failed', 'the tarball could not be packed', {
-      cause,
-      hint: 'Packing requires GNU tar and about 300 MB of free disk space.',
-    });
-  }
-  return { sha256: hash.digest('hex'), sizeBytes };
 }

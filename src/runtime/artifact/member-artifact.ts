@@ -1,18 +1,19 @@
-import { createReadStream, existsSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { Readable } from 'node:stream';
 import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { describeError } from '../../base/errors.ts';
 import { artifactPath, type ServedArtifact } from '../../framework/api/api-artifact.ts';
 import type { Artifact, ImageArtifact } from '../../framework/config.ts';
 import { readPin, tarballId, writePin } from '../../protocol/artifact-pin.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { fileStream } from '../http/file-response.ts';
 import { findExecutable } from '../machine/executables.ts';
+import { fileChunks, fingerprint } from '../machine/file-hash.ts';
 import { StartError } from '../start-error.ts';
 import { buildArtifact } from './artifact.ts';
-import { type CachedTarball, cacheTarball, etcdVersionIn, listTarballs } from './artifact-cache.ts';
-import { fingerprint } from './artifact-contents.ts';
+import { type CachedTarball, cacheTarball, listTarballs } from './artifact-cache.ts';
 import { type EtcdProgram, findEtcdProgram } from './etcd-program.ts';
+import { type ManifestSummary, readManifest } from './manifest.ts';
 
 /** The software that members run (Node.js, etcd-mesos and etcd), and where agents download it from. */
 export interface MemberArtifact {
@@ -73,8 +74,10 @@ export async function prepareMemberArtifact(
     const pin = { id: tarballId(sha256), etcd: artifactEtcdVersion, source: { from: 'uri', uri } } as const;
     return withEarlier({ artifact: { kind: 'uri', uri, sha256 }, name: writePin(pin) });
   }
-  const file = options.artifactFile ?? (await pack(options, etcd, { cacheDirectory, signal }));
-  const { sizeBytes, sha256 } = await measure(file);
+  const tarball = await (options.artifactFile === null
+    ? pack(options, etcd, { cacheDirectory, signal })
+    : inspect(options.artifactFile));
+  const { path: file, sha256, filesSha256 } = tarball;
   if (options.artifactSha256 !== null && options.artifactSha256 !== sha256) {
     throw new StartError(
       'artifact-unusable',
@@ -84,15 +87,14 @@ export async function prepareMemberArtifact(
       },
     );
   }
-  const own = servedFrom(path.basename(file), { path: file, sizeBytes, sha256 });
-  const version = artifactEtcdVersion ?? (await etcdVersionIn(file));
-  const pin = { id: tarballId(sha256), etcd: version, source: { from: 'scheduler' } } as const;
+  const own = servedFrom(path.basename(file), tarball);
+  const version = artifactEtcdVersion ?? tarball.etcdVersion;
+  const pin = { id: tarballId(sha256), etcd: version, source: { from: 'scheduler' }, filesSha256 } as const;
   const current = {
-    artifact: { kind: 'uri', uri: uriOf(own.name), sha256 },
+    artifact: { kind: 'uri', uri: uriOf(own.name), sha256, filesSha256 },
     name: writePin(pin),
   } as const;
-  const warnings =
-    options.artifactFile === null ? [] : await copyToCache({ path: file, sizeBytes, sha256 }, cacheDirectory);
+  const warnings = options.artifactFile === null ? [] : await copyToCache(tarball, cacheDirectory);
   return withEarlier(current, [own], warnings);
 }
 
@@ -127,8 +129,7 @@ async function copyToCache(tarball: CachedTarball, cacheDirectory: string): Prom
 }
 
 function servedFrom(name: string, { path: file, sizeBytes, sha256 }: CachedTarball): ServedArtifact {
-  const open = () => Readable.toWeb(createReadStream(file)) as ReadableStream<Uint8Array>;
-  return { name, sizeBytes, sha256, open };
+  return { name, sizeBytes, sha256, open: () => fileStream(file) };
 }
 
 function checkoutArtifact(etcd: EtcdProgram | null): Pick<MemberArtifact, 'artifact' | 'name'> {
@@ -152,20 +153,19 @@ async function pack(
   options: SchedulerOptions,
   etcd: EtcdProgram | null,
   packing: { readonly cacheDirectory: string; readonly signal: AbortSignal | undefined },
-): Promise<string> {
+): Promise<CachedTarball & ManifestSummary> {
   const sameFolder =
     etcd === null ? null : await findExecutable(path.join(path.dirname(etcd.path), 'etcdctl'));
-  const built = await buildArtifact({
+  return await buildArtifact({
     ...packing,
     etcd: etcd?.path,
     etcdctl: options.etcdctlBinary ?? sameFolder ?? undefined,
   });
-  return built.path;
 }
 
-async function measure(file: string): Promise<{ sizeBytes: number; sha256: string }> {
+async function inspect(file: string): Promise<CachedTarball & ManifestSummary> {
   try {
-    return await fingerprint(file);
+    return { path: file, ...(await fingerprint(fileChunks(file))), ...(await readManifest(file)) };
   } catch (cause) {
     throw new StartError('artifact-unusable', `the tarball ${file} cannot be read: ${describeError(cause)}`, {
       cause,

@@ -1,9 +1,11 @@
 import { createServer, type Server } from 'node:http';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
+import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Hono } from 'hono';
 import { describeError } from '../../base/errors.ts';
 import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
 import { limitConnections } from '../../member/connection-limit.ts';
+import { sendFileResponse } from '../http/file-response.ts';
 import { StartError } from '../start-error.ts';
 
 const HEADER_BYTES_MAX = 16 * 1024;
@@ -31,11 +33,11 @@ export async function startApiServer(
   address: { readonly listen: string; readonly port: number },
   connectionsMax = CONNECTIONS_MAX,
 ): Promise<ApiServer> {
-  const listener = getRequestListener((request, bindings) =>
-    app().fetch(request, {
-      remoteAddress: (bindings as HttpBindings).incoming.socket.remoteAddress ?? null,
-    }),
-  );
+  const listener = getRequestListener(async (request, bindings) => {
+    const { incoming, outgoing } = bindings as HttpBindings;
+    const response = await app().fetch(request, { remoteAddress: incoming.socket.remoteAddress ?? null });
+    return (await sendFileResponse(response, outgoing)) ? RESPONSE_ALREADY_SENT : response;
+  });
   const server = createServer(
     {
       maxHeaderSize: HEADER_BYTES_MAX,

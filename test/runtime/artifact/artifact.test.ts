@@ -1,10 +1,16 @@
 import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { buildArtifact } from '../../../src/runtime/artifact/artifact.ts';
+import { readContents } from '../../../src/runtime/artifact/artifact-contents.ts';
+import { readManifest } from '../../../src/runtime/artifact/manifest.ts';
+import { packPlain } from '../../../src/runtime/artifact/pack.ts';
+import { openSmallDisk } from '../../small-disk.ts';
+import { fakeParts, writeScript } from './fake-parts.ts';
 
 const run = promisify(execFile);
 
@@ -12,27 +18,11 @@ let folder = '';
 let parts = { node: '', etcd: '', etcdctl: '', code: '' };
 beforeEach(async () => {
   folder = await mkdtemp(path.join(tmpdir(), 'artifact-test-'));
-  parts = {
-    node: await program('node', `echo '["v24.21.0",false]'`),
-    etcd: await program('etcd', 'echo "etcd Version: 3.6.12"'),
-    etcdctl: await program('etcdctl', 'echo "etcdctl version: 3.6.12"'),
-    code: path.join(folder, 'code'),
-  };
-  await mkdir(path.join(parts.code, 'chunks'), { recursive: true });
-  await writeFile(path.join(parts.code, 'package.json'), '{"version":"1.2.3","build":"abc"}');
-  await writeFile(path.join(parts.code, 'etcd-mesos.js'), 'entry');
-  await writeFile(path.join(parts.code, 'etcd-mesos.js.map'), 'map');
-  await writeFile(path.join(parts.code, 'chunks/main.js'), 'chunk');
+  parts = await fakeParts(folder);
 });
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
-async function program(name: string, body: string): Promise<string> {
-  const file = path.join(folder, name);
-  await writeFile(file, `#!/bin/sh\n${body}\n`);
-  await chmod(file, 0o755);
-  return file;
-}
-
+const program = (name: string, body: string) => writeScript(path.join(folder, name), body);
 const cache = (name: string): string => path.join(folder, name);
 
 describe('buildArtifact', () => {
@@ -48,14 +38,13 @@ describe('buildArtifact', () => {
 
   it('packs programs, code and a manifest into one folder', async () => {
     const artifact = await buildArtifact({ cacheDirectory: cache('a'), ...parts });
-    expect(path.basename(artifact.path)).toBe(`etcd-mesos-1.2.3-${artifact.sha256.slice(0, 16)}.tar.gz`);
+    expect(path.basename(artifact.path)).toBe(`etcd-mesos-1.2.3-${artifact.sha256.slice(0, 16)}.tar`);
     expect(artifact).toMatchObject({ etcdVersion: '3.6.12', nodeVersion: 'v24.21.0', build: 'abc' });
     const { stdout: sum } = await run('sha256sum', [artifact.path]);
     expect(sum.slice(0, 64)).toBe(artifact.sha256);
-    const { stdout: names } = await run('tar', ['-tzf', artifact.path]);
+    const { stdout: names } = await run('tar', ['-tf', artifact.path]);
     expect(names.trim().split('\n')).toEqual([
       'etcd-mesos/',
-      'etcd-mesos/MANIFEST.json',
       'etcd-mesos/bin/',
       'etcd-mesos/bin/etcd',
       'etcd-mesos/bin/etcdctl',
@@ -65,12 +54,13 @@ describe('buildArtifact', () => {
       'etcd-mesos/lib/chunks/main.js',
       'etcd-mesos/lib/etcd-mesos.js',
       'etcd-mesos/lib/package.json',
+      'etcd-mesos/MANIFEST.json',
     ]);
   });
 
   it('writes the hash of each file to the manifest', async () => {
     const artifact = await buildArtifact({ cacheDirectory: cache('a'), ...parts });
-    await run('tar', ['-xzf', artifact.path, '-C', folder]);
+    await run('tar', ['-xf', artifact.path, '-C', folder]);
     const top = path.join(folder, 'etcd-mesos');
     const manifest = JSON.parse(await readFile(path.join(top, 'MANIFEST.json'), 'utf8'));
     expect(manifest.files).toHaveLength(6);
@@ -78,6 +68,47 @@ describe('buildArtifact', () => {
       const { stdout: sum } = await run('sha256sum', [path.join(top, file.path)]);
       expect(sum.slice(0, 64)).toBe(file.sha256);
     }
+  });
+
+  it('packs the same files with and without compression', async () => {
+    await writeFile(path.join(parts.code, 'chunks/main.js'), randomBytes(5 * 2 ** 20 + 1));
+    const plain = await buildArtifact({ cacheDirectory: cache('a'), ...parts });
+    const small = await buildArtifact({ cacheDirectory: cache('a'), ...parts, isCompressed: true });
+    await run('tar', ['-xf', plain.path, '-C', folder]);
+    await run('tar', ['-xzf', small.path, '-C', cache('a')]);
+    await run('diff', ['-r', cache('etcd-mesos'), cache('a/etcd-mesos')]);
+    await run('cmp', [cache('etcd-mesos/lib/chunks/main.js'), path.join(parts.code, 'chunks/main.js')]);
+    for (const tarball of [plain, small]) {
+      expect(await readManifest(tarball.path)).toEqual({
+        etcdVersion: '3.6.12',
+        filesSha256: plain.filesSha256,
+      });
+    }
+  });
+
+  it.for([false, true])(
+    'reports a full disk and leaves no files (compressed: %s)',
+    async (isCompressed, { skip }) => {
+      const disk = (await openSmallDisk(folder, { sizeBytes: 2 ** 20 })) ?? skip('mounting needs root');
+      try {
+        await writeFile(path.join(parts.code, 'chunks/main.js'), randomBytes(8 * 2 ** 20));
+        await expect(
+          buildArtifact({ cacheDirectory: disk.path, ...parts, isCompressed }),
+        ).rejects.toMatchObject({
+          code: 'pack-failed',
+          cause: { code: 'ENOSPC' },
+        });
+        expect(await readdir(disk.path)).toEqual([]);
+      } finally {
+        await disk.close();
+      }
+    },
+  );
+
+  it('notices a binary that is replaced after its version was read', async () => {
+    const contents = await readContents(parts);
+    await program('etcd', 'echo "etcd Version: 3.7.0"');
+    await expect(packPlain(contents, cache('out'))).rejects.toMatchObject({ code: 'changed' });
   });
 
   it('produces identical tarballs for identical contents', async () => {

@@ -1,0 +1,16 @@
+/** The exit statuses with which a member's task reports that it cannot run. */
+export const TASK_EXIT = {
+  badLaunch: 2,
+  portInUse: 4,
+  etcdUnusable: 7,
+  wrongChecksum: 9,
+  /** The copy of the tarball's files on the volume is missing or damaged. */
+  needsDownload: 11,
+  cannotUnpack: 12,
+} as const;
+
+/** Reads the exit status from the message of a Mesos status update. Returns `null` if the message has none. */
+export function exitStatusIn(message: string): number | null {
+  const digits = /^(?:Command|Container) exited with status (\d+)\b/.exec(message)?.[1];
+  return digits === undefined ? null : Number(digits);
+}

@@ -1,0 +1,74 @@
+import { type FileHandle, open } from 'node:fs/promises';
+import type { ServerResponse } from 'node:http';
+import type { ReadableStreamBYOBReader } from 'node:stream/web';
+
+/* Serves large files through one reused buffer. Allocating a buffer for each chunk takes four times the CPU time. */
+
+const CHUNK_BYTES = 512 * 1024;
+
+/** Creates a stream that reads into its reader's buffer. The file is opened on the first read. */
+export function fileStream(path: string): ReadableStream<Uint8Array> {
+  let opened: Promise<FileHandle> | null = null;
+  const close = async (): Promise<void> => await (await opened)?.close();
+  return new ReadableStream({
+    type: 'bytes',
+    autoAllocateChunkSize: CHUNK_BYTES,
+    async pull(controller) {
+      const request = controller.byobRequest;
+      if (!(request?.view instanceof Uint8Array)) return;
+      const { view } = request;
+      opened ??= open(path);
+      let bytesRead = 0;
+      try {
+        ({ bytesRead } = await (await opened).read(view));
+      } finally {
+        if (bytesRead === 0) await close();
+      }
+      if (bytesRead === 0) controller.close();
+      request.respond(bytesRead);
+    },
+    cancel: close,
+  });
+}
+
+/** Sends the response if its body is a {@link fileStream}. Otherwise, does nothing and returns `false`. */
+export async function sendFileResponse(response: Response, outgoing: ServerResponse): Promise<boolean> {
+  const reader = fileReaderOf(response);
+  if (reader === null) return false;
+  outgoing.writeHead(response.status, Object.fromEntries(response.headers));
+  try {
+    for (let buffer = new ArrayBuffer(CHUNK_BYTES); !outgoing.destroyed; ) {
+      const { done, value } = await reader.read(new Uint8Array(buffer));
+      if (done) break;
+      await written(outgoing, value);
+      buffer = value.buffer;
+    }
+    outgoing.end();
+    await reader.cancel();
+  } catch {
+    // The client notices that the body is shorter than announced.
+    outgoing.destroy();
+  }
+  return true;
+}
+
+function fileReaderOf(response: Response): ReadableStreamBYOBReader | null {
+  if (response.headers.get('content-type') !== 'application/octet-stream') return null;
+  try {
+    return response.body?.getReader({ mode: 'byob' }) ?? null;
+  } catch {
+    // A standby scheduler relays the file as an ordinary stream.
+    return null;
+  }
+}
+
+/** Resolves once the kernel has taken the chunk, or the connection has closed. */
+function written(outgoing: ServerResponse, chunk: Uint8Array): Promise<void> {
+  return new Promise((resolve) => {
+    const done = (): void => {
+      outgoing.off('close', done);
+      resolve();
+    };
+    outgoing.once('close', done).write(chunk, done);
+  });
+}

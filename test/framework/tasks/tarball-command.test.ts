@@ -1,0 +1,244 @@
+import { execFile, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import {
+  appendFile,
+  chmod,
+  copyFile,
+  mkdir,
+  mkdtemp,
+  readdir,
+  rm,
+  symlink,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterEach, beforeEach, describe, expect, type TestContext, test } from 'vitest';
+import type { TarballArtifact } from '../../../src/framework/config.ts';
+import { type PreviousTask, tarballCommandOf } from '../../../src/framework/tasks/tarball-command.ts';
+import type { Seat, TaskEnd } from '../../../src/protocol/record/seat.ts';
+import { buildArtifact } from '../../../src/runtime/artifact/artifact.ts';
+import { findProgram } from '../../needs.ts';
+import { fakeParts, writeScript } from '../../runtime/artifact/fake-parts.ts';
+import { openSmallDisk, type SmallDisk } from '../../small-disk.ts';
+import { until } from '../../wait.ts';
+import { seat } from '../fixtures.ts';
+
+const run = promisify(execFile);
+const NEW_SEAT: Seat = { ...seat(), data: null, resources: { cpus: 1, memMb: 2048, diskMb: 6656 } };
+const USED_SEAT: Seat = {
+  ...NEW_SEAT,
+  data: { epoch: 1, attempt: 1, started: true, memberId: 'a', floor: null },
+};
+const KILLED: TaskEnd = {
+  state: 'TASK_FAILED',
+  standing: 'ended',
+  source: 'SOURCE_EXECUTOR',
+  reason: '',
+  message: 'Command terminated with signal Killed',
+  atMs: 0,
+};
+const REPORT_PLACE = 'if [ -L etcd-mesos ]; then echo volume; else echo sandbox; fi';
+
+let top = '';
+let volume = '';
+let sandboxes = '';
+let sandbox = '';
+let disk: SmallDisk | null = null;
+beforeEach(async () => {
+  top = await mkdtemp(join(tmpdir(), 'etcd-mesos task-'));
+  sandboxes = top;
+  volume = join(top, 'volume');
+  await mkdir(volume);
+});
+afterEach(async () => {
+  await disk?.close();
+  disk = null;
+  await rm(top, { recursive: true, force: true, maxRetries: 5 });
+});
+const inProgram = (name: string): string => join(volume, 'etcd-mesos-program', name);
+
+async function tarball({
+  supervisor = REPORT_PLACE,
+  chunk = 'one.js',
+  isCompressed = false,
+} = {}): Promise<TarballArtifact> {
+  const parts = await fakeParts(await mkdtemp(join(top, 'parts-')), supervisor);
+  await writeFile(join(parts.code, 'chunks', chunk), randomBytes(2 ** 20));
+  const { path, sha256, filesSha256 } = await buildArtifact({
+    cacheDirectory: join(top, 'cache'),
+    ...parts,
+    isCompressed,
+  });
+  return { kind: 'uri', uri: path, sha256, filesSha256 };
+}
+
+/** Prepares a new sandbox as an agent does, and returns the task's script. */
+async function prepare(artifact: TarballArtifact, on: Seat, previous?: PreviousTask): Promise<string> {
+  const { uris = [], value = '' } = tarballCommandOf(artifact, { seat: on, previous }, '--option');
+  sandbox = await mkdtemp(join(sandboxes, 'sandbox-'));
+  await symlink(volume, join(sandbox, 'etcd-volume'));
+  for (const uri of uris) await copyFile(uri.value, join(sandbox, uri.output_file ?? ''));
+  return value;
+}
+
+async function launch(
+  artifact: TarballArtifact,
+  on = NEW_SEAT,
+  previous?: PreviousTask,
+  shell = 'sh',
+): Promise<string> {
+  const script = await prepare(artifact, on, previous);
+  const env = { PATH: `${top}:${process.env['PATH']}`, LANG: 'C.UTF-8' };
+  return (await run(shell, ['-c', script], { cwd: sandbox, env })).stdout.trim();
+}
+const relaunch = (artifact: TarballArtifact, end = KILLED) => launch(artifact, USED_SEAT, { artifact, end });
+
+async function installed(): Promise<TarballArtifact> {
+  const artifact = await tarball();
+  await launch(artifact);
+  await writeFile(join(volume, 'volume.json'), '{}');
+  return artifact;
+}
+
+async function mount({ skip }: TestContext, size: Parameters<typeof openSmallDisk>[1]): Promise<string> {
+  disk = (await openSmallDisk(top, size)) ?? skip('mounting needs root');
+  return disk.path;
+}
+
+describe('the program on the volume', () => {
+  test('starts the supervisor', async () => {
+    expect(await launch(await tarball({ supervisor: 'echo "$@"' }))).toBe(
+      '--option ./etcd-mesos/lib/etcd-mesos.js run-member',
+    );
+  });
+
+  test.for([
+    { shell: 'sh', hasOpenssl: true, isCompressed: false },
+    { shell: 'sh', hasOpenssl: false, isCompressed: true },
+    { shell: 'bash', hasOpenssl: true, isCompressed: true },
+  ])('is relaunched without the tarball: %o', async ({ shell, hasOpenssl, isCompressed }, { skip }) => {
+    if (findProgram(shell) === null) skip(`${shell} is not installed`);
+    if (!hasOpenssl) await writeScript(join(top, 'openssl'), 'exit 127');
+    const artifact = await tarball({ isCompressed });
+    expect(await launch(artifact, NEW_SEAT, undefined, shell)).toBe('volume');
+    await rm(artifact.uri);
+    await mkdir(inProgram('lib/.compile-cache'));
+    await writeFile(inProgram('lib/.compile-cache/entry'), 'code');
+    expect(await launch(artifact, USED_SEAT, { artifact, end: KILLED }, shell)).toBe('volume');
+  });
+
+  test.for<[string, () => Promise<unknown>]>([
+    ['a changed binary', () => appendFile(inProgram('bin/node'), '#')],
+    ['a truncated chunk', () => truncate(inProgram('lib/chunks/one.js'), 1000)],
+    ['a changed manifest', () => appendFile(inProgram('MANIFEST.json'), ' ')],
+    ['a missing file', () => rm(inProgram('bin/etcdctl'))],
+    ['an added file', () => writeFile(inProgram('lib/chunks/package.json'), '{}')],
+    ['a lost permission', () => chmod(inProgram('bin/etcd'), 0o644)],
+    ['a missing directory', () => rm(inProgram(''), { recursive: true })],
+    ['an empty directory', () => rm(inProgram(''), { recursive: true }).then(() => mkdir(inProgram('')))],
+  ])('is not run, but downloaded again, after %s', async ([, damage]) => {
+    const artifact = await installed();
+    await damage();
+    await expect(relaunch(artifact)).rejects.toMatchObject({ code: 11, stdout: '' });
+    expect(await relaunch(artifact, { ...KILLED, message: 'Command exited with status 11' })).toBe('volume');
+    expect(await relaunch(artifact)).toBe('volume');
+  });
+
+  test('is replaced by an update', async () => {
+    const previous = { artifact: await installed(), end: KILLED };
+    expect(await launch(await tarball({ chunk: 'two.js' }), USED_SEAT, previous)).toBe('volume');
+    expect(await readdir(inProgram('lib/chunks'))).toEqual(['main.js', 'two.js']);
+    expect(await readdir(volume)).toEqual(['etcd-mesos-program', 'volume.json']);
+  });
+
+  test('is removed by a rollback to a release that runs from the sandbox', async () => {
+    const previous = { artifact: await installed(), end: KILLED };
+    expect(await launch({ ...(await tarball()), filesSha256: undefined }, USED_SEAT, previous)).toBe(
+      'sandbox',
+    );
+    expect(await readdir(volume)).toEqual(['volume.json']);
+  });
+
+  test('survives a download with the wrong checksum, which is not run', async () => {
+    const artifact = await installed();
+    await expect(launch({ ...artifact, sha256: 'a'.repeat(64) }, USED_SEAT)).rejects.toMatchObject({
+      code: 9,
+      stdout: '',
+    });
+    expect(await readdir(sandbox)).toEqual(['etcd-volume']);
+    expect(await relaunch(artifact)).toBe('volume');
+  });
+
+  test('starts although the volume has filled up', async (context) => {
+    volume = await mount(context, { sizeBytes: 2 ** 30 });
+    const artifact = await installed();
+    await run('mount', ['-o', 'remount,size=2m', volume]);
+    await expect(writeFile(join(volume, 'filler'), Buffer.alloc(2 ** 21))).rejects.toThrow('ENOSPC');
+    expect(await relaunch(artifact)).toBe('volume');
+  });
+});
+
+describe('the program runs from the sandbox, and the volume stays empty,', () => {
+  test.for([
+    ['is nearly full', { sizeBytes: 2 ** 26 }, 'rw'],
+    ['fills up while the tarball is unpacked', { sizeBytes: 2 ** 30, inodes: 5 }, 'rw'],
+    ['is mounted with noexec', { sizeBytes: 2 ** 30 }, 'noexec'],
+    ['is read-only', { sizeBytes: 2 ** 30 }, 'ro'],
+  ] as const)('if the volume %s', async ([, size, option], context) => {
+    volume = await mount(context, size);
+    await run('mount', ['-o', `remount,${option}`, volume]);
+    expect(await launch(await tarball())).toBe('sandbox');
+    expect(await readdir(volume)).toEqual([]);
+  });
+
+  const smallQuota = { ...NEW_SEAT.pinned, etcd: { ...NEW_SEAT.pinned.etcd, quotaBytes: 16 * 2 ** 20 } };
+  test.for<[string, Seat]>([
+    ['the volume’s disk is not mounted', USED_SEAT],
+    [
+      'etcd may need the space',
+      { ...NEW_SEAT, pinned: smallQuota, resources: { cpus: 1, memMb: 256, diskMb: 560 } },
+    ],
+    ['the data is in the sandbox too', { ...NEW_SEAT, storage: 'sandbox' }],
+  ])('if %s', async ([, on]) => {
+    expect(await launch(await tarball(), on)).toBe('sandbox');
+    expect(await readdir(volume)).toEqual([]);
+  });
+});
+
+describe('the sandbox is cleaned up', () => {
+  const isClean = async () => (await readdir(sandbox)).join() === 'etcd-volume';
+
+  test.for(['SIGTERM', 'SIGKILL'] as const)('when the task ends by %s', async (signal) => {
+    const script = await prepare(await tarball({ supervisor: 'exec sleep 60' }), USED_SEAT);
+    const task = spawn('sh', ['-c', script], { cwd: sandbox, detached: true, stdio: 'ignore' });
+    await until(
+      'the program to run',
+      10_000,
+      async () => !(await readdir(sandbox)).includes('etcd-mesos.tar'),
+    );
+    expect(await readdir(sandbox)).toContain('etcd-mesos');
+    // Like Mesos, send SIGTERM to every process in the task.
+    process.kill(-(task.pid ?? Number.NaN), signal === 'SIGTERM' ? signal : 0);
+    task.kill(signal);
+    await until('the program to be removed', 10_000, isClean);
+  });
+
+  test('when its disk is too full to unpack the tarball', async (context) => {
+    sandboxes = await mount(context, { sizeBytes: 1.5 * 2 ** 20 });
+    await expect(launch(await tarball(), USED_SEAT)).rejects.toMatchObject({ code: 12 });
+    await until('the files to be removed', 10_000, isClean);
+  });
+});
+
+test.for<Partial<TaskEnd>>([
+  { reason: 'REASON_CONTAINER_LAUNCH_FAILED' },
+  { message: 'Command exited with status 9: the downloaded tarball has the wrong checksum' },
+  { message: 'Command exited with status 12' },
+])('a failed download is repeated: %o', async (end) => {
+  const artifact = await tarball();
+  const previous = { artifact, end: { ...KILLED, ...end } };
+  expect(tarballCommandOf(artifact, { seat: USED_SEAT, previous }, '').uris).toHaveLength(1);
+});
