@@ -79,9 +79,12 @@ export function etcdClientContract(
       const [peer = 0, client = 0] = await freePorts(2);
       const peerUrl = `http://127.0.0.1:${peer}`;
       const memberId = await addLearner(peerUrl);
-      expect(await codeOf(at(1).client.memberAddLearner(peerUrl, within(3000)))).toMatch(
-        /peer-url-exists|member-exists/,
-      );
+      // Each member counts its own five seconds.
+      const duplicate = await until('another member accepts membership changes', 20_000, async () => {
+        const code = await codeOf(at(1).client.memberAddLearner(peerUrl, within(3000)));
+        return code === 'unhealthy-cluster' ? null : code;
+      });
+      expect(duplicate).toMatch(/peer-url-exists|member-exists/);
       expect(await codeOf(at(1).client.memberAddLearner(await unusedPeerUrl(), within(3000)))).toBe(
         'too-many-learners',
       );
