@@ -206,6 +206,39 @@ describe('the node:http transport', () => {
     expect(new Set((await hanging).map(({ status }) => status))).toEqual(new Set(['rejected']));
   });
 
+  it('does not reuse a connection that the server closed without notice', async () => {
+    const server = createTcpServer((socket) => {
+      socket
+        .on('error', () => {})
+        .once('data', () => socket.end('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok'));
+    });
+    await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
+    const transport = createHttpTransport();
+    cleanups.push(
+      async () => void server.close(),
+      () => transport.close(),
+    );
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+    for (let count = 0; count < 10; count += 1) {
+      expect(await textOf((await transport.request(post(url))).body)).toBe('ok');
+    }
+  });
+
+  it('does not send a request that is aborted at once', async () => {
+    const bodies: unknown[] = [];
+    const { transport, base } = await connected(({ body }) => ({
+      status: 200,
+      body: `${bodies.push(body)}`,
+    }));
+    await textOf((await transport.request(post(base, { body: 'first' }))).body);
+    const controller = new AbortController();
+    const aborted = transport.request(post(base, { body: 'aborted', signal: controller.signal }));
+    controller.abort();
+    await expect(aborted).rejects.toMatchObject({ code: 'aborted' });
+    await transport.request(post(base, { body: 'last' }));
+    expect(bodies).toEqual(['first', 'last']);
+  });
+
   it('relays the body of any method, whatever length the client declared', async () => {
     const { transport, base } = await connected(({ body }) => ({ status: 200, body: `got ${body ?? ''}` }));
     const request = post(base, { headers: { 'content-length': '2' } });

@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import type { ReadableStreamBYOBReader } from 'node:stream/web';
+import { describeError } from '../../base/errors.ts';
 
 /* Serves large files through one reused buffer. Allocating a buffer for each chunk takes four times the CPU time. */
 
@@ -35,7 +36,8 @@ export function fileStream(path: string): ReadableStream<Uint8Array> {
 export async function sendFileResponse(response: Response, outgoing: ServerResponse): Promise<boolean> {
   const reader = fileReaderOf(response);
   if (reader === null) return false;
-  outgoing.writeHead(response.status, Object.fromEntries(response.headers));
+  outgoing.statusCode = response.status;
+  outgoing.setHeaders(response.headers);
   try {
     for (let buffer = new ArrayBuffer(CHUNK_BYTES); !outgoing.destroyed; ) {
       const { done, value } = await reader.read(new Uint8Array(buffer));
@@ -45,9 +47,13 @@ export async function sendFileResponse(response: Response, outgoing: ServerRespo
     }
     outgoing.end();
     await reader.cancel();
-  } catch {
-    // The client notices that the body is shorter than announced.
-    outgoing.destroy();
+  } catch (error) {
+    const text = `the file cannot be read: ${describeError(error)}\n`;
+    if (outgoing.headersSent) outgoing.destroy();
+    else
+      outgoing
+        .writeHead(500, { 'content-type': 'text/plain', 'content-length': Buffer.byteLength(text) })
+        .end(text);
   }
   return true;
 }

@@ -9,7 +9,7 @@ export type RequestBody = string | AsyncIterable<Uint8Array> | null;
 
 /**
  * Sends a request, and resolves when the response's headers arrive. Rejects with raw Node.js errors. `signal` also
- * aborts the response's body.
+ * aborts the response's body, unless all of it has arrived.
  */
 export function exchange(
   request: ClientRequest,
@@ -31,10 +31,11 @@ export function exchange(
     received.once('close', () => {
       if (head?.readableEnded !== true || !request.writableEnded) request.destroy();
     });
-    request.on('error', (error) => {
-      // A server may reset the connection after a complete response.
+    // A server may reset the connection after a complete response.
+    const failUnlessAnswered = (error: Error): void => {
       if (head?.complete !== true) fail(error);
-    });
+    };
+    request.on('error', failUnlessAnswered);
     request.once('close', () => {
       signal.removeEventListener('abort', abort);
       if (head === null) fail(new Error('the server closed the connection'));
@@ -45,12 +46,17 @@ export function exchange(
       resolve({ head, body: response.pipe(received) });
     });
     // Writing earlier would turn a failed TLS handshake into a generic write error.
-    request.once('socket', (socket) => whenConnected(socket, () => send(request, body, fail)));
+    request.once('socket', (socket) =>
+      whenConnected(socket, () => {
+        if (!signal.aborted) send(request, body, failUnlessAnswered);
+      }),
+    );
   });
 }
 
 function whenConnected(socket: Socket, onConnected: () => void): void {
-  if (!socket.connecting) {
+  const isShakingHands = 'secureConnecting' in socket && socket.secureConnecting === true;
+  if (!socket.connecting && !isShakingHands) {
     onConnected();
     return;
   }
@@ -66,6 +72,7 @@ function whenConnected(socket: Socket, onConnected: () => void): void {
 }
 
 function send(request: ClientRequest, body: RequestBody, fail: (error: Error) => void): void {
-  if (body === null || typeof body === 'string') request.end(body);
+  if (body === null) request.end();
+  else if (typeof body === 'string') request.end(Buffer.from(body));
   else pipeline(body, request, (error) => error && fail(error));
 }

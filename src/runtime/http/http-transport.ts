@@ -1,5 +1,6 @@
 import { Agent, type ClientRequest, request as httpRequest } from 'node:http';
 import { request as httpsRequest, Agent as SecureAgent } from 'node:https';
+import { setImmediate } from 'node:timers/promises';
 import { describeError } from '../../base/errors.ts';
 import type { HttpRequest, HttpResponse, HttpTransport } from '../../base/ports.ts';
 import { HttpTransportError } from '../../base/ports.ts';
@@ -59,6 +60,9 @@ export function createHttpTransport({
   };
   const send = async (request: SentRequest, body: RequestBody): Promise<HttpResponse> => {
     try {
+      // Give the event loop one full turn, so that the pool drops connections that the server has already closed.
+      await setImmediate();
+      await setImmediate();
       request.signal.throwIfAborted();
       if (isClosed) throw new Error('the HTTP client is closed');
       const response = await exchange(open(request, body), body, request.signal);
@@ -99,6 +103,7 @@ async function* withTypedErrors(
   body: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
   try {
+    request.signal.throwIfAborted();
     yield* body;
   } catch (error) {
     throw transportErrorOf(request, error, true);
@@ -154,6 +159,7 @@ export function reasonOf(error: unknown): string {
   const mistake = protocolMistakeOf(error);
   if (mistake !== null) return mistake;
   if (error instanceof AggregateError) return error.errors.map(describeError).join(', ');
+  if (error instanceof Error && error.message === 'socket hang up') return 'the server closed the connection';
   // Drop Node's advice to trust the system's CAs, because they are already trusted.
   return describeError(error).replace(/; if the root CA is installed locally.*/, '');
 }

@@ -51,5 +51,6 @@ test('the file is closed when the client leaves', async () => {
 
 test('the download fails if the file has been deleted', async () => {
   await rm(file);
-  await expect(fetch(url).then((response) => response.bytes())).rejects.toThrow();
+  const response = await fetch(url);
+  expect([response.status, await response.text()]).toEqual([500, expect.stringContaining('ENOENT')]);
 });
