@@ -17,7 +17,7 @@ if (major < 22 || (major === 22 && minor < 22)) {
   process.exit(1);
 }
 enterSandbox();
-// A member's volume may have another path in every task. Only a portable cache (Node.js 24.12) does not grow with that.
+// A member's path can change with each task. Before Node.js 24.12, the cache would keep one copy for each path.
 if (BUILD_ID !== 'source' && (major > 24 || (major === 24 && minor >= 12))) {
   module.enableCompileCache({ directory: join(import.meta.dirname, '.compile-cache'), portable: true });
 }

@@ -39,7 +39,7 @@ async function main(args: readonly string[]): Promise<void> {
   }
   const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
   surviveLostOutput(isService);
-  // This call would slow down the start of a service. The scheduler makes it later, and members use a Node.js option.
+  // This would slow down the start of a service, so each service decides for itself.
   if (!isService) keepNewSpaceSmall();
   try {
     await program.parseAsync(normalizeBooleanFlags(words, program), { from: 'user' });

@@ -1,9 +1,12 @@
 import type { Command } from 'commander';
+import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 
 /** Registers `etcd-mesos run-member`, which runs in each member's task and is configured by the environment. */
 export function register(command: Command): void {
   command.action(async () => {
     const { runMember } = await import('../runtime/run-member.ts');
+    // Schedulers of earlier releases do not pass this option.
+    if (!process.execArgv.some((option) => option.startsWith('--max-semi-space-size'))) keepNewSpaceSmall();
     const stop = new AbortController();
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => stop.abort());
     await runMember({ environment: process.env, workDirectory: process.cwd(), signal: stop.signal });

@@ -81,8 +81,13 @@ export interface TarballArtifact {
   readonly kind: 'uri';
   readonly uri: string;
   readonly sha256: string;
+}
+
+/** The files of a tarball that an earlier task unpacked onto the member's volume. */
+export interface VolumeCopy {
+  readonly kind: 'volume';
   /** See `ArtifactPin.filesSha256`. */
-  readonly filesSha256?: string | undefined;
+  readonly filesSha256: string;
 }
 
 /** A container image built from `docker/Dockerfile`. */

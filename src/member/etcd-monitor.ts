@@ -191,7 +191,7 @@ export class EtcdMonitor {
         const { needsUser } = await client.confirmQuorum(within);
         return { atMs, needsUser, members: await unlessRefused(client.members(within)) };
       });
-      // Poll at once when the quorum is new, because a new member's IDs are trusted only after a quorum read.
+      // Poll at once when a quorum is first confirmed, because only then are a new member's IDs trusted.
       if (this.#confirmed === null && hasLeader(this.#seen)) this.#pause.abort();
       if (!confirmation.isOutdated) this.#confirmed = confirmed;
     } catch {

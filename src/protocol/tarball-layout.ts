@@ -4,7 +4,7 @@ export const TARBALL_LAYOUT = {
   directory: 'etcd-mesos',
   /** The directory on the member's data volume that the tarball is unpacked to. */
   onVolume: 'etcd-mesos-program',
-  /** This path and the following ones are relative to either directory. */
+  /** This path and the following ones are relative to the program's directory. */
   manifest: 'MANIFEST.json',
   node: 'bin/node',
   etcd: 'bin/etcd',

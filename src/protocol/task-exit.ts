@@ -4,7 +4,7 @@ export const TASK_EXIT = {
   portInUse: 4,
   etcdUnusable: 7,
   wrongChecksum: 9,
-  /** The copy of the tarball's files on the volume is missing or damaged. */
+  /** The program on the volume is missing or damaged. */
   needsDownload: 11,
   cannotUnpack: 12,
 } as const;

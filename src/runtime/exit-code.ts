@@ -9,7 +9,6 @@ import { EtcdBinaryError } from '../protocol/etcd-versions.ts';
 import { OptionsError } from '../protocol/options/option-sources.ts';
 import { RecordError } from '../protocol/record/stored-record.ts';
 import { OrderKeyError } from '../protocol/signature.ts';
-import { TASK_EXIT } from '../protocol/task-exit.ts';
 import { ZooKeeperError } from '../zookeeper/errors.ts';
 import { ArtifactError } from './artifact/artifact.ts';
 import { SchedulerClientError } from './http/scheduler-client.ts';
@@ -33,7 +32,6 @@ const EXIT = {
   artifact: 9,
   /** An immutable option was changed. */
   frozen: 10,
-  programDamaged: TASK_EXIT.needsDownload,
   /** An unexpected error, which is a bug. */
   internal: 70,
 } as const;
@@ -94,7 +92,6 @@ const START_CODES: Readonly<Record<StartError['code'], ExitCode>> = {
   'cannot-listen': EXIT.cannotListen,
   'launch-unusable': EXIT.badOptions,
   'artifact-unusable': EXIT.artifact,
-  'program-damaged': EXIT.programDamaged,
 };
 
 const SCHEDULER_CODES: Readonly<Record<SchedulerError['code'], ExitCode>> = {

@@ -97,7 +97,7 @@ function createClientLoader(clock: Clock): () => Promise<{ connect(url: string):
       import('../etcd/client.ts'),
       import('./http/http-transport.ts'),
     ]);
-    // All code is loaded now. Node.js would write its cache only on a normal exit.
+    // Node.js writes its compile cache only on a normal exit, but the cache matters most after a crash.
     flushCompileCache();
     const transport = createHttpTransport();
     return { connect: (url: string) => createEtcdClient({ url }, clock, transport) };

@@ -20,6 +20,4 @@ export class StartError extends CodedError<
   | 'archive-unusable'
   /** The tarball is unreadable or has the wrong checksum. */
   | 'artifact-unusable'
-  /** The supervisor cannot restart etcd, because its binary on the volume is missing or damaged. */
-  | 'program-damaged'
 > {}

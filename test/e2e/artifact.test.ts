@@ -211,7 +211,7 @@ test('nothing runs from a tarball with the wrong checksum', async () => {
   const outputs = files
     .filter((path) => path.endsWith('/stderr'))
     .map((path) => readFileSync(join(agent, path)));
-  expect(outputs.join('')).toContain('etcd-mesos.tar: FAILED');
+  expect(outputs.join('')).toContain('etcd-mesos.tar: checksum mismatch');
 });
 
 async function serveFile(path: string): Promise<string> {

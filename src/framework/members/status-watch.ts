@@ -29,8 +29,9 @@ const WAIT_MS = 1_000;
 /** Extra time allowed for the response to arrive, on top of the long-poll duration. */
 const RESPONSE_MS = 2_000;
 const RETRY_FIRST_MS = 100;
-/** The retry delay and its duration after Mesos reports on a new task, whose supervisor is about to listen. */
+/** The retry delay while a new supervisor is starting. */
 const RETRY_STARTING_MS = 35;
+/** How long a new supervisor counts as starting after Mesos reports on its task. */
 const STARTING_MS = 1_500;
 /** How long failed polls are retried without backoff, in case the supervisor is still starting. */
 const EAGER_MS = 10_000;

@@ -6,12 +6,12 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { Want } from '../../reconcile/decision.ts';
 import { nameLaunched, type PlacedSeat, seatPlaced, seatRelaunched } from '../../reconcile/seats.ts';
 import { pinnedAfterFailure } from '../../reconcile/versions/image-fallback.ts';
+import { hasVolumeCopy, volumeCopyOf } from '../../reconcile/versions/volume-copy.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { type Ownership, ownershipOf } from '../mesos/labels.ts';
 import { createId, destroyId, reserveId, unreserveId } from '../mesos/recorded-tasks.ts';
 import { artifactOf, memberTaskInfoOf } from '../tasks/member-task.ts';
 import { NAME_SHARE, nameTaskInfoOf } from '../tasks/name-task.ts';
-import type { PreviousTask } from '../tasks/tarball-command.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import { choosePlacement, type EvaluatedOffer, type PlacementInput } from './choose-agent.ts';
 import { needOf, type Placement } from './new-seat.ts';
@@ -221,12 +221,12 @@ function relaunchMember(matching: Matching, want: Want & { kind: 'relaunch' }): 
     atMs: input.wallMs,
   });
   const next = matching.record.seats.find(({ id }) => id === seat.id) as Seat;
-  const previous = { artifact: artifactOf(seat.pinned.artifact, input.config), end: seat.taskEnd };
+  const copy = hasVolumeCopy(seat, run) ? volumeCopyOf(seat, run) : null;
   const agent = operationsOn(matching, available.rest);
   agent.operations.push(
     ...unreserveOperations(resized?.unreserve ?? []),
     ...reserveOperations(resized?.reserve ?? []),
-    launchOperation(matching, next, available.task, previous),
+    launchOperation(matching, next, available.task, copy),
   );
   const text = `launched again on ${next.hostname}`;
   agent.launched.push({ task, slot: next.slot, text, reason: want.reason });
@@ -311,19 +311,20 @@ function idOf(value: string | undefined): { readonly id?: { readonly value: stri
   return value === undefined ? {} : { id: { value } };
 }
 
+/** @param filesSha256 if set, the task runs these files from its volume and downloads nothing */
 function launchOperation(
   matching: Matching,
   seat: Seat,
   resources: readonly Resource[],
-  previous?: PreviousTask,
+  filesSha256: string | null = null,
 ): Operation {
   const { config, schedulerKey } = matching.input;
   const info = memberTaskInfoOf({
     framework: config.framework,
-    artifact: artifactOf(seat.pinned.artifact, config),
+    artifact:
+      filesSha256 === null ? artifactOf(seat.pinned.artifact, config) : { kind: 'volume', filesSha256 },
     owner: ownerFor(seat, matching.record),
     seat,
-    previous,
     schedulerKey,
     killGraceMs: config.spec.killGraceMs,
     resources,

@@ -5,12 +5,12 @@ import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
 import { LAUNCH_VARIABLE, LAUNCH_VERSION, type Launch } from '../../protocol/launch.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
-import type { Artifact, FrameworkConfig, SchedulerConfig } from '../config.ts';
+import type { Artifact, FrameworkConfig, SchedulerConfig, VolumeCopy } from '../config.ts';
 import { type Ownership, taskLabels } from '../mesos/labels.ts';
 import { DISCOVERY } from './dns-names.ts';
 import { containerOf, nodeCommandIn } from './member-container.ts';
 import { clientCheckOf } from './name-task.ts';
-import { type PreviousTask, tarballCommandOf } from './tarball-command.ts';
+import { tarballCommandOf } from './tarball-command.ts';
 import { VOLUME_PATH, WAL_VOLUME_PATH } from './volume-paths.ts';
 
 /** The environment variable that holds the task ID, so that the task's processes can be identified. */
@@ -18,11 +18,9 @@ export const TASK_VARIABLE = 'ETCD_MESOS_TASK';
 
 export interface MemberTaskInput {
   readonly framework: FrameworkConfig;
-  readonly artifact: Artifact;
+  readonly artifact: Artifact | VolumeCopy;
   readonly owner: Ownership;
   readonly seat: Seat;
-  /** Absent for a seat's first task. */
-  readonly previous?: PreviousTask | undefined;
   /** The schedulers' public key in SPKI format, encoded as base64. */
   readonly schedulerKey: string;
   readonly killGraceMs: number;
@@ -75,9 +73,10 @@ export function launchOf(input: MemberTaskInput): Launch {
   };
 }
 
-function etcdIn(artifact: Artifact): Pick<Launch, 'etcdBinary' | 'etcdVersion'> {
+function etcdIn(artifact: Artifact | VolumeCopy): Pick<Launch, 'etcdBinary' | 'etcdVersion'> {
   switch (artifact.kind) {
     case 'uri':
+    case 'volume':
       return { etcdBinary: `./${TARBALL_LAYOUT.directory}/${TARBALL_LAYOUT.etcd}` };
     case 'image':
       return { etcdBinary: IMAGE_LAYOUT.etcdBinary, etcdVersion: artifact.etcdVersion ?? undefined };
@@ -106,7 +105,7 @@ function commandOf(input: MemberTaskInput): CommandInfo {
   if (artifact.kind === 'checkout') {
     return { ...common, value: `exec ${quote(artifact.node)} ${heap} ${quote(artifact.entry)} run-member` };
   }
-  return { ...common, ...tarballCommandOf(artifact, input, heap) };
+  return { ...common, ...tarballCommandOf(artifact, seat, heap) };
 }
 
 /**
@@ -125,8 +124,7 @@ export function artifactOf(
   if (isSameArtifact(pinned, spec.artifact)) return artifact;
   const sha256 = pin.fallbackSha256 ?? sha256Of(pin);
   const kept = sha256 === null ? undefined : spec.kept.get(sha256);
-  if (sha256 !== null && kept !== undefined)
-    return { kind: 'uri', uri: kept, sha256, filesSha256: pin.filesSha256 };
+  if (sha256 !== null && kept !== undefined) return { kind: 'uri', uri: kept, sha256 };
   switch (pin.source?.from) {
     case 'uri':
       return sha256 === null ? artifact : { kind: 'uri', uri: pin.source.uri, sha256 };

@@ -4,6 +4,7 @@ import { ACTIVITY_LINES_MAX, type Activity, type ActivityLine } from '../../prot
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Blocked } from '../../reconcile/decision.ts';
+import { needsDownload } from '../../reconcile/members/failing-launches.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { MesosDriver } from '../mesos/driver.ts';
@@ -171,7 +172,8 @@ function withPass(
   const ended = match.record.seats.filter((seat) => {
     const old = before.seats.find(({ id }) => id === seat.id);
     // TASK_KILLED is not counted as a failure, because it results from a planned restart, update or drain.
-    const hasFailed = seat.taskEnd !== null && seat.taskEnd.state !== 'TASK_KILLED';
+    const hasFailed =
+      seat.taskEnd !== null && seat.taskEnd.state !== 'TASK_KILLED' && !needsDownload(seat.taskEnd);
     return hasFailed && old?.taskEnd === null && old.task === seat.task;
   });
   const isIntentClosed = before.intent !== null && before.intent.id !== match.record.intent?.id;

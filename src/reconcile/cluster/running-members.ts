@@ -30,6 +30,7 @@ import {
 } from '../versions/artifacts.ts';
 import { tarballInsteadOfImage } from '../versions/image-fallback.ts';
 import { replaceOlderSupervisor } from '../versions/older-supervisors.ts';
+import { hasVolumeCopy } from '../versions/volume-copy.ts';
 import { isDown, objectionToPausing } from './disruption.ts';
 import { mayDestroyVolume } from './scaling.ts';
 
@@ -108,7 +109,8 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
     return;
   }
   const { pinned, resources } = nextRunOf(pass, seat);
-  const next = tarballInsteadOfImage(pass, seat, pinned) ?? launchable(pass, pinned);
+  const next =
+    tarballInsteadOfImage(pass, seat, pinned) ?? launchable(pass, pinned, hasVolumeCopy(seat, pinned));
   if ('objection' in next) {
     block(pass, 'artifact-missing', seat.slot, next.objection);
     wakeWithin(pass, 1000);

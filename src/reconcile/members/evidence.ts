@@ -3,7 +3,7 @@ import type { LogPosition, MemberStatus } from '../../protocol/member-status.ts'
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
-import { isDisabled, QUICK_END_MS } from './failing-launches.ts';
+import { isDisabled, needsDownload, QUICK_END_MS } from './failing-launches.ts';
 import { findLoss } from './find-loss.ts';
 import { dataProblemOf, type Membership, memberOf, membershipOf } from './membership.ts';
 import { hasTimedOut, relaunchWaitMs } from './timeouts.ts';
@@ -52,7 +52,9 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
       return;
     case 'over':
       if (seat.taskEnd === null || outranks(evidence.end, seat.taskEnd)) {
-        if (seat.taskEnd === null && !hasRun(pass, seat, evidence.end)) seat.quickEnds += 1;
+        if (seat.taskEnd === null && !hasRun(pass, seat, evidence.end) && !needsDownload(evidence.end)) {
+          seat.quickEnds += 1;
+        }
         seat.taskEnd = evidence.end;
         raiseFloor(pass, seat, 0n);
       }

@@ -76,6 +76,11 @@ export function isPortConflict(message: string): boolean {
   return exitStatusIn(message) === TASK_EXIT.portInUse;
 }
 
+/** Whether the task found no usable program on its volume. This does not count as a failed launch. */
+export function needsDownload({ message }: TaskEnd): boolean {
+  return exitStatusIn(message) === TASK_EXIT.needsDownload;
+}
+
 /** Mesos reports these reasons if it fails to get an image or a tarball, or takes too long. */
 export function isFailedDownload({ reason }: TaskEnd): boolean {
   return reason === 'REASON_CONTAINER_LAUNCH_FAILED' || reason === 'REASON_EXECUTOR_REGISTRATION_TIMEOUT';

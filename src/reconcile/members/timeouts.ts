@@ -1,5 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts';
 import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
+import { needsDownload } from './failing-launches.ts';
 
 /** Whether the seat has been unavailable for longer than `--unreachable-timeout` or `--volume-timeout`. */
 export function hasTimedOut({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): boolean {
@@ -18,7 +19,7 @@ const RELAUNCH_MAX_MS = 600_000;
 
 /** Returns the remaining delay before a terminated task is relaunched, or 0 to relaunch it now. */
 export function relaunchWaitMs(pass: Pass, seat: DraftSeat, hasQuorum: boolean): number {
-  if (seat.taskEnd === null) return 0;
+  if (seat.taskEnd === null || needsDownload(seat.taskEnd)) return 0;
   const longestMs = hasQuorum ? RELAUNCH_MAX_MS : NO_QUORUM_RELAUNCH_MAX_MS;
   // The first failed launch is retried immediately.
   const delayMs = backoffMs(seat.quickEnds - 1, 1000, longestMs);

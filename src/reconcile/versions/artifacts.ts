@@ -22,7 +22,11 @@ export interface Launchable {
 }
 
 /** Returns the version to launch, which is `pinned` or a safe substitute. If neither is available, explains why. */
-export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly objection: string } {
+export function launchable(
+  pass: Pass,
+  pinned: Pinned,
+  isOnVolume = false,
+): Launchable | { readonly objection: string } {
   const { spec } = pass;
   const current = { artifact: spec.artifact, etcd: pinned.etcd };
   if (isSameArtifact(pinned.artifact, spec.artifact)) return { run: current, instead: null };
@@ -31,7 +35,7 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
   if (pin.source !== null && pin.source.from !== 'scheduler') {
     return { run: { ...pinned, artifact: withImageFailure(pinned.artifact, undefined) }, instead: null };
   }
-  if (spec.kept.has(sha256Of(pin) ?? '')) return { run: pinned, instead: null };
+  if (isOnVolume || spec.kept.has(sha256Of(pin) ?? '')) return { run: pinned, instead: null };
   // Older releases did not record where a tarball came from. Launch the scheduler's own tarball, as they did.
   if (pin.source === null) return { run: current, instead: null };
   const missing = `this scheduler does not have ${describeArtifact(pinned.artifact)}, which the member was running`;
@@ -43,7 +47,7 @@ export function launchable(pass: Pass, pinned: Pinned): Launchable | { readonly 
   return { objection: `${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}` };
 }
 
-/** Whether a new cluster has not managed to start `pinned`. The operator can then correct a wrong image or URI. */
+/** Whether the cluster is new and no member has run `pinned`. The operator can then correct a wrong image or URI. */
 export function hasNeverRun(pass: Pass, pinned: Pinned): boolean {
   const { epoch, seats } = pass.record;
   if (epoch.phase !== 'preparing') return false;

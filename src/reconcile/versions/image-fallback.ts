@@ -1,17 +1,18 @@
 import { isSameArtifact, readPin, withImageFailure } from '../../protocol/artifact-pin.ts';
 import type { Seat, TaskEnd } from '../../protocol/record/seat.ts';
-import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import type { Pinned } from '../decision.ts';
 import {
   isDeniedLaunch,
   isFailedDownload,
   isPortConflict,
+  needsDownload,
   QUICK_END_MS,
 } from '../members/failing-launches.ts';
 import type { Spec } from '../observation.ts';
 import { type DraftSeat, type Pass, viewOf } from '../pass.ts';
 import { hasNeverRun, type Launchable, objectionToCurrent } from './artifacts.ts';
 import { changesMinor } from './etcd-upgrades.ts';
+import { hasVolumeCopy } from './volume-copy.ts';
 
 /** The number of characters of Mesos's error message that the cluster record keeps. */
 const FAILURE_CHARACTERS_MAX = 300;
@@ -29,7 +30,7 @@ export function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned)
   const pin = readPin(seat.pinned.artifact);
   const isOutdated = !isSameArtifact(next.artifact, spec.artifact);
   if (isOutdated && hasNeverRun(pass, next)) return null;
-  if (isOutdated && spec.kept.has(pin.fallbackSha256 ?? '')) {
+  if (isOutdated && (spec.kept.has(pin.fallbackSha256 ?? '') || hasVolumeCopy(seat, next))) {
     return { run: { ...next, artifact: withImageFailure(seat.pinned.artifact, failure) }, instead: null };
   }
   // A registry outage must not change the minor version of etcd, because that is hard to undo.
@@ -59,9 +60,8 @@ export function pinnedAfterFailure(spec: Spec, wanted: Pinned, failed: Seat | un
 }
 
 function mayBeDueToArtifact(end: TaskEnd): boolean {
-  if (exitStatusIn(end.message) === TASK_EXIT.needsDownload) return false;
   const hasFailed = end.state === 'TASK_FAILED' || end.state === 'TASK_ERROR';
-  return hasFailed && !isDeniedLaunch(end) && !isPortConflict(end.message);
+  return hasFailed && !isDeniedLaunch(end) && !needsDownload(end) && !isPortConflict(end.message);
 }
 
 /** Returns why the seat should avoid its image, or `null` if it has no image or should try the image. */

@@ -31,7 +31,7 @@ export interface BuiltArtifact {
 export interface ArtifactOptions extends ArtifactParts {
   /** The directory for built tarballs, created if missing. Old tarballs are kept because members may still use them. */
   readonly cacheDirectory: string;
-  /** Compresses the tarball to a third. This costs seconds here and on every agent. Default: false. */
+  /** Compresses the tarball to a third of its size. This costs seconds here and on every agent. Default: false. */
   readonly isCompressed?: boolean;
   /** Aborts the build and removes its temporary files. */
   readonly signal?: AbortSignal | undefined;

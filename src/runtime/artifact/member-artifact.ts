@@ -4,7 +4,7 @@ import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { describeError } from '../../base/errors.ts';
 import { artifactPath, type ServedArtifact } from '../../framework/api/api-artifact.ts';
 import type { Artifact, ImageArtifact } from '../../framework/config.ts';
-import { readPin, tarballId, writePin } from '../../protocol/artifact-pin.ts';
+import { type ArtifactPin, readPin, tarballId, writePin } from '../../protocol/artifact-pin.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { fileStream } from '../http/file-response.ts';
 import { findExecutable } from '../machine/executables.ts';
@@ -61,8 +61,10 @@ export async function prepareMemberArtifact(
     const served = [...own, ...earlier.filter(({ name }) => own.every((tarball) => tarball.name !== name))];
     // Reverse the list so that the current tarball wins if two tarballs have the same hash.
     const kept = new Map(served.toReversed().map(({ sha256, name }) => [sha256, uriOf(name)]));
-    const image = imageOf(options, readPin(current.name).etcd);
-    const name = image === null ? current.name : pinOf(image, own[0]?.sha256);
+    const { etcd: etcdVersion, filesSha256 } = readPin(current.name);
+    const image = imageOf(options, etcdVersion);
+    const name =
+      image === null ? current.name : pinOf(image, { fallbackSha256: own[0]?.sha256, filesSha256 });
     return { ...current, name, served, kept, warnings };
   };
   const onlyImage = isImageOnly(options) ? imageOf(options, options.artifactEtcdVersion) : null;
@@ -91,7 +93,7 @@ export async function prepareMemberArtifact(
   const version = artifactEtcdVersion ?? tarball.etcdVersion;
   const pin = { id: tarballId(sha256), etcd: version, source: { from: 'scheduler' }, filesSha256 } as const;
   const current = {
-    artifact: { kind: 'uri', uri: uriOf(own.name), sha256, filesSha256 },
+    artifact: { kind: 'uri', uri: uriOf(own.name), sha256 },
     name: writePin(pin),
   } as const;
   const warnings = options.artifactFile === null ? [] : await copyToCache(tarball, cacheDirectory);
@@ -105,12 +107,15 @@ function imageOf(
   return image === null ? null : { kind: 'image', image, containerizer, etcdVersion };
 }
 
-function pinOf({ image, containerizer, etcdVersion }: ImageArtifact, fallbackSha256?: string): string {
+function pinOf(
+  { image, containerizer, etcdVersion }: ImageArtifact,
+  fallback: Pick<ArtifactPin, 'fallbackSha256' | 'filesSha256'> = {},
+): string {
   return writePin({
     id: `image:${image}`,
     etcd: etcdVersion,
     source: { from: 'image', image, containerizer },
-    fallbackSha256,
+    ...fallback,
   });
 }
 

@@ -1,13 +1,16 @@
 import { readFileSync, realpathSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { access, constants, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { ProcessError, type Processes } from '../../base/ports.ts';
+import { EtcdBinaryError } from '../../protocol/etcd-versions.ts';
 import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { fileChunks, fingerprint } from '../machine/file-hash.ts';
-import { StartError } from '../start-error.ts';
 import type { ArtifactManifest } from './manifest.ts';
 
-/* The supervisor's share in maintaining the unpacked tarball on its volume. The task's script does the rest. */
+/* The supervisor's checks and cleanup for the program on its volume. The task's script unpacks the program. */
+
+/** The first start of etcd relies on the script's verification if the supervisor is younger than this. */
+const VERIFIED_FOR_S = 10;
 
 /** Whether `etcdBinary` belongs to the program on the volume. */
 export function runsFromVolume(etcdBinary: string, volumePath: string): boolean {
@@ -26,12 +29,12 @@ export async function removeProgram(volumePath: string): Promise<void> {
 
 /**
  * Verifies the etcd binary before every restart, because months may have passed since the task's script verified it.
- * @param onDamaged must end the task with the given error, so that the scheduler has the tarball downloaded again
+ * @param onDamaged must end the task with the given error, so that a new task downloads the tarball
  */
 export function withEtcdVerified(
   processes: Processes,
   volumePath: string,
-  onDamaged: (error: StartError) => void,
+  onDamaged: (error: EtcdBinaryError) => void,
 ): Processes {
   const directory = path.join(volumePath, TARBALL_LAYOUT.onVolume);
   const binary = path.join(directory, TARBALL_LAYOUT.etcd);
@@ -39,14 +42,18 @@ export function withEtcdVerified(
     readFileSync(path.join(directory, TARBALL_LAYOUT.manifest), 'utf8'),
   ) as ArtifactManifest;
   const expected = files.find((file) => file.path === TARBALL_LAYOUT.etcd)?.sha256;
+  const isIntact = async (): Promise<boolean> => {
+    await access(binary, constants.X_OK);
+    return (await fingerprint(fileChunks(binary))).sha256 === expected;
+  };
   let isRestart = false;
   return {
     start: async (spec) => {
-      if (isRestart && (await fingerprint(fileChunks(binary)).catch(() => null))?.sha256 !== expected) {
+      const isDue = isRestart || process.uptime() > VERIFIED_FOR_S;
+      if (isDue && !(await isIntact().catch(() => false))) {
         const message = `${binary} is missing or damaged`;
-        const hint =
-          'The next task downloads the tarball again. If this happens often, check the agent’s disk.';
-        onDamaged(new StartError('program-damaged', message, { hint }));
+        const hint = 'A new task downloads the tarball again. If this happens often, check the agent’s disk.';
+        onDamaged(new EtcdBinaryError('not-run', message, { hint }));
         throw new ProcessError('start-failed', message);
       }
       isRestart = true;

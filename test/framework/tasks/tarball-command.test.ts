@@ -16,9 +16,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, type TestContext, test } from 'vitest';
-import type { TarballArtifact } from '../../../src/framework/config.ts';
-import { type PreviousTask, tarballCommandOf } from '../../../src/framework/tasks/tarball-command.ts';
-import type { Seat, TaskEnd } from '../../../src/protocol/record/seat.ts';
+import type { TarballArtifact, VolumeCopy } from '../../../src/framework/config.ts';
+import { tarballCommandOf } from '../../../src/framework/tasks/tarball-command.ts';
+import { writePin } from '../../../src/protocol/artifact-pin.ts';
+import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { buildArtifact } from '../../../src/runtime/artifact/artifact.ts';
 import { findProgram } from '../../needs.ts';
 import { fakeParts, writeScript } from '../../runtime/artifact/fake-parts.ts';
@@ -26,19 +27,13 @@ import { openSmallDisk, type SmallDisk } from '../../small-disk.ts';
 import { until } from '../../wait.ts';
 import { seat } from '../fixtures.ts';
 
+type Tarball = TarballArtifact & { readonly filesSha256: string | undefined };
+
 const run = promisify(execFile);
 const NEW_SEAT: Seat = { ...seat(), data: null, resources: { cpus: 1, memMb: 2048, diskMb: 6656 } };
 const USED_SEAT: Seat = {
   ...NEW_SEAT,
   data: { epoch: 1, attempt: 1, started: true, memberId: 'a', floor: null },
-};
-const KILLED: TaskEnd = {
-  state: 'TASK_FAILED',
-  standing: 'ended',
-  source: 'SOURCE_EXECUTOR',
-  reason: '',
-  message: 'Command terminated with signal Killed',
-  atMs: 0,
 };
 const REPORT_PLACE = 'if [ -L etcd-mesos ]; then echo volume; else echo sandbox; fi';
 
@@ -64,7 +59,7 @@ async function tarball({
   supervisor = REPORT_PLACE,
   chunk = 'one.js',
   isCompressed = false,
-} = {}): Promise<TarballArtifact> {
+} = {}): Promise<Tarball> {
   const parts = await fakeParts(await mkdtemp(join(top, 'parts-')), supervisor);
   await writeFile(join(parts.code, 'chunks', chunk), randomBytes(2 ** 20));
   const { path, sha256, filesSha256 } = await buildArtifact({
@@ -76,27 +71,33 @@ async function tarball({
 }
 
 /** Prepares a new sandbox as an agent does, and returns the task's script. */
-async function prepare(artifact: TarballArtifact, on: Seat, previous?: PreviousTask): Promise<string> {
-  const { uris = [], value = '' } = tarballCommandOf(artifact, { seat: on, previous }, '--option');
+async function prepare(artifact: Tarball | VolumeCopy, on: Seat): Promise<string> {
+  const pin = writePin({
+    id: 'tarball',
+    etcd: null,
+    source: { from: 'scheduler' },
+    filesSha256: artifact.filesSha256,
+  });
+  const { uris = [], value = '' } = tarballCommandOf(
+    artifact,
+    { ...on, pinned: { ...on.pinned, artifact: pin } },
+    '--option',
+  );
   sandbox = await mkdtemp(join(sandboxes, 'sandbox-'));
   await symlink(volume, join(sandbox, 'etcd-volume'));
   for (const uri of uris) await copyFile(uri.value, join(sandbox, uri.output_file ?? ''));
   return value;
 }
 
-async function launch(
-  artifact: TarballArtifact,
-  on = NEW_SEAT,
-  previous?: PreviousTask,
-  shell = 'sh',
-): Promise<string> {
-  const script = await prepare(artifact, on, previous);
+async function launch(artifact: Tarball | VolumeCopy, on = NEW_SEAT, shell = 'sh'): Promise<string> {
+  const script = await prepare(artifact, on);
   const env = { PATH: `${top}:${process.env['PATH']}`, LANG: 'C.UTF-8' };
   return (await run(shell, ['-c', script], { cwd: sandbox, env })).stdout.trim();
 }
-const relaunch = (artifact: TarballArtifact, end = KILLED) => launch(artifact, USED_SEAT, { artifact, end });
+const relaunch = ({ filesSha256 = '' }: Tarball, shell = 'sh') =>
+  launch({ kind: 'volume', filesSha256 }, USED_SEAT, shell);
 
-async function installed(): Promise<TarballArtifact> {
+async function installed(): Promise<Tarball> {
   const artifact = await tarball();
   await launch(artifact);
   await writeFile(join(volume, 'volume.json'), '{}');
@@ -123,11 +124,11 @@ describe('the program on the volume', () => {
     if (findProgram(shell) === null) skip(`${shell} is not installed`);
     if (!hasOpenssl) await writeScript(join(top, 'openssl'), 'exit 127');
     const artifact = await tarball({ isCompressed });
-    expect(await launch(artifact, NEW_SEAT, undefined, shell)).toBe('volume');
+    expect(await launch(artifact, NEW_SEAT, shell)).toBe('volume');
     await rm(artifact.uri);
     await mkdir(inProgram('lib/.compile-cache'));
     await writeFile(inProgram('lib/.compile-cache/entry'), 'code');
-    expect(await launch(artifact, USED_SEAT, { artifact, end: KILLED }, shell)).toBe('volume');
+    expect(await relaunch(artifact, shell)).toBe('volume');
   });
 
   test.for<[string, () => Promise<unknown>]>([
@@ -143,22 +144,20 @@ describe('the program on the volume', () => {
     const artifact = await installed();
     await damage();
     await expect(relaunch(artifact)).rejects.toMatchObject({ code: 11, stdout: '' });
-    expect(await relaunch(artifact, { ...KILLED, message: 'Command exited with status 11' })).toBe('volume');
+    expect(await launch(artifact, USED_SEAT)).toBe('volume');
     expect(await relaunch(artifact)).toBe('volume');
   });
 
   test('is replaced by an update', async () => {
-    const previous = { artifact: await installed(), end: KILLED };
-    expect(await launch(await tarball({ chunk: 'two.js' }), USED_SEAT, previous)).toBe('volume');
+    await installed();
+    expect(await launch(await tarball({ chunk: 'two.js' }), USED_SEAT)).toBe('volume');
     expect(await readdir(inProgram('lib/chunks'))).toEqual(['main.js', 'two.js']);
     expect(await readdir(volume)).toEqual(['etcd-mesos-program', 'volume.json']);
   });
 
   test('is removed by a rollback to a release that runs from the sandbox', async () => {
-    const previous = { artifact: await installed(), end: KILLED };
-    expect(await launch({ ...(await tarball()), filesSha256: undefined }, USED_SEAT, previous)).toBe(
-      'sandbox',
-    );
+    await installed();
+    expect(await launch({ ...(await tarball()), filesSha256: undefined }, USED_SEAT)).toBe('sandbox');
     expect(await readdir(volume)).toEqual(['volume.json']);
   });
 
@@ -170,6 +169,12 @@ describe('the program on the volume', () => {
     });
     expect(await readdir(sandbox)).toEqual(['etcd-volume']);
     expect(await relaunch(artifact)).toBe('volume');
+  });
+
+  test('is used on a nearly full disk that also holds the sandbox', async (context) => {
+    sandboxes = await mount(context, { sizeBytes: 2 ** 22 });
+    volume = await mkdtemp(join(sandboxes, 'volume-'));
+    expect(await launch(await tarball())).toBe('volume');
   });
 
   test('starts although the volume has filled up', async (context) => {
@@ -231,14 +236,4 @@ describe('the sandbox is cleaned up', () => {
     await expect(launch(await tarball(), USED_SEAT)).rejects.toMatchObject({ code: 12 });
     await until('the files to be removed', 10_000, isClean);
   });
-});
-
-test.for<Partial<TaskEnd>>([
-  { reason: 'REASON_CONTAINER_LAUNCH_FAILED' },
-  { message: 'Command exited with status 9: the downloaded tarball has the wrong checksum' },
-  { message: 'Command exited with status 12' },
-])('a failed download is repeated: %o', async (end) => {
-  const artifact = await tarball();
-  const previous = { artifact, end: { ...KILLED, ...end } };
-  expect(tarballCommandOf(artifact, { seat: USED_SEAT, previous }, '').uris).toHaveLength(1);
 });
