@@ -69,6 +69,8 @@ function inspect(pid: number, options: ProcOrphansOptions): ProcessInfo {
 }
 
 function kindOf(pid: number, words: readonly string[], options: ProcOrphansOptions): ProcessInfo['kind'] {
+  // Kernel threads and zombies have no command line.
+  if (words.length === 0) return 'other';
   const environment = attempt(() => readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0')) ?? [];
   const variable = (name: string) =>
     environment.find((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1);

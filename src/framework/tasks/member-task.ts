@@ -15,6 +15,8 @@ import { VOLUME_PATH, WAL_VOLUME_PATH } from './volume-paths.ts';
 
 /** The environment variable that holds the task ID, so that the task's processes can be identified. */
 export const TASK_VARIABLE = 'ETCD_MESOS_TASK';
+/** An earlier health check would fail because etcd is still starting, and would take CPU time from it. */
+const FIRST_CHECK_S = 3;
 
 export interface MemberTaskInput {
   readonly framework: FrameworkConfig;
@@ -38,7 +40,7 @@ export function memberTaskInfoOf(input: MemberTaskInput): TaskInfo {
     resources: input.resources,
     command: commandOf(input),
     ...(artifact.kind === 'image' ? { container: containerOf(artifact, framework.user) } : {}),
-    health_check: clientCheckOf(seat.ports.client),
+    health_check: { ...clientCheckOf(seat.ports.client), delay_seconds: FIRST_CHECK_S },
     kill_policy: { grace_period: { nanoseconds: input.killGraceMs * 1_000_000 } },
     labels: taskLabels(input.owner, seat),
     discovery: {
