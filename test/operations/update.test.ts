@@ -1,4 +1,4 @@
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -278,5 +278,37 @@ test('an update stops at a member that fails, and reverting the options repairs 
   expect(failed.outMax).toBe(1);
   expect(failed.cluster.voters).toEqual(trial.initial.voters);
   expect(failed.cluster.record.seats.filter(({ launches }) => launches > 1)).toHaveLength(1);
+  await trial.expectNoLostWrites();
+});
+
+test('an update replaces the program on every volume, and removes it once members no longer use a tarball', async () => {
+  const trial = await startUpdateTrial('program', '--artifact', 'serve');
+  const programs = () => globSync(join(trial.mesos.directory, 'agents/*/volumes/**/etcd-mesos-program*'));
+  const updateTo = async (...args: readonly string[]): Promise<void> => {
+    const before = trial.record().seats[0]?.pinned.artifact;
+    await restartWith(trial, ...args);
+    await until(
+      'an update to be available',
+      PHASE_MS_MAX,
+      async () => (await planOf('update')).status === 'WAITING',
+    );
+    const report = await trial.observe(
+      'a new program',
+      async () => void (await trial.command('update', 'start')),
+      (record) => isRolledOut(record) && record.seats.every(({ pinned }) => pinned.artifact !== before),
+    );
+    expect(report.outMax).toBeLessThanOrEqual(1);
+  };
+  expect(programs()).toHaveLength(3);
+
+  const [etcdctl, script] = [join(trial.directory, 'etcdctl'), '#!/bin/sh\n'];
+  writeFileSync(etcdctl, script, { mode: 0o755 });
+  await updateTo('--artifact', 'serve', '--etcdctl-binary', etcdctl);
+  expect(programs().map((program) => readFileSync(join(program, 'bin/etcdctl'), 'utf8'))).toEqual(
+    SLOTS.map(() => script),
+  );
+
+  await updateTo('--artifact', 'checkout');
+  await until('the programs to be removed', PHASE_MS_MAX, () => programs().length === 0);
   await trial.expectNoLostWrites();
 });

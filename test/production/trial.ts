@@ -137,7 +137,8 @@ export async function startTrial(
     directory,
     mesos,
     record,
-    start: (...args) => launch({ args: ['--artifact', 'checkout', ...args] }),
+    start: (...args) =>
+      launch({ args: args.includes('--artifact') ? args : ['--artifact', 'checkout', ...args] }),
     startBuilt: (entry) => launch({ args: [], entry }),
     story: () => {
       const lines = readFileSync(join(directory, 'scheduler.log'), 'utf8').split('\n').slice(0, -1);
