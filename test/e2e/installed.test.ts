@@ -59,7 +59,8 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
     agents: smallAgents(['a.example', 'b.example', 'c.example']),
     allocationIntervalMs: 100,
   });
-  const { ETCD_MESOS_ZK_FRAMEWORK_PERSIST: _, ...environment } = app.env;
+  // The test has no ZooKeeper, and its agents do not switch users.
+  const { ETCD_MESOS_ZK_FRAMEWORK_PERSIST: _state, ETCD_MESOS_USER: _user, ...environment } = app.env;
   const [port = 0] = await freePorts(1);
   scheduler = spawn('/bin/sh', ['-c', app.cmd], {
     cwd: sandbox,

@@ -102,6 +102,7 @@ describe.skipIf(lacksZooKeeper())('two local masters and a ZooKeeper', () => {
     cluster.resumeMaster(first);
     const scheduler = startSubscribedScheduler();
     await until('the scheduler is subscribed', () => scheduler.subscriptions() === 1);
-    expect(await cluster.leadingMaster()).toBe(1 - first);
+    // Apache Mesos still acts as the leader until it learns that its ZooKeeper session has expired.
+    await until('the resumed master steps down', async () => (await cluster.leadingMaster()) === 1 - first);
   });
 });
