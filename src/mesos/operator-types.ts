@@ -32,6 +32,8 @@ export interface OperatorAgent {
   };
   /** The agent's libprocess PID, such as `slave(1)@10.0.0.7:5051`. */
   readonly pid?: string;
+  /** Absent if the agent has registered only once. */
+  readonly reregistered_time?: { readonly nanoseconds: number };
   /** Includes reservations and persistent volumes. */
   readonly total_resources: readonly Resource[];
 }

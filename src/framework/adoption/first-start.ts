@@ -6,6 +6,7 @@ import {
   type OperatorClient,
   type OperatorClientOptions,
 } from '../../mesos/operator-client.ts';
+import type { OperatorAgent } from '../../mesos/operator-types.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import {
   type ClusterRecord,
@@ -38,6 +39,10 @@ export interface FirstStartInput {
 export const MASTER_RETRY_MS = 1_000;
 /** How long the scheduler waits for agents to re-register with a newly elected master. */
 const AGENTS_AWAITED_MS = 120_000;
+/** The longest wait for agents that a master without its registry does not expect. */
+const UNLISTED_AGENTS_MS = 30_000;
+/** After one agent has re-registered, the others follow within a ZooKeeper session timeout. */
+const REREGISTERING_MS = 10_000;
 
 /**
  * Searches Mesos for an existing cluster and builds the cluster record, without storing it. Rejects with a
@@ -144,7 +149,9 @@ async function findInMesos(
       const findings = { ...findOurs(facts, config.framework.name), facts };
       answeredAtMs ??= clock.monotonicMs();
       // --bootstrap=new is the operator's way past agents that never return.
-      if (findings.agentsAwaited === 0 || config.bootstrap === 'new') return findings;
+      if (config.bootstrap === 'new') return findings;
+      const mayGrow = clock.monotonicMs() - answeredAtMs < UNLISTED_AGENTS_MS && mayLackAgents(facts, ports);
+      if (findings.agentsAwaited === 0 && !mayGrow) return findings;
       // If any seats were found, wait longer, because the agents that have not re-registered may hold more seats.
       const isOurs = findings.seats.length > 0;
       const timeoutMs = Math.max(AGENTS_AWAITED_MS, isOurs ? config.spec.unreachableTimeoutMs : 0);
@@ -166,6 +173,17 @@ async function findInMesos(
     await clock.sleep(MASTER_RETRY_MS, signal);
     signal.throwIfAborted();
   }
+}
+
+/**
+ * Masters that were rebuilt together with their ZooKeeper have an empty registry. They report no missing agents, although
+ * a cluster may be running on agents that are about to find the new leader in ZooKeeper.
+ */
+function mayLackAgents({ agents: { agents } }: MasterFacts, { masters, clock }: FirstStartPorts): boolean {
+  const usesZooKeeper = masters.changed !== undefined;
+  const hasJustReturned = ({ reregistered_time: time }: OperatorAgent): boolean =>
+    clock.wallMs() - (time?.nanoseconds ?? 0) / 1e6 < REREGISTERING_MS;
+  return usesZooKeeper && (agents.length === 0 || agents.some(hasJustReturned));
 }
 
 async function readFacts(client: OperatorClient, signal: AbortSignal): Promise<MasterFacts> {

@@ -21,6 +21,30 @@ describe('a first start', () => {
     expect(serializeRecord(result?.record as never).length).toBeGreaterThan(0);
   });
 
+  it('adopts a cluster whose agents return one by one to masters that have lost their registry', async () => {
+    const { found, run, serve, clock, ports } = world();
+    ports.masters = { ...ports.masters, changed: () => new Promise(() => {}) };
+    found(nothing);
+    serve(seats);
+    void clock.sleep(4_000).then(() => {
+      const idle = {
+        ...agents(seats)[0],
+        total_resources: [],
+        reregistered_time: { nanoseconds: clock.wallMs() * 1e6 },
+      };
+      found({ ...nothing, agents: { agents: [idle] } });
+    });
+    void clock.sleep(12_000).then(() => found({}));
+    expect((await run()).result?.text).toMatch('adopted 3 seats of cluster cluster-1');
+  });
+
+  it('creates a cluster if no agent returns to such masters', async () => {
+    const { found, run, ports } = world();
+    ports.masters = { ...ports.masters, changed: () => new Promise(() => {}) };
+    found(nothing);
+    expect((await run()).result?.text).toMatch('creating a new cluster');
+  });
+
   it('generates a unique cluster token, even for the same name and options', async () => {
     const { found, run } = world();
     found(nothing);
