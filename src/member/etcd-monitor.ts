@@ -107,12 +107,13 @@ export class EtcdMonitor {
     this.#note(SILENT);
   }
 
-  /** Call after changing etcd's state. Discards the last quorum check and switches to the short poll interval. */
-  noteChange(): void {
+  /** Call after changing etcd's state. Polls more often, and discards the last quorum check unless `keepsQuorum`. */
+  noteChange({ keepsQuorum = false } = {}): void {
     this.#changedAtMs = this.#options.clock.monotonicMs();
+    this.#pause.abort();
+    if (keepsQuorum) return;
     this.#confirmed = null;
     if (this.#confirmation !== null) this.#confirmation.isOutdated = true;
-    this.#pause.abort();
   }
 
   /** Returns `null` if etcd is not responding or requires authentication. */

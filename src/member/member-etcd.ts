@@ -3,6 +3,7 @@ import { reportsDiskFull, reportsInconsistency } from '../etcd/log-line.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import type { EtcdVersion } from '../protocol/etcd-versions.ts';
 import { clientUrlOf, peerUrlOf } from '../protocol/launch.ts';
+import type { OrderKind } from '../protocol/orders.ts';
 import { type EtcdCommandOptions, startPlanOf } from './etcd-command.ts';
 import { EtcdMonitor, type PollResult, UNSETTLED_MS } from './etcd-monitor.ts';
 import { EtcdProcess, type LastExit } from './etcd-process.ts';
@@ -29,6 +30,9 @@ export interface MemberEtcdOptions extends EtcdCommandOptions {
 const STOP_GRACE_MS = 8_000;
 /** The delay before retrying an unreadable volume. */
 export const VOLUME_RETRY_MS = 5_000;
+
+/** These orders cannot affect the quorum. Discarding the quorum check would make a single member look degraded. */
+const KEEP_QUORUM: ReadonlySet<OrderKind> = new Set(['compact', 'hash-kv', 'measure-space']);
 
 const NEVER = new AbortController().signal;
 
@@ -133,13 +137,13 @@ export class MemberEtcd {
   }
 
   /** Runs `work` with an etcd client, then polls etcd more often for a while. Returns `null` if etcd is not running. */
-  async use<T>(work: (client: EtcdClient) => Promise<T>): Promise<T | null> {
+  async use<T>(kind: OrderKind, work: (client: EtcdClient) => Promise<T>): Promise<T | null> {
     if (this.#running === null) return null;
     const { client, monitor } = this.#running;
     try {
       return await work(client);
     } finally {
-      monitor.noteChange();
+      monitor.noteChange({ keepsQuorum: KEEP_QUORUM.has(kind) });
     }
   }
 

@@ -132,7 +132,7 @@ export class OrderWork {
     const { clock, etcd } = this.#options;
     const failed = (problem: OrderProblem, message: string) =>
       receiptOf(order.id, 'failed', problem, message);
-    const receipt = await etcd.use(async (client) => {
+    const receipt = await etcd.use(order.kind, async (client) => {
       try {
         const answer = await withDeadline(
           clock,

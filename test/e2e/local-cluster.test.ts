@@ -78,7 +78,9 @@ test('a task is launched and killed, and each of its states is reported', async 
   await start();
   await scheduler.launch('t1', 'a.example', SLEEP);
   await scheduler.awaitUpdate('t1', { state: 'TASK_RUNNING', source: 'SOURCE_EXECUTOR' });
-  const { identity } = await taskOf(0, 't1');
+  const { identity, sandbox } = await taskOf(0, 't1');
+  // Apache Mesos reports TASK_RUNNING before its launcher has started the command.
+  await until('the command to run', () => existsSync(join(sandbox, 'pid')));
   await scheduler.call({ type: 'KILL', kill: { task_id: { value: 't1' } } });
   await scheduler.awaitUpdate('t1', {
     state: 'TASK_KILLED',

@@ -74,4 +74,6 @@ export const SEEDS_THAT_FAILED: readonly { readonly seed: number; readonly showe
     seed: 120087,
     showed: 'a seat that was released right after its launch kept part of its reservation',
   },
+  { seed: 380, showed: 'a cluster of one member looked degraded after every compaction' },
+  { seed: 235, showed: 'the timeout check ignored the time during which etcd could not run' },
 ];

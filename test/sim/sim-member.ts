@@ -24,6 +24,8 @@ export interface SimMember extends TaskProcess {
   readonly alive: boolean;
   /** Whether the supervisor accepts requests on its port. */
   readonly listening: boolean;
+  /** Whether the supervisor last told a scheduler that it cannot use its data. */
+  readonly reportsFailure: boolean;
   status(wait: { after: number; waitMs: number } | null, signal: AbortSignal): Promise<MemberStatus>;
   order(order: SignedOrder): Promise<Receipt>;
   /** Kills the supervisor with SIGKILL. Also kills its etcd unless `orphan` is set. */
@@ -67,6 +69,7 @@ export function startSimMember(options: SimMemberOptions): SimMember {
   const volumePath = volumePathOf(options, launch);
   let orphaned = false;
   let listening = false;
+  let reportsFailure = false;
   let supervisor: Supervisor | null = null;
 
   const etcdOf = (pid: number) =>
@@ -165,10 +168,17 @@ export function startSimMember(options: SimMemberOptions): SimMember {
     get listening() {
       return listening;
     },
-    status: async (wait, signal) =>
-      wait === null
-        ? startedSupervisor().status()
-        : await startedSupervisor().waitStatus(wait.after, wait.waitMs, signal),
+    get reportsFailure() {
+      return reportsFailure;
+    },
+    status: async (wait, signal) => {
+      const status =
+        wait === null
+          ? startedSupervisor().status()
+          : await startedSupervisor().waitStatus(wait.after, wait.waitMs, signal);
+      reportsFailure = status.phase === 'failed';
+      return status;
+    },
     order: async (order) => await startedSupervisor().order(order),
     kill,
     signalTree: (name) => {

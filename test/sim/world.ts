@@ -317,7 +317,8 @@ export function createWorld(options: WorldOptions): World {
       for (const member of members) {
         const { alive, host, launch } = member;
         if (!alive || abandoned.has(member) || !tasks.has(launch.task)) continue;
-        if (mesos.canReach(host)) yield launch.seat;
+        // The time during which etcd cannot run counts towards the timeout.
+        if (mesos.canReach(host) && !member.reportsFailure) yield launch.seat;
       }
     },
     unreachableTimeoutMs: UNREACHABLE_TIMEOUT_MS,
