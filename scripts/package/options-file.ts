@@ -1,3 +1,4 @@
+import { jsonOf } from '../../src/base/body.ts';
 import { describeError } from '../../src/base/errors.ts';
 import { decodeText } from '../../src/text/decoded-text.ts';
 import { parseLenientJson } from '../../src/text/json-text.ts';
@@ -25,10 +26,5 @@ export function parseOptionsFile(bytes: Uint8Array, name: string): unknown {
 }
 
 function isStrictJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
+  return jsonOf(text) !== undefined;
 }

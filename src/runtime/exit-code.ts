@@ -9,6 +9,7 @@ import { EtcdBinaryError } from '../protocol/etcd-versions.ts';
 import { OptionsError } from '../protocol/options/option-sources.ts';
 import { RecordError } from '../protocol/record/stored-record.ts';
 import { OrderKeyError } from '../protocol/signature.ts';
+import { TASK_EXIT } from '../protocol/task-exit.ts';
 import { ZooKeeperError } from '../zookeeper/errors.ts';
 import { ArtifactError } from './artifact/artifact.ts';
 import { SchedulerClientError } from './http/scheduler-client.ts';
@@ -21,13 +22,13 @@ const EXIT = {
   ok: 0,
   /** The command ran but found a problem, such as an unhealthy cluster. */
   failed: 1,
-  badOptions: 2,
+  badOptions: TASK_EXIT.badLaunch,
   noMaster: 3,
-  cannotListen: 4,
+  cannotListen: TASK_EXIT.portInUse,
   state: 5,
   /** The master has rejected or removed the framework, or another scheduler has taken it over. */
   refused: 6,
-  etcd: 7,
+  etcd: TASK_EXIT.etcdUnusable,
   notFirstStart: 8,
   artifact: 9,
   /** An immutable option was changed. */

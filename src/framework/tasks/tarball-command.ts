@@ -72,6 +72,7 @@ function unpackOnVolume({ data }: Seat): string {
     `rm -rf ${ON_VOLUME}`,
     `{ ${SHARES_DISK} || { ${HAS_FREE_SPACE}; }; }`,
     `mkdir ${ON_VOLUME}`,
+    // -b makes tar copy 1 MiB at a time instead of 10 KiB.
     `tar -b 2048 -xf ${TARBALL} -C ${ON_VOLUME} --strip-components=1`,
     LINK,
   ].join(' && ');

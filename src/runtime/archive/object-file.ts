@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { assertWithin, type ReadOptions, throwIfAborted } from '../../backup/store/store-port.ts';
+import { writeAll } from '../machine/write-all.ts';
 
 /** Reads and writes the files that store an archive's objects. File system errors are passed on unchanged. */
 
@@ -92,13 +93,6 @@ async function writeParts(file: FileHandle, parts: readonly Uint8Array[]): Promi
     const written = Math.min(left, part.byteLength);
     left -= written;
     if (written < part.byteLength) await writeAll(file, part.subarray(written));
-  }
-}
-
-async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
-  for (let offset = 0; offset < bytes.byteLength; ) {
-    const { bytesWritten } = await file.write(bytes, offset, bytes.byteLength - offset);
-    offset += bytesWritten;
   }
 }
 

@@ -4,6 +4,7 @@ import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { type Fingerprint, fingerprint } from '../machine/file-hash.ts';
+import { writeAll } from '../machine/write-all.ts';
 import type { ArtifactContents } from './artifact-contents.ts';
 import { type ArtifactManifest, textOf } from './manifest.ts';
 import { type TarFile, tarStream } from './tar-stream.ts';
@@ -116,8 +117,4 @@ async function* whileWriting(chunks: Chunks, file: FileHandle, signal: AbortSign
   }
   await startWriting();
   await writing;
-}
-
-async function writeAll(file: FileHandle, bytes: Buffer): Promise<void> {
-  for (let at = 0; at < bytes.byteLength; ) at += (await file.write(bytes, at)).bytesWritten;
 }
