@@ -165,6 +165,7 @@ describe('the program on the volume', () => {
     const artifact = await installed();
     await expect(launch({ ...artifact, sha256: 'a'.repeat(64) }, USED_SEAT)).rejects.toMatchObject({
       code: 9,
+      stderr: expect.stringContaining('checksum mismatch'),
       stdout: '',
     });
     expect(await readdir(sandbox)).toEqual(['etcd-volume']);
@@ -228,6 +229,12 @@ describe('the sandbox is cleaned up', () => {
     // Like Mesos, send SIGTERM to every process in the task.
     process.kill(-(task.pid ?? Number.NaN), signal === 'SIGTERM' ? signal : 0);
     task.kill(signal);
+    await until('the program to be removed', 10_000, isClean);
+  });
+
+  test('when the program cannot run', async () => {
+    const artifact = await tarball({ supervisor: 'exec /no/such/interpreter' });
+    await expect(launch(artifact, USED_SEAT)).rejects.toMatchObject({ code: 127 });
     await until('the program to be removed', 10_000, isClean);
   });
 
