@@ -6,6 +6,7 @@ import {
   type Observation,
   type ObservedArchive,
 } from '../reconcile/observation.ts';
+import { NO_RESULTS } from '../reconcile/recovery/requests.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { withForgotten, withSeatsFromOffers } from './adoption/seats-found-in-offers.ts';
 import type { Archiving } from './archiving/archiving.ts';
@@ -181,6 +182,7 @@ export function observe(input: {
     members: input.members,
     archive: input.archive,
     expiredRevision: input.expiredRevision,
+    recovery: NO_RESULTS,
   };
 }
 

@@ -90,6 +90,7 @@ function majorText(record: ClusterRecord): string {
 const MINOR_KEYS: ReadonlySet<string> = new Set([
   'absentMs',
   'handoverMs',
+  'leaderlessMs',
   'standInMs',
   'steadyMs',
   'waitedMs',

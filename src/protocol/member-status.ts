@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { etcdId, logPosition, slotName, uint64Text } from './identifiers.ts';
 import { PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './launch.ts';
+import { recoveryStatusSchema } from './recovery/jobs.ts';
 
 /*
  * Defines the response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. The
@@ -160,6 +161,8 @@ export const memberStatusSchema = z.object({
   portsTaken: z.array(z.number().int()).readonly().optional(),
   /** The results of the latest defragmentation, compaction and HashKV call. Added in protocol version 2. */
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
+  /** Absent if the supervisor is too old to take part in a recovery. */
+  recovery: recoveryStatusSchema.optional(),
 });
 export type MemberStatus = z.infer<typeof memberStatusSchema>;
 export type SupervisorPhase = MemberStatus['phase'];

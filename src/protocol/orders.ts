@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { etcdId, logPosition, uint64Text } from './identifiers.ts';
 import { kvHashSchema } from './member-status.ts';
+import { jobSchema } from './recovery/jobs.ts';
 
 /*
  * The scheduler controls members only through orders, which are signed requests to their supervisors. `POST /v1/orders`
@@ -106,6 +107,24 @@ const kinds = [
     kind: z.literal('measure-space'),
     args: z.strictObject({ limitMs: z.number().int().min(100).max(MEASURE_MS_MAX) }),
   }),
+  /**
+   * Start a recovery job in the background and abort any other job. Repeating an ID has no effect unless that job has
+   * failed. A supervisor supports this order and the next two only if its status includes the `recovery` field.
+   */
+  z.strictObject({
+    kind: z.literal('run-job'),
+    args: z.strictObject({ id: z.string().min(1).max(200), job: jobSchema }),
+  }),
+  /**
+   * Make the draft with this token the data of the order's epoch, and start etcd on it. The order can be repeated. It is
+   * the first order of a recovery that carries the new epoch (invariant S5).
+   */
+  z.strictObject({ kind: z.literal('start-draft'), args: z.strictObject({ token: z.string().min(1) }) }),
+  /** Delete the files of recovery jobs, or the data of all epochs before the member's current one (invariant S8). */
+  z.strictObject({
+    kind: z.literal('discard'),
+    args: z.strictObject({ what: z.enum(['work-files', 'old-epochs']) }),
+  }),
 ] as const;
 
 const envelope = z.object({
@@ -119,6 +138,8 @@ const envelope = z.object({
   generation: z.number().int().min(1),
   /** The order's sequence number within its generation. Supervisors reject a new order that reuses a number. */
   counter: z.number().int().min(1),
+  /** Sent with `run-job`. The ticket lets the job download its input from the scheduler or from another member. */
+  access: z.object({ schedulerUrl: url, ticket: z.string().max(2048), sentAtMs: z.number() }).optional(),
 });
 
 const orderBodySchema = z.discriminatedUnion('kind', kinds);

@@ -11,6 +11,8 @@ export interface CommandAnswer {
   readonly hint?: string;
   /** The ID of the disruption that the command started. The command is complete when that disruption has finished. */
   readonly disruption?: string;
+  /** The ID of the recovery that the command started or approved. */
+  readonly recovery?: string;
 }
 
 /** The configuration and observed state against which a command is validated. */

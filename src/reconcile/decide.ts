@@ -98,6 +98,8 @@ function decisionOf(
     members,
     listed: membership,
     fullWanted: pass.fullWanted,
+    requests: pass.requests,
+    outlook: pass.outlook,
     givenUp,
     wakeMs: pass.wakeMs,
   };

@@ -2,7 +2,9 @@ import type { EtcdMember, MemberStatus } from '../protocol/member-status.ts';
 import type { OrderBody } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import type { Seat } from '../protocol/record/seat.ts';
+import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
 import type { VoterSet } from './quorum.ts';
+import type { RecoveryRequests } from './recovery/requests.ts';
 
 /** The tarball and etcd options that a task runs with. */
 export type Pinned = Seat['pinned'];
@@ -69,6 +71,9 @@ export interface Decision {
   readonly listed: MemberList | null;
   /** Why the scheduler needs a verified full backup before it can continue, or `null` if it needs no backup. */
   readonly fullWanted: string | null;
+  readonly requests: RecoveryRequests;
+  /** `null` unless the cluster record has an outage. */
+  readonly outlook: RecoveryOutlook | null;
   /** Whether the uninstall has released all resources on reachable agents. If so, the framework can be torn down. */
   readonly givenUp: boolean;
   /** Maximum delay until the next pass. */

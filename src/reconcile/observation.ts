@@ -1,6 +1,7 @@
 import type { EtcdOptions } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
+import type { RecoveryObservation } from './recovery/requests.ts';
 
 /** The configuration that the reconciler needs. It does not change while the scheduler is running. */
 export interface Spec {
@@ -34,6 +35,21 @@ export interface Spec {
   readonly updateStrategy: UpdateStrategy;
   /** How long to wait for an updated member to become healthy again. Default 10 min. */
   readonly updateStepTimeoutMs: number;
+  readonly recovery: RecoverySpec;
+}
+
+export interface RecoverySpec {
+  /** Whether the scheduler may recover from a lost quorum without asking (`--auto-reseed`). */
+  readonly isAutomatic: boolean;
+  /** The longest period of writes that an automatic recovery may lose (`--auto-reseed-max-loss`). Default 10 s. */
+  readonly maxLossMs: number;
+  /** The minimum time between two automatic recoveries (`--auto-reseed-interval`). Default 6 h. */
+  readonly intervalMs: number;
+  /** How long to wait for an unreachable or frozen member before fencing it (`--reseed-timeout`). Default 240 s. */
+  readonly reseedTimeoutMs: number;
+  /** How long a recovery waits for more members before it continues without them (`--prepare-timeout`). Default 30 s. */
+  readonly prepareTimeoutMs: number;
+  readonly hasFenceCommand: boolean;
 }
 
 /**
@@ -109,6 +125,7 @@ export interface Observation {
   readonly archive: ObservedArchive | null;
   /** The newest revision that is old enough to compact. `null` if unknown or if periodic compaction is off. */
   readonly expiredRevision: string | null;
+  readonly recovery: RecoveryObservation;
 }
 
 export interface ObservedArchive {

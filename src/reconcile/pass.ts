@@ -5,6 +5,7 @@ import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Blocked, Decision, Want } from './decision.ts';
 import { FRESH_MS, type MemberView, type Observation, type Spec, type TaskEvidence } from './observation.ts';
 import type { Objection } from './quorum.ts';
+import { NO_REQUESTS } from './recovery/requests.ts';
 
 /** The inputs and results of one call to `decide`. The pass works on its own mutable copy of the cluster record. */
 export interface Pass {
@@ -15,6 +16,8 @@ export interface Pass {
   readonly actions: Action[];
   readonly blocked: Blocked[];
   fullWanted: Decision['fullWanted'];
+  requests: Decision['requests'];
+  outlook: Decision['outlook'];
   /** The next pass is due after this many milliseconds. */
   wakeMs: number;
 }
@@ -43,6 +46,8 @@ export function startPass(spec: Spec, record: ClusterRecord, seen: Observation):
     actions: [],
     blocked: [],
     fullWanted: null,
+    requests: NO_REQUESTS,
+    outlook: null,
     wakeMs: IDLE_WAKE_MS,
   };
 }

@@ -4,6 +4,7 @@ import type { Offer, Range, ReservationInfo, Resource } from '../../src/mesos/wi
 import { type ClusterRecord, newRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Disruption } from '../../src/protocol/record/open-changes.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
+import { RECOVERY_SPEC } from '../reconcile/recovery-spec.ts';
 
 /** Shared fixtures for the framework tests. */
 
@@ -37,6 +38,7 @@ export const CONFIG: SchedulerConfig = {
     resources: { cpus: 0.5, memMb: 256, diskMb: 1024 },
     updateStrategy: 'serial',
     updateStepTimeoutMs: 600_000,
+    recovery: RECOVERY_SPEC,
   },
   artifact: { kind: 'checkout', node: '/opt/node', entry: '/opt/etcd-mesos.js', etcdBinary: '/usr/bin/etcd' },
   bootstrap: 'auto',

@@ -21,7 +21,9 @@ import type {
   Stray,
   TaskEvidence,
 } from '../../src/reconcile/observation.ts';
+import { NO_RESULTS } from '../../src/reconcile/recovery/requests.ts';
 import { nameLaunched, seatPlaced, seatRelaunched, seatReleased } from '../../src/reconcile/seats.ts';
+import { RECOVERY_SPEC } from './recovery-spec.ts';
 
 /**
  * A minimal cluster to test `decide`: tasks start and orders are carried out immediately, and etcd is only a list
@@ -66,6 +68,7 @@ const SPEC: Spec = {
   resources: { cpus: 1, memMb: 512, diskMb: 1024 },
   updateStrategy: 'serial',
   updateStepTimeoutMs: 600_000,
+  recovery: RECOVERY_SPEC,
 };
 
 function blankRecord(size: number): ClusterRecord {
@@ -160,6 +163,7 @@ export class SmallWorld {
       members: new Map([...this.members].map(([id, member]) => [id, this.view(member)])),
       archive: this.archive,
       expiredRevision: this.expiredRevision,
+      recovery: NO_RESULTS,
     };
   }
 

@@ -6,6 +6,7 @@ import type { Resource } from '../../src/mesos/wire.ts';
 import { readPin, writePin } from '../../src/protocol/artifact-pin.ts';
 import { type EtcdOptions, etcdOptions } from '../../src/protocol/launch.ts';
 import type { Spec } from '../../src/reconcile/observation.ts';
+import { RECOVERY_SPEC } from '../reconcile/recovery-spec.ts';
 import { USUAL_VERSION } from './model-versions.ts';
 import { workDirectoryOf } from './sim-mesos.ts';
 
@@ -115,6 +116,7 @@ export function configOf(options: {
       resources: { cpus: 1, memMb: 512, diskMb: 2048 },
       updateStrategy: 'serial',
       updateStepTimeoutMs: 600_000,
+      recovery: RECOVERY_SPEC,
       ...changes,
     },
     artifact: programsOf(changes.artifact ?? simArtifact(1)),

@@ -249,5 +249,13 @@ export function describeOrder(body: OrderBody): string {
       return `report the hash of the key-value store at revision ${body.args.revision}`;
     case 'measure-space':
       return 'measure space usage by key prefix';
+    case 'run-job':
+      return `start the recovery job ${body.args.job.kind}`;
+    case 'start-draft':
+      return 'start etcd with the recovered data';
+    case 'discard':
+      return body.args.what === 'old-epochs'
+        ? 'delete the data of earlier epochs'
+        : 'delete the files of a recovery';
   }
 }

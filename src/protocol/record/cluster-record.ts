@@ -1,9 +1,10 @@
 import * as z from 'zod';
-import { etcdId, operatorName, slotName, wallMs } from '../identifiers.ts';
+import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
 import { disruptionSchema, intentSchema, rolloutSchema, spaceSchema } from './open-changes.ts';
+import { oldDiskSchema, outageSchema, REPORTS_MAX, recoverySchema, reportSchema } from './recovery.ts';
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 
-export const RECORD_SCHEMA_VERSION = 4 as const;
+export const RECORD_SCHEMA_VERSION = 5 as const;
 
 /** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
 const archiveRecordSchema = z.strictObject({
@@ -53,6 +54,14 @@ const epochSchema = z.strictObject({
     z.strictObject({ kind: z.literal('bootstrap') }),
     /** The scheduler adopted a cluster that already existed. */
     z.strictObject({ kind: z.literal('adopted') }),
+    /** A recovery restored the cluster. The cluster ID was known in advance, so the epoch began as `formed`. */
+    z.strictObject({
+      kind: z.literal('restored'),
+      /** The epoch and the last revision that the data came from. `null` for `--initial-snapshot`. */
+      parent: z.strictObject({ epoch: z.number().int().min(1), revision: uint64Text }).nullable(),
+      /** The revision at which this epoch began. */
+      firstRevision: uint64Text,
+    }),
   ]),
   /**
    * The scheduler stores the `go` phase before it starts any member (invariant S5). The phase becomes `formed` once a
@@ -142,6 +151,13 @@ export const recordSchema = z.strictObject({
    * ignores that option, even after a restart. The field is cleared when the scheduler starts without the option.
    */
   cancelledUninstall: z.strictObject({ by: operatorName, atMs: wallMs }).nullable(),
+  /** Whether etcd authentication was enabled when the cluster last had a quorum. */
+  authentication: z.boolean(),
+  outage: outageSchema.nullable(),
+  recovery: recoverySchema.nullable(),
+  /** The reports of the most recent recoveries, oldest first. */
+  recoveries: z.array(reportSchema).max(REPORTS_MAX),
+  oldDisks: z.array(oldDiskSchema).max(64),
 });
 export type ClusterRecord = z.infer<typeof recordSchema>;
 
@@ -180,6 +196,7 @@ export function idleRecordFields(): Pick<
   | 'upgradeFull'
   | 'uninstall'
   | 'cancelledUninstall'
+  | keyof RecoveryFields
 > {
   return {
     sizeOption: null,
@@ -193,12 +210,26 @@ export function idleRecordFields(): Pick<
     upgradeFull: null,
     uninstall: null,
     cancelledUninstall: null,
+    ...noRecoveryFields(),
   };
 }
 
+export type RecoveryFields = Pick<
+  ClusterRecord,
+  'authentication' | 'outage' | 'recovery' | 'recoveries' | 'oldDisks'
+>;
+
+export function noRecoveryFields(): RecoveryFields {
+  return { authentication: false, outage: null, recovery: null, recoveries: [], oldDisks: [] };
+}
+
 /** Returns all seats in the cluster record, including abandoned seats that have not been released yet. */
-export function seatsOf({ seats, leaving }: Pick<ClusterRecord, 'seats' | 'leaving'>): readonly Seat[] {
-  return [...seats, ...leaving.map(({ seat }) => seat)];
+export function seatsOf({
+  seats,
+  leaving,
+  oldDisks,
+}: Pick<ClusterRecord, 'seats' | 'leaving' | 'oldDisks'>): readonly Seat[] {
+  return [...seats, ...[...leaving, ...oldDisks].map(({ seat }) => seat)];
 }
 
 /** Whether an uninstall has been confirmed. If so, the scheduler stops all members and starts no other work. */

@@ -1,6 +1,13 @@
 import * as z from 'zod';
 import { CodedError } from '../../base/errors.ts';
-import { type ClusterRecord, RECORD_SCHEMA_VERSION, recordSchema, seatsOf } from './cluster-record.ts';
+import {
+  type ClusterRecord,
+  noRecoveryFields,
+  RECORD_SCHEMA_VERSION,
+  type RecoveryFields,
+  recordSchema,
+  seatsOf,
+} from './cluster-record.ts';
 import type { Seat } from './seat.ts';
 
 /** The maximum size of a serialized cluster record. */
@@ -65,10 +72,9 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
 
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
-  if (!isObject(json)) return json;
-  if (version === 1) return from3(from2(from1(json)));
-  if (version === 2) return from3(from2(json));
-  return version === 3 ? from3(json) : json;
+  const upgrades = [from1, from2, from3, from4];
+  if (!isObject(json) || typeof version !== 'number' || upgrades[version - 1] === undefined) return json;
+  return upgrades.slice(version - 1).reduce((record, upgrade) => upgrade(record), json);
 }
 
 /** Upgrades to schema 2, which adds name tasks, WAL volumes, sandbox storage, regions, attributes and uninstalls. */
@@ -117,9 +123,23 @@ function epochFrom3(old: Fields): Fields {
   return { ...old, waitedMs: 0, withoutSeatMs: old['waitedMs'] };
 }
 
-/** Converts a record to the oldest schema that can represent it, by reversing {@link from3} and {@link from2}. */
+/** Upgrades a record from schema 4 to schema 5, which adds the fields for recovering from a lost quorum. */
+function from4(old: Fields): Fields {
+  return { ...old, schemaVersion: 5, ...noRecoveryFields() };
+}
+
+type Schema4 = Omit<ClusterRecord, keyof RecoveryFields>;
+
+/** Converts a record to the oldest schema that can represent it, by reversing the upgrades above. */
 function inOldestSchema(record: ClusterRecord): Fields {
-  if (record.cancelledUninstall !== null) return record;
+  const { authentication, outage, recovery, recoveries, oldDisks, ...rest } = record;
+  const isRecovering = outage !== null || recovery !== null;
+  const hasRecovered = recoveries.length + oldDisks.length > 0 || record.epoch.source.kind === 'restored';
+  return authentication || isRecovering || hasRecovered ? record : inSchema4OrOlder(rest);
+}
+
+function inSchema4OrOlder(record: Schema4): Fields {
+  if (record.cancelledUninstall !== null) return { ...record, schemaVersion: 4 };
   const { cancelledUninstall: _, ...rest } = record;
   const { withoutSeatMs, ...epoch } = record.epoch;
   const waitedMs = epoch.phase === 'formed' ? withoutSeatMs : epoch.waitedMs;
@@ -127,12 +147,16 @@ function inOldestSchema(record: ClusterRecord): Fields {
   return inSchema2(asSchema3) ?? { ...asSchema3, schemaVersion: 3 };
 }
 
-function inSchema2(record: Omit<ClusterRecord, 'cancelledUninstall' | 'epoch'>): Fields | null {
+function inSchema2(record: Omit<Schema4, 'cancelledUninstall' | 'epoch'>): Fields | null {
   const { sizeOption, scaling, disruption, rollout, plans, space, archive, upgradeFull, ...rest } = record;
   const isAtRest =
     [sizeOption, scaling, disruption, rollout, space, archive, upgradeFull].every((part) => part === null) &&
     plans.paused.length + plans.forced.length === 0;
-  if (!isAtRest || seatsOf(record).some((seat) => seat.paused !== null || isNewLoss(seat))) return null;
+  if (
+    !isAtRest ||
+    seatsOf({ ...record, oldDisks: [] }).some((seat) => seat.paused !== null || isNewLoss(seat))
+  )
+    return null;
   return { ...withSeats(rest, ({ paused: _, ...seat }) => seat), schemaVersion: 2 };
 }
 

@@ -11,6 +11,7 @@ import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { decide } from '../../../src/reconcile/decide.ts';
 import type { MemberView, Observation } from '../../../src/reconcile/observation.ts';
+import { NO_RESULTS } from '../../../src/reconcile/recovery/requests.ts';
 import { probe, status } from '../fake-master.ts';
 import { CONFIG, disruption, record, seat } from '../fixtures.ts';
 
@@ -76,6 +77,7 @@ function snapshot(
     members: new Map(Object.entries(views)),
     archive: null,
     expiredRevision: null,
+    recovery: NO_RESULTS,
   };
   return {
     atMs: 1,

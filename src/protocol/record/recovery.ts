@@ -1,0 +1,181 @@
+import * as z from 'zod';
+import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
+import { archivePointSchema, dataFileSchema, examinationSchema, logReadingSchema } from '../recovery/jobs.ts';
+import { seatSchema } from './seat.ts';
+
+/** What the scheduler knew when the quorum disappeared. It is used to calculate how many writes may be lost. */
+export const outageSchema = z.strictObject({
+  id: z.string().min(1),
+  openedAtMs: wallMs,
+  /** The generation of the scheduler that last updated this entry. */
+  generation: z.number().int().min(1),
+  /**
+   * - `possible`: enough members are running to form a quorum at any moment.
+   * - `unseen`: the members that do not respond could be serving clients without the scheduler noticing.
+   * - `impossible`: too few members are running.
+   */
+  quorum: z.enum(['possible', 'unseen', 'impossible']),
+  /** The latest time at which the cluster may have acknowledged a write. */
+  servedUntilMs: wallMs,
+  /** The last time that each member was known to have all acknowledged writes, keyed by seat ID. */
+  upToDateAtMs: z.record(z.string(), wallMs),
+  /** The cluster's revision at a few recent times, oldest first. */
+  revisions: z.array(z.strictObject({ revision: uint64Text, atMs: wallMs })).max(64),
+  /** The highest revision that any member has reported. */
+  knownRevision: uint64Text,
+  /** The tasks whose hosts were declared to be off by the fence command or an operator. */
+  vouched: z.array(z.strictObject({ task: z.string().min(1), by: operatorName })).max(32),
+  /** The duration of the outage. */
+  waitedMs: z.number().min(0),
+  /** How long all remaining members have been running without finding a leader. */
+  leaderlessMs: z.number().min(0),
+});
+export type Outage = z.infer<typeof outageSchema>;
+
+/** `quorum-loss` restores the latest state. `restore` and `initial-snapshot` restore a state that an operator chose. */
+const kindSchema = z.enum(['quorum-loss', 'restore', 'initial-snapshot']);
+
+/** The data that a recovery may use. `all` is the most advanced disk plus the archive's later revisions. */
+export const SOURCE_CHOICES = ['all', 'disks', 'archive'] as const;
+export type SourceChoice = (typeof SOURCE_CHOICES)[number];
+
+/**
+ * The steps before the new epoch is stored. Only a `restore` has the step `archive-disks`, which archives the members'
+ * data before it is replaced.
+ */
+export const RECOVERY_STEPS = ['read-logs', 'archive-disks', 'build', 'fetch', 'write-drafts'] as const;
+export type RecoveryStep = (typeof RECOVERY_STEPS)[number];
+
+const stepTimesSchema = z
+  .array(z.strictObject({ step: z.enum(['detect', ...RECOVERY_STEPS, 'start']), tookMs: z.number().min(0) }))
+  .max(8);
+
+/** What is known about one member of the old cluster. */
+const memberEvidenceSchema = z.strictObject({
+  slot: slotName,
+  seat: z.string().min(1),
+  hostname: z.string().min(1),
+  /** Whether the member's disk was out of reach when the recovery began. */
+  missing: z.boolean(),
+  /** A human-readable description of what happened to the member. */
+  evidence: z.string().min(1),
+  /** `null` if the log was not read. */
+  log: logReadingSchema.nullable(),
+});
+export type MemberEvidence = z.infer<typeof memberEvidenceSchema>;
+
+/** A recovery that has not started its new epoch yet. Until it does, the recovery can be cancelled (invariant S5). */
+export const recoverySchema = z.strictObject({
+  id: z.string().min(1),
+  kind: kindSchema,
+  /** Who requested or approved the recovery, or `null` if it is automatic. */
+  by: operatorName.nullable(),
+  openedAtMs: wallMs,
+  choice: z.enum(SOURCE_CHOICES),
+  /** The point that a `restore` goes back to. */
+  point: archivePointSchema.nullable(),
+  /** The longest period of writes that may be lost without asking again, or `null` for no limit. */
+  maxLossMs: z.number().min(0).nullable(),
+  /** Whether an operator has agreed to data in which etcd authentication is disabled. */
+  mayDropAuthentication: z.boolean(),
+  members: z.array(memberEvidenceSchema).max(32),
+  /** The sources that turned out to be unusable. `source` is a seat ID, `archive` or `initial-snapshot`. */
+  rejected: z.array(z.strictObject({ source: z.string().min(1), problem: z.string() })).max(34),
+  /** Each attempt has its own cluster token. */
+  attempt: z.number().int().min(1),
+  token: z.string().min(1),
+  step: z.enum(RECOVERY_STEPS),
+  stepStartedAtMs: wallMs,
+  /** The time spent waiting for members in the current step. */
+  waitedMs: z.number().min(0),
+  times: stepTimesSchema,
+  /** The seat that builds the data file, and whether it uses its own disk. */
+  builder: z.strictObject({ seat: z.string().min(1), fromDisk: z.boolean() }).nullable(),
+  file: dataFileSchema.nullable(),
+  /** The seats of the new epoch's initial members. They are chosen at the end of the `fetch` step. */
+  founders: z.array(z.string().min(1)).max(16),
+});
+export type Recovery = z.infer<typeof recoverySchema>;
+
+export const lossSchema = z.discriminatedUnion('kind', [
+  /** Enough logs were read to prove that no acknowledged write is missing (invariant S7). */
+  z.strictObject({ kind: z.literal('complete') }),
+  /** Writes from the last `boundMs` before the outage may be missing. `null` means that no bound is known. */
+  z.strictObject({ kind: z.literal('possible'), boundMs: z.number().min(0).nullable() }),
+  /** An operator chose the state to restore. */
+  z.strictObject({ kind: z.literal('requested') }),
+]);
+export type WriteLoss = z.infer<typeof lossSchema>;
+
+/** The number of reports that the cluster record keeps. */
+export const REPORTS_MAX = 8;
+
+export const reportSchema = z.strictObject({
+  id: z.string().min(1),
+  kind: kindSchema,
+  by: operatorName.nullable(),
+  /**
+   * - `starting`: the new epoch is stored, and its members are starting.
+   * - `serving`: the new epoch has a quorum. The old data is still kept (invariant S8).
+   * - `finished`: the new epoch has all its members and is archived.
+   * - `cancelled`: no new epoch was started.
+   */
+  state: z.enum(['starting', 'serving', 'finished', 'cancelled']),
+  openedAtMs: wallMs,
+  /** When the new epoch was stored or the recovery was cancelled. */
+  decidedAtMs: wallMs,
+  /** Which source was chosen and why, or why the recovery was cancelled. */
+  reason: z.string().min(1),
+  oldEpoch: z.strictObject({ number: z.number().int().min(1), clusterId: etcdId }).nullable(),
+  members: z.array(memberEvidenceSchema).max(32),
+  times: stepTimesSchema,
+  /** `null` if the recovery was cancelled. */
+  result: z
+    .strictObject({
+      epoch: z.number().int().min(1),
+      attempt: z.number().int().min(1),
+      clusterId: etcdId,
+      founders: z.array(slotName).max(16),
+      /** The seat whose disk was used, or `null` if no disk was used. */
+      sourceSeat: z.string().nullable(),
+      /** The highest revision that the old cluster is known to have reached. */
+      knownRevision: uint64Text,
+      /** The latest time at which the old cluster may have acknowledged a write. The loss bound ends here. */
+      servedUntilMs: wallMs,
+      loss: lossSchema,
+      file: dataFileSchema,
+    })
+    .nullable(),
+  /** The disks that returned after the recovery. `found` is `null` if the disk could not be read. */
+  lateDisks: z
+    .array(
+      z.strictObject({
+        slot: slotName,
+        seat: z.string().min(1),
+        hostname: z.string().min(1),
+        volumeId: z.string().min(1),
+        atMs: wallMs,
+        /** Whether the volume was kept because it may hold writes that were not recovered. */
+        kept: z.boolean(),
+        message: z.string().min(1),
+        found: examinationSchema.nullable(),
+      }),
+    )
+    .max(32),
+});
+export type RecoveryReport = z.infer<typeof reportSchema>;
+
+/** The seat of a member that a recovery has left behind. Its etcd is never started again (invariant S8). */
+export const oldDiskSchema = z.strictObject({
+  seat: seatSchema,
+  /** The ID of the recovery, or `null` if the disk was found while adopting the cluster. */
+  recovery: z.string().nullable(),
+  sinceMs: wallMs,
+  /**
+   * - `unread`: the disk will be examined if it returns.
+   * - `recovered`: the new epoch has everything that is on the disk.
+   * - `kept`: the disk may hold writes that were not recovered. Only an operator can discard it.
+   */
+  state: z.enum(['unread', 'recovered', 'kept']),
+});
+export type OldDisk = z.infer<typeof oldDiskSchema>;

@@ -1,0 +1,162 @@
+import * as z from 'zod';
+import { etcdId, logPosition, slotName, uint64Text } from '../identifiers.ts';
+
+/*
+ * A recovery job is one step of a recovery on one member. A supervisor runs one job at a time in the background, and
+ * reports the job's progress and result in its status. No job modifies the data of an existing epoch.
+ */
+
+export const sha256Text = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hex');
+const epochNumber = z.number().int().min(1);
+const url = z.string().regex(/^https?:\/\//, 'must be a URL');
+
+/** How far the revision is raised if writes may have been lost (invariant S7). */
+export const REVISION_BUMP = 1_000_000_000n;
+
+/** A point in the cluster's archive. `target` is `head`, a revision or a time, as for `restore --to`. */
+export const archivePointSchema = z.object({ epoch: epochNumber, target: z.string().min(1).max(100) });
+export type ArchivePoint = z.infer<typeof archivePointSchema>;
+
+const sourceSchema = z.discriminatedUnion('kind', [
+  /**
+   * The member's own disk, including the log entries that it did not know to be committed. With `addArchive`, the
+   * archive's later revisions are added, and the archive wins where the two disagree (invariant S6).
+   */
+  z.object({ kind: z.literal('disk'), addArchive: z.boolean() }),
+  z.object({ kind: z.literal('archive'), ...archivePointSchema.shape }),
+  /** The snapshot file or archive that `--initial-snapshot` names. */
+  z.object({ kind: z.literal('initial-snapshot') }),
+]);
+export type BuildSource = z.infer<typeof sourceSchema>;
+
+export const jobSchema = z.discriminatedUnion('kind', [
+  /** Stop etcd and find the end of its write-ahead log. etcd stays stopped until it is ordered to start. */
+  z.object({ kind: z.literal('read-log') }),
+  /**
+   * Build the data file for a new epoch. Unless `raiseAbove` is `null`, the revision is raised to {@link REVISION_BUMP}
+   * above that value or above the data's own revision, whichever is higher, and is marked as compacted.
+   */
+  z.object({ kind: z.literal('build'), source: sourceSchema, raiseAbove: uint64Text.nullable() }),
+  /** Download the data file from the supervisor at `from`. */
+  z.object({ kind: z.literal('fetch'), from: url, sha256: sha256Text, sizeBytes: z.number().int().min(0) }),
+  /** Turn the data file into a draft: a complete data directory that stays outside `epoch-<n>` until `start-draft`. */
+  z.object({
+    kind: z.literal('write-draft'),
+    sha256: sha256Text,
+    epoch: epochNumber,
+    attempt: z.number().int().min(1),
+    token: z.string().min(1),
+    members: z
+      .array(z.object({ name: slotName, peerUrl: url }))
+      .min(1)
+      .max(16),
+  }),
+  /** Salvage the disk of an earlier epoch into a snapshot file, and list the changes after the given revision. */
+  z.object({ kind: z.literal('examine'), afterRevision: uint64Text }),
+]);
+export type Job = z.infer<typeof jobSchema>;
+
+export const logReadingSchema = z.object({
+  /** The last intact entry, or `null` if the log is missing or unusable. */
+  last: logPosition.nullable(),
+  /** Why entries that the member once stored may be missing. A torn final write does not count. */
+  damage: z.string().nullable(),
+});
+export type LogReading = z.infer<typeof logReadingSchema>;
+
+export const dataFileSchema = z.object({
+  sha256: sha256Text,
+  sizeBytes: z.number().int().min(0),
+  /** The last revision whose changes the file contains. */
+  revision: uint64Text,
+  /** The revision that etcd will report. It is higher than `revision` if the revision was raised. */
+  headRevision: uint64Text,
+  /** The last revision that the old cluster is known to have committed. Later ones come from the end of a log. */
+  committedRevision: uint64Text,
+  /** The last revision that was taken from the disk, or `null` if no disk was used. */
+  diskRevision: uint64Text.nullable(),
+  /** The last archived revision that the file contains, or `null` if the archive was not read. */
+  archiveRevision: uint64Text.nullable(),
+  /** The first revision at which the disk's log disagreed with the archive, or `null` if they agree. */
+  forkRevision: uint64Text.nullable(),
+  /** The revision at which the file matches a hash from the live cluster, or `null` if no hash was comparable. */
+  provenRevision: uint64Text.nullable(),
+  /** Whether etcd authentication is enabled in the file. */
+  authentication: z.boolean(),
+  /** Anything else that the report should mention, such as a damaged backup that was skipped. */
+  notes: z.array(z.string().max(500)).max(8),
+});
+export type DataFile = z.infer<typeof dataFileSchema>;
+
+export const examinationSchema = z.object({
+  revision: uint64Text,
+  /** The number of key changes after `afterRevision`, and the first few keys as printable text. */
+  changes: z.number().int().min(0),
+  keys: z.array(z.string().max(120)).max(10),
+  /** The path of the snapshot file, relative to the volume. */
+  snapshot: z.string(),
+});
+export type Examination = z.infer<typeof examinationSchema>;
+
+const resultSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('read-log'), log: logReadingSchema }),
+  z.object({ kind: z.literal('build'), file: dataFileSchema }),
+  /** `sha256` is computed from the downloaded bytes. */
+  z.object({ kind: z.literal('fetch'), sha256: sha256Text }),
+  z.object({ kind: z.literal('write-draft') }),
+  z.object({ kind: z.literal('examine'), found: examinationSchema }),
+]);
+export type JobResult = z.infer<typeof resultSchema>;
+
+const jobStatusSchema = z.object({
+  id: z.string(),
+  /**
+   * A `failed` job runs again if the order is repeated. `unusable` means that the job's input is damaged or missing, so
+   * repeating the job would not help.
+   */
+  state: z.enum(['running', 'done', 'failed', 'unusable']),
+  progress: z
+    .object({ step: z.string(), doneBytes: z.number(), totalBytes: z.number().nullable() })
+    .nullable(),
+  /** The latest error. It stays set while a failed job runs again. */
+  problem: z.string().nullable(),
+  result: resultSchema.nullable(),
+});
+export type JobStatus = z.infer<typeof jobStatusSchema>;
+
+export const draftSchema = z.object({
+  epoch: epochNumber,
+  attempt: z.number().int().min(1),
+  token: z.string().min(1),
+  /** The hash of the data file, read back from this member's disk before the draft was written. */
+  sha256: sha256Text,
+  clusterId: etcdId,
+  memberId: etcdId,
+});
+export type DataDraft = z.infer<typeof draftSchema>;
+
+export const recoveryStatusSchema = z.object({
+  /** The latest job. It is forgotten when etcd starts or the supervisor restarts. */
+  job: jobStatusSchema.nullable(),
+  /** The finished draft on the volume. It survives a restart of the supervisor. */
+  draft: draftSchema.nullable(),
+  /** Whether the volume holds a draft or any other file that a job has written. */
+  hasWorkFiles: z.boolean(),
+  /** Whether the volume holds data of an epoch before the member's current one. */
+  hasOldEpochs: z.boolean(),
+  /**
+   * The time since this member began its last successful linearizable read of the current data, or `null` if unknown. A
+   * read that a quorum rejected for lack of a user also counts.
+   */
+  quorumAgeMs: z.number().min(0).nullable(),
+});
+export type RecoveryStatus = z.infer<typeof recoveryStatusSchema>;
+
+/** The recovery status of a supervisor that has never run a job or seen a quorum. */
+export const NO_RECOVERY_WORK: RecoveryStatus = {
+  job: null,
+  draft: null,
+  hasWorkFiles: false,
+  hasOldEpochs: false,
+  quorumAgeMs: null,
+};

@@ -1,0 +1,52 @@
+import * as z from 'zod';
+import { slotName, uint64Text } from '../identifiers.ts';
+import { lossSchema, SOURCE_CHOICES } from '../record/recovery.ts';
+
+/**
+ * What has become of a member of a cluster that has no quorum.
+ * - `present`: the supervisor responds, and the member can run.
+ * - `broken`: the supervisor responds, but etcd cannot run on the member's data.
+ * - `silent`: Mesos reports the task as running or starting, but the supervisor does not respond.
+ * - `unreachable`: Mesos has lost contact with the task or says that it is gone. The member may still be running.
+ * - `ended`: the member is not running, but its disk may return.
+ * - `gone`: the member is not running, and its disk is lost or is no longer awaited.
+ */
+const FATES = ['present', 'broken', 'silent', 'unreachable', 'ended', 'gone'] as const;
+export type Fate = (typeof FATES)[number];
+
+/** Tells operators where a cluster without a quorum stands, and which recoveries are possible. */
+export const outlookSchema = z.object({
+  /** Identifies the outage, so that an operator's approval cannot apply to a later one. */
+  outage: z.string(),
+  /**
+   * - `waiting`: the quorum may still return, or a host may still be running.
+   * - `asking`: the scheduler could recover, but needs an operator's approval.
+   * - `recovering`: a recovery is in progress.
+   * - `stuck`: there is nothing to recover from, or the evidence is contradictory.
+   */
+  state: z.enum(['waiting', 'asking', 'recovering', 'stuck']),
+  message: z.string(),
+  knownRevision: uint64Text,
+  /** Whether etcd authentication was enabled. */
+  authentication: z.boolean(),
+  members: z.array(
+    z.object({
+      slot: slotName,
+      hostname: z.string(),
+      agentId: z.string(),
+      fate: z.enum(FATES),
+      evidence: z.string(),
+    }),
+  ),
+  /** The possible sources, best first. */
+  choices: z.array(
+    z.object({
+      source: z.enum(SOURCE_CHOICES),
+      /** A human-readable description of the data that this choice keeps. */
+      keeps: z.string(),
+      loss: lossSchema,
+    }),
+  ),
+});
+export type RecoveryOutlook = z.infer<typeof outlookSchema>;
+export type RecoveryChoice = RecoveryOutlook['choices'][number];

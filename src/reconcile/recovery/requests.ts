@@ -1,0 +1,56 @@
+import type { Seat } from '../../protocol/record/seat.ts';
+import type { DataFile } from '../../protocol/recovery/jobs.ts';
+
+/*
+ * A recovery needs some work that is neither an order nor a Mesos call. Each pass repeats its requests for such work.
+ * The scheduler carries them out in the background, and the results appear in later observations.
+ */
+
+export interface RecoveryRequests {
+  /** The seats whose addresses are to be probed for as long as they are listed. */
+  readonly probe: readonly Seat[];
+  /** The seats whose hosts `--fence-command` is to switch off. A failed command is retried with backoff. */
+  readonly fence: readonly Seat[];
+  /** Find the end of the archive, after storing all buffered revisions. A new ID asks for a new survey. */
+  readonly survey: string | null;
+  /** Download this data file from the seat's supervisor, and archive it as a full backup of the current epoch. */
+  readonly archiveFile: { readonly id: string; readonly seat: Seat; readonly file: DataFile } | null;
+}
+
+export const NO_REQUESTS: RecoveryRequests = { probe: [], fence: [], survey: null, archiveFile: null };
+
+/**
+ * The result of probing a member's addresses.
+ * - `answers`: the peer port responds with the current epoch's cluster ID.
+ * - `frozen`: the peer port accepts connections but does not respond.
+ * - `closed`: both the peer port and the supervisor's port refuse connections or belong to another process.
+ * - `unknown`: anything else, such as a host that cannot be reached.
+ */
+export type AddressState = 'answers' | 'frozen' | 'closed' | 'unknown';
+
+export interface ArchiveEnd {
+  /** The newest epoch in the archive, or 0 if there is none. */
+  readonly newestEpoch: number;
+  /** The highest revision in any epoch, whether or not it can be restored. */
+  readonly highestRevision: string;
+  /** The latest state that the archive alone can restore. It belongs to the newest epoch. */
+  readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
+}
+
+export interface RecoveryObservation {
+  /** The recent results for the requested probes, keyed by seat ID. */
+  readonly addresses: ReadonlyMap<string, AddressState>;
+  /** The results of the requested fence commands, keyed by seat ID. `problem` is `null` after exit code 0. */
+  readonly fenced: ReadonlyMap<string, { readonly problem: string | null }>;
+  /** The result of the latest survey. A failed survey is retried while it is requested. */
+  readonly survey: ({ readonly id: string } & (ArchiveEnd | { readonly problem: string })) | null;
+  /** The final result of the latest `archiveFile` request. */
+  readonly archivedFile: { readonly id: string; readonly problem: string | null } | null;
+}
+
+export const NO_RESULTS: RecoveryObservation = {
+  addresses: new Map(),
+  fenced: new Map(),
+  survey: null,
+  archivedFile: null,
+};
