@@ -7,6 +7,7 @@ import { PROTOCOL_VERSION } from '../../protocol/launch.ts';
 import { memberStatusSchema } from '../../protocol/member-status.ts';
 import { type Members, MembersError } from '../../protocol/members-port.ts';
 import { receiptSchema } from '../../protocol/orders.ts';
+import { TICKET_HEADER } from '../../protocol/recovery/ticket.ts';
 
 /** The maximum size of a supervisor's response. A normal status response is a few kilobytes. */
 const BODY_BYTES_MAX = 1024 * 1024;
@@ -33,6 +34,22 @@ export function createMembersHttp(http: HttpTransport, protocolVersion = PROTOCO
       } as const;
       return await send(http, request, receiptSchema);
     },
+    async *dataFile(url, { sha256, ticket }, signal) {
+      const headers = { [TICKET_HEADER]: ticket };
+      const request = {
+        method: 'GET',
+        url: `${url}/v1/data-file?sha256=${sha256}`,
+        headers,
+        signal,
+      } as const;
+      try {
+        const { status, body } = await http.request(request);
+        if (status !== 200) throw statusError(request, status, (await readBody(body, BODY_BYTES_MAX)).text);
+        yield* body;
+      } catch (error) {
+        throw error instanceof MembersError ? error : membersErrorOf(request, error);
+      }
+    },
   };
 }
 
@@ -47,17 +64,16 @@ async function send<T>(http: HttpTransport, request: HttpRequest, schema: z.ZodT
     throw membersErrorOf(request, error);
   }
   const { text, isComplete } = body;
-  if (status !== 200) {
-    throw new MembersError(
-      'malformed',
-      `${request.url} responded with status ${status}: ${responseExcerpt(text)}`,
-    );
-  }
+  if (status !== 200) throw statusError(request, status, text);
   if (!isComplete)
     throw new MembersError('malformed', `${request.url} responded with more than ${BODY_BYTES_MAX} bytes`);
   const parsed = schema.safeParse(jsonOf(text));
   if (parsed.success) return parsed.data;
   throw new MembersError('malformed', `${request.url}: ${z.prettifyError(parsed.error)}`);
+}
+
+function statusError({ url }: HttpRequest, status: number, text: string): MembersError {
+  return new MembersError('malformed', `${url} responded with status ${status}: ${responseExcerpt(text)}`);
 }
 
 function membersErrorOf(request: HttpRequest, error: unknown): MembersError {

@@ -1,0 +1,75 @@
+import { type KeyObject, sign, verify } from 'node:crypto';
+import * as z from 'zod';
+import { jsonOf } from '../../base/body.ts';
+import { CodedError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { OrderKey } from '../signature.ts';
+import { sha256Text } from './jobs.ts';
+
+/*
+ * A ticket permits downloads of one file during a recovery. Its times come from the clock of the scheduler that signed
+ * it and are never compared with another host's wall clock, so clock skew cannot block a recovery.
+ */
+
+/** The request header that carries a ticket. URLs would end up in logs. */
+export const TICKET_HEADER = 'etcd-mesos-ticket';
+/** How long new requests are accepted. One ticket has to last for all the requests of a large build. */
+export const TICKET_LIFETIME_MS = 3_600_000;
+
+/** Precedes the signed bytes. An order is JSON and never starts like this, so neither can pass as the other. */
+const SIGNED_PREFIX = 'etcd-mesos ticket 1\n';
+
+const ticketSchema = z.object({
+  cluster: z.string().min(1),
+  /** `archive`, `initial-snapshot`, or the SHA-256 of a data file. */
+  file: z.union([z.enum(['archive', 'initial-snapshot']), sha256Text]),
+  /** The task ID of a member, or `scheduler`. */
+  recipient: z.string().min(1),
+  /** The generation of the signing scheduler, which identifies the clock that the times refer to. */
+  generation: z.number().int().min(1),
+  issuedAtMs: z.number(),
+  expiresAtMs: z.number(),
+});
+export type Ticket = z.infer<typeof ticketSchema>;
+export type TicketGrant = Omit<Ticket, 'issuedAtMs' | 'expiresAtMs'>;
+
+/** A ticket was rejected. */
+export class TicketError extends CodedError<'invalid' | 'expired'> {}
+
+/** Returns a time source that starts at `startMs` and is not affected by jumps of the wall clock. */
+export function ticketClock(clock: Clock, startMs: number = clock.wallMs()): () => number {
+  const offsetMs = startMs - clock.monotonicMs();
+  return () => Math.round(offsetMs + clock.monotonicMs());
+}
+
+/** @param nowMs the time of the scheduler's {@link ticketClock} */
+export function signTicket(grant: TicketGrant, key: OrderKey, nowMs: number): string {
+  const ticket = ticketSchema.parse({ ...grant, issuedAtMs: nowMs, expiresAtMs: nowMs + TICKET_LIFETIME_MS });
+  const body = Buffer.from(JSON.stringify(ticket)).toString('base64url');
+  return `${body}.${sign(null, Buffer.from(SIGNED_PREFIX + body), key.privateKey).toString('base64url')}`;
+}
+
+export interface TicketCheck extends Pick<Ticket, 'cluster' | 'file'> {
+  readonly publicKey: KeyObject;
+  /** Returns the time on the clock that issued the ticket. Called only if the ticket is otherwise valid. */
+  readonly nowMs: (ticket: Ticket) => number;
+}
+
+/** Verifies that a ticket permits a download of the given file. Throws a {@link TicketError} if it does not. */
+export function openTicket(text: string, check: TicketCheck): Ticket {
+  const [, body = '', signature = ''] = /^([\w-]+)\.([\w-]+)$/.exec(text) ?? [];
+  if (
+    !verify(null, Buffer.from(SIGNED_PREFIX + body), check.publicKey, Buffer.from(signature, 'base64url'))
+  ) {
+    throw new TicketError('invalid', 'the request has no ticket signed by this cluster’s schedulers');
+  }
+  const ticket = ticketSchema.safeParse(jsonOf(Buffer.from(body, 'base64url').toString())).data;
+  if (ticket === undefined) throw new TicketError('invalid', 'the ticket is malformed');
+  for (const field of ['cluster', 'file'] as const) {
+    if (ticket[field] !== check[field]) {
+      throw new TicketError('invalid', `the ticket is for another ${field} (${ticket[field]})`);
+    }
+  }
+  if (check.nowMs(ticket) >= ticket.expiresAtMs) throw new TicketError('expired', 'the ticket has expired');
+  return ticket;
+}
