@@ -10,3 +10,9 @@ export interface WritableFile {
   /** Writes all of `bytes`. The caller must not modify `bytes` until the promise resolves. */
   writeAt(bytes: Uint8Array, offset: number): Promise<void>;
 }
+
+/** A file that is modified in place. `sizeBytes` reflects every write and truncation. */
+export interface EditableFile extends ReadableFile, WritableFile {
+  /** Shortens the file to `sizeBytes`. */
+  truncate(sizeBytes: number): Promise<void>;
+}

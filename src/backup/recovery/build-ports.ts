@@ -1,0 +1,48 @@
+import type { JobStatus } from '../../protocol/recovery/jobs.ts';
+import type { EditableFile } from '../bolt/file-port.ts';
+import type { ArchiveStore } from '../store/store-port.ts';
+
+/*
+ * A volume has room for only one work file. Each call to `salvage` or `emptyFile` therefore replaces the previous file,
+ * and the last file holds the job's result. The caller syncs and closes that file.
+ */
+
+export type JobProgress = NonNullable<JobStatus['progress']>;
+
+/** Which entries of the write-ahead log to apply: all, or only those that the member knew to be committed. */
+export type SalvageExtent = 'whole-log' | 'committed';
+
+export interface SalvagedBackend {
+  /** A private copy of the member's backend with the log applied. Any bytes after the last page are ignored. */
+  readonly file: EditableFile;
+  /** A revision that is known to be committed. A lower bound is enough. */
+  readonly committedRevision: bigint;
+}
+
+export interface ExaminePorts {
+  readonly salvage: (extent: SalvageExtent) => Promise<SalvagedBackend>;
+  readonly onProgress: (progress: JobProgress) => void;
+  readonly signal: AbortSignal;
+}
+
+export interface SnapshotStream {
+  readonly kind: 'file';
+  readonly bytes: AsyncIterable<Uint8Array>;
+  /** The announced size, or `null` if unknown. */
+  readonly sizeBytes: number | null;
+}
+export type InitialSnapshot = SnapshotStream | { readonly kind: 'archive'; readonly store: ArchiveStore };
+
+export interface BuildPorts extends ExaminePorts {
+  readonly emptyFile: () => Promise<EditableFile>;
+  /** The cluster's own archive, which is only read. */
+  readonly archive: ArchiveStore;
+  readonly initialSnapshot: () => Promise<InitialSnapshot>;
+  /** The epoch and cluster of the data on the member's disk, or `null` if the disk has no data. */
+  readonly disk: { readonly epoch: number; readonly clusterId: string } | null;
+  /** The version of the etcd that will run on the data file, such as `3.5.16`. */
+  readonly etcdVersion: string;
+  readonly quotaBytes: number;
+  /** The current wall-clock time. */
+  readonly nowMs: number;
+}
