@@ -18,6 +18,13 @@ export interface ArtifactPin {
   readonly fallbackSha256?: string | undefined;
   /** Why the agent could not start the image. If set, the member's task runs the scheduler's tarball instead. */
   readonly imageFailure?: string | undefined;
+  /**
+   * If set, the member takes only etcd from this artifact. Each task takes its supervisor from the scheduler's current
+   * artifact, whose ID is stored here.
+   */
+  readonly supervisor?: string | undefined;
+  /** The task that was already running when this pin was stored, and therefore runs other software. */
+  readonly replacesTask?: string | undefined;
 }
 
 const sourceSchema = z.discriminatedUnion('from', [
@@ -48,6 +55,8 @@ const detailsSchema = z.object({
   filesSha256: sha256Schema.optional(),
   fallbackSha256: sha256Schema.optional(),
   imageFailure: z.string().optional(),
+  supervisor: z.string().min(1).optional(),
+  replacesTask: z.string().min(1).optional(),
 });
 
 /** Parses `<id> <JSON>` without throwing. The JSON part is ignored if it is invalid or in a newer format. */
@@ -66,8 +75,10 @@ export function writePin({
   filesSha256,
   fallbackSha256,
   imageFailure,
+  supervisor,
+  replacesTask,
 }: ArtifactPin): string {
-  const details = { etcd, source, filesSha256, fallbackSha256, imageFailure };
+  const details = { etcd, source, filesSha256, fallbackSha256, imageFailure, supervisor, replacesTask };
   return source === null ? id : `${id} ${JSON.stringify(details)}`;
 }
 
@@ -88,14 +99,15 @@ export function sha256Of({ id }: ArtifactPin): string | null {
 export function isSameArtifact(leftText: string, rightText: string): boolean {
   if (leftText === rightText) return true;
   const [left, right] = [readPin(leftText), readPin(rightText)];
-  if (left.id !== right.id) return false;
+  if (left.id !== right.id || left.supervisor !== right.supervisor) return false;
   if (sha256Of(left) !== null || left.source === null || right.source === null) return true;
   return left.etcd === right.etcd && JSON.stringify(left.source) === JSON.stringify(right.source);
 }
 
 export function describeArtifact(text: string): string {
-  const { id, etcd, source } = readPin(text);
+  const { id, etcd, source, supervisor } = readPin(text);
   const shortId = id.startsWith('sha256:') ? id.slice(0, 'sha256:'.length + 12) : id;
   const name = source?.from === 'image' && source.containerizer === 'docker' ? `${id} in Docker` : shortId;
-  return etcd === null ? name : `etcd ${etcd} (${name})`;
+  const software = etcd === null ? name : `etcd ${etcd} (${name})`;
+  return supervisor === undefined ? software : `${software} with a newer supervisor`;
 }

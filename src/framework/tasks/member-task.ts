@@ -1,4 +1,3 @@
-import { quote } from '../../base/shell-quote.ts';
 import type { CommandInfo, Resource, TaskInfo } from '../../mesos/wire.ts';
 import { isSameArtifact, readPin, sha256Of } from '../../protocol/artifact-pin.ts';
 import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
@@ -10,7 +9,7 @@ import { type Ownership, taskLabels } from '../mesos/labels.ts';
 import { DISCOVERY } from './dns-names.ts';
 import { containerOf, nodeCommandIn } from './member-container.ts';
 import { clientCheckOf } from './name-task.ts';
-import { tarballCommandOf } from './tarball-command.ts';
+import { type MixedArtifact, mixedCommandOf, startSupervisor, tarballCommandOf } from './tarball-command.ts';
 import { VOLUME_PATH, WAL_VOLUME_PATH } from './volume-paths.ts';
 
 /** The environment variable that holds the task ID, so that the task's processes can be identified. */
@@ -20,7 +19,7 @@ const FIRST_CHECK_S = 3;
 
 export interface MemberTaskInput {
   readonly framework: FrameworkConfig;
-  readonly artifact: Artifact | VolumeCopy;
+  readonly artifact: Artifact | MixedArtifact | VolumeCopy;
   readonly owner: Ownership;
   readonly seat: Seat;
   /** The schedulers' public key in SPKI format, encoded as base64. */
@@ -75,7 +74,7 @@ export function launchOf(input: MemberTaskInput): Launch {
   };
 }
 
-function etcdIn(artifact: Artifact | VolumeCopy): Pick<Launch, 'etcdBinary' | 'etcdVersion'> {
+function etcdIn(artifact: MemberTaskInput['artifact']): Pick<Launch, 'etcdBinary' | 'etcdVersion'> {
   switch (artifact.kind) {
     case 'uri':
     case 'volume':
@@ -84,6 +83,8 @@ function etcdIn(artifact: Artifact | VolumeCopy): Pick<Launch, 'etcdBinary' | 'e
       return { etcdBinary: IMAGE_LAYOUT.etcdBinary, etcdVersion: artifact.etcdVersion ?? undefined };
     case 'checkout':
       return { etcdBinary: artifact.etcdBinary };
+    case 'mixed':
+      return etcdIn(artifact.etcd);
   }
 }
 
@@ -104,9 +105,8 @@ function commandOf(input: MemberTaskInput): CommandInfo {
   if (artifact.kind === 'image') {
     return { ...common, ...nodeCommandIn(artifact, [...heapOptions, IMAGE_LAYOUT.entry, 'run-member']) };
   }
-  if (artifact.kind === 'checkout') {
-    return { ...common, value: `exec ${quote(artifact.node)} ${heap} ${quote(artifact.entry)} run-member` };
-  }
+  if (artifact.kind === 'checkout') return { ...common, value: startSupervisor(artifact, heap) };
+  if (artifact.kind === 'mixed') return { ...common, ...mixedCommandOf(artifact, heap) };
   return { ...common, ...tarballCommandOf(artifact, seat, heap) };
 }
 
@@ -116,8 +116,15 @@ function commandOf(input: MemberTaskInput): CommandInfo {
  */
 export function artifactOf(
   pinned: string,
-  { spec, artifact }: Pick<SchedulerConfig, 'spec' | 'artifact'>,
-): Artifact {
+  config: Pick<SchedulerConfig, 'spec' | 'artifact'>,
+): Artifact | MixedArtifact {
+  const [own, supervisor] = [locate(pinned, config), config.artifact];
+  if (readPin(pinned).supervisor === undefined || own.kind === 'image' || supervisor.kind === 'image')
+    return own;
+  return { kind: 'mixed', supervisor, etcd: own };
+}
+
+function locate(pinned: string, { spec, artifact }: Pick<SchedulerConfig, 'spec' | 'artifact'>): Artifact {
   const pin = readPin(pinned);
   if (pin.source?.from === 'image' && pin.imageFailure === undefined) {
     const { image, containerizer } = pin.source;

@@ -1,9 +1,10 @@
+import { quote } from '../../base/shell-quote.ts';
 import type { CommandInfo } from '../../mesos/wire.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { TASK_EXIT } from '../../protocol/task-exit.ts';
 import { volumeCopyOf } from '../../reconcile/versions/volume-copy.ts';
-import type { TarballArtifact, VolumeCopy } from '../config.ts';
+import type { Artifact, ImageArtifact, TarballArtifact, VolumeCopy } from '../config.ts';
 import { VOLUME_PATH } from './volume-paths.ts';
 
 /*
@@ -13,6 +14,8 @@ import { VOLUME_PATH } from './volume-paths.ts';
 
 /** The name of the download. tar detects whether it is compressed. */
 const TARBALL = 'etcd-mesos.tar';
+/** The name of a second download, from which only etcd is used. */
+const ETCD_TARBALL = 'etcd.tar';
 const IN_SANDBOX = TARBALL_LAYOUT.directory;
 const ON_VOLUME = `${VOLUME_PATH}/${TARBALL_LAYOUT.onVolume}`;
 /** If a volume on a separate disk has less free space, the program is unpacked in the sandbox. */
@@ -29,26 +32,32 @@ const UNPACK_IN_SANDBOX = `{ rm -rf ${ON_VOLUME}; tar -xf ${TARBALL}; } || exit 
  * Deletes the sandbox's large files when the task terminates, because Mesos keeps old sandboxes for days. The cleanup
  * waits in the background on a pipe, which closes when the task's last process exits.
  */
-const CLEAN_UP_AT_THE_END = `mkfifo .task && { (trap '' TERM; read -r end <.task; rm -rf .task ${IN_SANDBOX} ${TARBALL}) & exec 9>.task; }`;
+const cleanUpAtTheEnd = (...downloads: readonly string[]): string =>
+  `mkfifo .task && { (trap '' TERM; read -r end <.task; rm -rf .task ${IN_SANDBOX} ${downloads.join(' ')}) & exec 9>.task; }`;
+
+/** A supervisor and an etcd that come from different artifacts. See `ArtifactPin.supervisor`. */
+export interface MixedArtifact {
+  readonly kind: 'mixed';
+  readonly supervisor: Exclude<Artifact, ImageArtifact>;
+  readonly etcd: Exclude<Artifact, ImageArtifact>;
+}
 
 export function tarballCommandOf(
   artifact: TarballArtifact | VolumeCopy,
   seat: Seat,
   nodeOptions: string,
 ): Pick<CommandInfo, 'uris' | 'value'> {
-  const start = `exec ./${IN_SANDBOX}/${TARBALL_LAYOUT.node} ${nodeOptions} ./${IN_SANDBOX}/${TARBALL_LAYOUT.entry} run-member`;
+  const start = startSupervisor(artifact, nodeOptions);
   if (artifact.kind === 'volume') {
     const giveUp = `{ echo 'no usable program in ${ON_VOLUME}; the next task downloads it' >&2; exit ${TASK_EXIT.needsDownload}; }`;
     return { value: [DEFINE_SUMS, `${verifyFiles(artifact)} && ${LINK} || ${giveUp}`, start].join('\n') };
   }
-  const reject = `{ echo '${TARBALL}: checksum mismatch' >&2; rm -f ${TARBALL}; exit ${TASK_EXIT.wrongChecksum}; }`;
   return {
-    // The script unpacks the tarball itself, so that it can verify the checksum first.
-    uris: [{ value: artifact.uri, extract: false, cache: false, output_file: TARBALL }],
+    uris: [download(artifact, TARBALL)],
     value: [
       DEFINE_SUMS,
-      `[ "$(sums ${TARBALL})" = '${artifact.sha256} *${TARBALL}' ] || ${reject}`,
-      CLEAN_UP_AT_THE_END,
+      verifyDownload(artifact, TARBALL),
+      cleanUpAtTheEnd(TARBALL),
       volumeCopyOf(seat, seat.pinned) === null
         ? UNPACK_IN_SANDBOX
         : `${unpackOnVolume(seat)} || ${UNPACK_IN_SANDBOX}`,
@@ -57,6 +66,51 @@ export function tarballCommandOf(
       start,
     ].join('\n'),
   };
+}
+
+/** The program runs from the sandbox, because a copy on the volume must match the files of a single tarball. */
+export function mixedCommandOf(
+  { supervisor, etcd }: MixedArtifact,
+  nodeOptions: string,
+): Pick<CommandInfo, 'uris' | 'value'> {
+  // The second tarball's etcd overwrites the first one's.
+  const tarballs = [
+    ...(supervisor.kind === 'uri' ? [{ tarball: supervisor, name: TARBALL, path: IN_SANDBOX }] : []),
+    ...(etcd.kind === 'uri'
+      ? [{ tarball: etcd, name: ETCD_TARBALL, path: `${IN_SANDBOX}/${TARBALL_LAYOUT.etcd}` }]
+      : []),
+  ];
+  return {
+    uris: tarballs.map(({ tarball, name }) => download(tarball, name)),
+    value: [
+      DEFINE_SUMS,
+      cleanUpAtTheEnd(TARBALL, ETCD_TARBALL),
+      ...tarballs.flatMap(({ tarball, name, path }) => [
+        verifyDownload(tarball, name),
+        `tar -xf ${name} ${path} && rm ${name} || exit ${TASK_EXIT.cannotUnpack}`,
+      ]),
+      startSupervisor(supervisor, nodeOptions),
+    ].join('\n'),
+  };
+}
+
+export function startSupervisor(
+  artifact: MixedArtifact['supervisor'] | VolumeCopy,
+  nodeOptions: string,
+): string {
+  return artifact.kind === 'checkout'
+    ? `exec ${quote(artifact.node)} ${nodeOptions} ${quote(artifact.entry)} run-member`
+    : `exec ./${IN_SANDBOX}/${TARBALL_LAYOUT.node} ${nodeOptions} ./${IN_SANDBOX}/${TARBALL_LAYOUT.entry} run-member`;
+}
+
+function download({ uri }: TarballArtifact, name: string): NonNullable<CommandInfo['uris']>[number] {
+  // The script unpacks the tarball itself, so that it can verify the checksum first.
+  return { value: uri, extract: false, cache: false, output_file: name };
+}
+
+function verifyDownload({ sha256 }: TarballArtifact, name: string): string {
+  const reject = `{ echo '${name}: checksum mismatch' >&2; rm -f ${name}; exit ${TASK_EXIT.wrongChecksum}; }`;
+  return `[ "$(sums ${name})" = '${sha256} *${name}' ] || ${reject}`;
 }
 
 /** Fails if a file was changed, removed or added. Hidden files are skipped, because Node.js keeps a cache there. */

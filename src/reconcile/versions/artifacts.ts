@@ -1,9 +1,11 @@
 import {
+  type ArtifactPin,
   describeArtifact,
   isSameArtifact,
   readPin,
   sha256Of,
   withImageFailure,
+  writePin,
 } from '../../protocol/artifact-pin.ts';
 import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -32,10 +34,14 @@ export function launchable(
   if (isSameArtifact(pinned.artifact, spec.artifact)) return { run: current, instead: null };
   if (hasNeverRun(pass, pinned)) return { run: current, instead: null };
   const pin = readPin(pinned.artifact);
-  if (pin.source !== null && pin.source.from !== 'scheduler') {
+  if (pin.supervisor !== undefined) {
+    const mixed = mixedPin(pass, pin);
+    if (mixed !== null) return { run: { ...pinned, artifact: writePin(mixed) }, instead: null };
+  } else if (pin.source !== null && pin.source.from !== 'scheduler') {
     return { run: { ...pinned, artifact: withImageFailure(pinned.artifact, undefined) }, instead: null };
+  } else if (isOnVolume || spec.kept.has(sha256Of(pin) ?? '')) {
+    return { run: pinned, instead: null };
   }
-  if (isOnVolume || spec.kept.has(sha256Of(pin) ?? '')) return { run: pinned, instead: null };
   // Older releases did not record where a tarball came from. Launch the scheduler's own tarball, as they did.
   if (pin.source === null) return { run: current, instead: null };
   const missing = `this scheduler does not have ${describeArtifact(pinned.artifact)}, which the member was running`;
@@ -45,6 +51,14 @@ export function launchable(
   const hint =
     'Find the scheduler that built the missing tarball, and copy artifacts/ from its state directory';
   return { objection: `${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}` };
+}
+
+/** Combines the etcd of `pin` with the scheduler's supervisor. Returns `null` if an agent could not get both. */
+export function mixedPin({ spec }: Pass, pin: ArtifactPin): ArtifactPin | null {
+  const { id, etcd, source } = pin;
+  if (spec.isImageOnly === true || source === null || source.from === 'image') return null;
+  if (source.from === 'scheduler' && !spec.kept.has(sha256Of(pin) ?? '')) return null;
+  return { id, etcd, source, supervisor: readPin(spec.artifact).id };
 }
 
 /** Whether the cluster is new and no member has run `pinned`. The operator can then correct a wrong image or URI. */

@@ -1,9 +1,10 @@
-import { describeArtifact, isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
+import { describeArtifact, isSameArtifact, readPin, writePin } from '../../protocol/artifact-pin.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 
 import { etcdVersionOf } from '../members/membership.ts';
-import { type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass } from '../pass.ts';
+import { mixedPin } from './artifacts.ts';
 
 /** The minimum task age at which the scheduler retries killing a task that still runs an old supervisor. */
 const RETRY_MS = 600_000;
@@ -34,6 +35,51 @@ export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: Memb
     pass.actions.push({ kind: 'kill', task: seat.task, agentId: seat.agentId, graceMs, reason });
   }
   return 'restarting the supervisor with the current release to check the data again';
+}
+
+/**
+ * Returns the artifact that runs the scheduler's supervisor with the member's own etcd version, or else with a newer
+ * patch release. A recovery needs this supervisor, but cannot upgrade etcd because there is no quorum.
+ */
+export function withCurrentSupervisor(
+  pass: Pass,
+  seat: DraftSeat,
+): { artifact: string } | { objection: string } {
+  if (seat.storage === 'sandbox' && seat.data !== null && seat.taskEnd === null) {
+    return {
+      objection:
+        'its supervisor is too old for a recovery, and a restart would delete the data in its sandbox. ' +
+        'Save the data with `etcdctl snapshot save`, and start a new cluster with --initial-snapshot',
+    };
+  }
+  if (hasOutdatedArtifact(pass, seat)) {
+    return {
+      objection:
+        `the supervisor in ${describeArtifact(pass.spec.artifact)} is too old for a recovery. Restart the scheduler ` +
+        'with a tarball or image of its own release (--artifact-uri, --artifact-file or --artifact-image)',
+    };
+  }
+  const current = readPin(pass.spec.artifact);
+  const etcd = etcdVersionOf(pass, seat);
+  const isSameEtcd =
+    isSameArtifact(seat.pinned.artifact, pass.spec.artifact) || (etcd !== null && etcd === current.etcd);
+  const exact = isSameEtcd ? current : mixedPin(pass, { ...readPin(seat.pinned.artifact), etcd });
+  const next = exact ?? (mayStandIn(etcd, current.etcd) ? current : null);
+  if (next !== null) return { artifact: writePin({ ...next, replacesTask: seat.task }) };
+  const wanted = etcd === null ? 'the member’s etcd version' : `etcd ${etcd}`;
+  return {
+    objection:
+      `its supervisor is too old for a recovery, and this scheduler cannot launch a newer one with ${wanted}. ` +
+      'Restart the scheduler with that version or a later patch release, for example with --etcd-binary',
+  };
+}
+
+/** Whether the seat's old supervisor came from the scheduler's own artifact, so that a relaunch would not help. */
+function hasOutdatedArtifact(pass: Pass, seat: DraftSeat): boolean {
+  const status = freshStatus(pass, seat);
+  const { id, source, supervisor = id, replacesTask } = readPin(seat.pinned.artifact);
+  if (status?.task !== seat.task || status.recovery !== undefined) return false;
+  return source !== null && replacesTask !== seat.task && supervisor === readPin(pass.spec.artifact).id;
 }
 
 /** Whether `present` has the same minor version as `before` and the same or a newer patch version. */
