@@ -25,6 +25,7 @@ const APART = [
   'docker',
   'package',
   'archive',
+  'recovery',
   'real-mesos',
 ];
 const below = (folder: string): string => `test/${folder}/**/*.test.ts`;
@@ -76,6 +77,13 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   },
   'package-start': { include: [below('package/start')], timeoutMs: 300_000 },
   archive: { include: [below('archive')], timeoutMs: 300_000 },
+  recovery: { include: [below('recovery')], timeoutMs: 900_000 },
+  'recovery-real-mesos': {
+    include: ['test/recovery/disasters.test.ts'],
+    timeoutMs: 900_000,
+    env: { ETCD_MESOS_TEST_ON: 'posix' },
+  },
+  'wal-fuzz': { include: ['test/backup/wal/*fuzz*.test.ts'], timeoutMs: 1_800_000, env: { RUNS: '1000000' } },
   'real-mesos': {
     include: ['test/real-mesos/main-job.test.ts'],
     timeoutMs: 300_000,

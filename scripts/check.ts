@@ -89,6 +89,9 @@ const STAGES: readonly Stage[] = [
   { ...withProcesses('mesos', 40), onlyNamed: true },
   { ...withProcesses('archive', 30), onlyNamed: true },
   { ...withProcesses('operations', 40), onlyNamed: true },
+  { ...withProcesses('recovery', 60), onlyNamed: true },
+  { ...withProcesses('recovery-real-mesos', 30), obstacle: whyNoMesos, onlyNamed: true },
+  { ...tests('wal-fuzz', 30, 1), onlyNamed: true },
   { ...withProcesses('package-start', 30), onlyNamed: true },
   { ...withProcesses('docker', 60, 1), onlyNamed: true },
 ];
@@ -299,7 +302,7 @@ function report(results: readonly Result[], total: Counts, isSkipFailure: boolea
   const skipped = isSkipFailure ? 0 : total.skipped.length;
   const failed = total.failed + (isSkipFailure ? total.skipped.length : 0);
   const lines = results.map(({ stage, counts, seconds }) => {
-    return `${stage.name.padEnd(17)}${seconds.toFixed(1).padStart(7)} s   ${describe(stage, counts)}`;
+    return `${stage.name.padEnd(20)}${seconds.toFixed(1).padStart(7)} s   ${describe(stage, counts)}`;
   });
   process.stdout.write(`\n${lines.join('\n')}\n\n`);
   for (const name of total.skipped) process.stdout.write(`skipped: ${name}\n`);
