@@ -1,7 +1,7 @@
-import type { ReadableFile, WritableFile } from '../../src/backup/bolt/file-port.ts';
+import type { EditableFile } from '../../src/backup/bolt/file-port.ts';
 
 /** An in-memory file that counts reads and rejects out-of-bounds reads. */
-export interface MemoryFile extends ReadableFile, WritableFile {
+export interface MemoryFile extends EditableFile {
   readonly bytes: Buffer;
   readonly bytesRead: number;
 }
@@ -27,6 +27,10 @@ export function createMemoryFile(initial: Uint8Array = new Uint8Array()): Memory
       const count = room.copy(target, 0, offset, sizeBytes);
       bytesRead += count;
       return count;
+    },
+    truncate: async (length) => {
+      room.fill(0, length);
+      sizeBytes = length;
     },
     writeAt: async (written, offset) => {
       const end = offset + written.length;

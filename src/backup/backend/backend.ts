@@ -53,6 +53,7 @@ export interface EtcdBackend {
   readonly consistentIndex: bigint;
   /** A counter that increases with every change to users, roles or permissions. */
   readonly authRevision: bigint;
+  readonly isAuthEnabled: boolean;
   /** The records of all revisions, keyed by revision and sub-revision. */
   readonly keys: BoltBucket;
   /** Yields the leases in ID order. */
@@ -100,6 +101,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   const last = await keys.last();
   if (last !== null) checkRevisionKey(last.key);
   const newest = last === null ? 1n : revisionOf(last.key);
+  const auth = await pairsOf(buckets.get('auth'), 'auth');
   return {
     database,
     schema: schemaOf(meta),
@@ -108,7 +110,8 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
     compactRevision,
     finishedCompactRevision: finished,
     consistentIndex: uint64In(meta, META.consistentIndex),
-    authRevision: uint64In(await pairsOf(buckets.get('auth'), 'auth'), AUTH_REVISION),
+    authRevision: uint64In(auth, AUTH_REVISION),
+    isAuthEnabled: auth.get('authEnabled')?.[0] === 1,
     keys,
     leases: () => leasesOf(buckets.get('lease')),
     members: async () =>
@@ -140,7 +143,10 @@ async function bucketsOf(database: BoltDatabase): Promise<ReadonlyMap<string, Bo
 }
 
 /** Loads a small bucket into a map, decoding the keys as latin1. */
-async function pairsOf(bucket: BoltBucket | undefined, name: string): Promise<ReadonlyMap<string, Buffer>> {
+export async function pairsOf(
+  bucket: BoltBucket | undefined,
+  name: string,
+): Promise<ReadonlyMap<string, Buffer>> {
   const pairs = new Map<string, Buffer>();
   if (bucket === undefined) return pairs;
   for await (const leaf of bucket.leaves()) {

@@ -5,8 +5,8 @@ import { BackendError } from './backend-error.ts';
 
 /** These buckets are left empty, because the old cluster's members and alarms do not apply to a restored cluster. */
 const LEFT_EMPTY: readonly Buffer[] = [BUCKETS.members, BUCKETS.membersRemoved, BUCKETS.alarm];
-/** The buckets that hold users, roles and the cluster version. */
-const COPIED: readonly Buffer[] = [BUCKETS.auth, BUCKETS.authUsers, BUCKETS.authRoles, BUCKETS.cluster];
+/** The buckets that hold users, roles and the authentication flag. */
+export const AUTH_BUCKETS: readonly Buffer[] = [BUCKETS.auth, BUCKETS.authUsers, BUCKETS.authRoles];
 
 /** Copies the auth and cluster buckets, and creates empty member and alarm buckets. */
 export async function copySettings(
@@ -14,11 +14,19 @@ export async function copySettings(
   writer: BoltWriter,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  for (const name of [...COPIED, ...LEFT_EMPTY]) {
+  for (const name of [...AUTH_BUCKETS, BUCKETS.cluster]) {
     const bucket = await backend.database.root.bucket(name);
     if (bucket === null) continue;
     writer.begin(name, bucket.sequence);
-    if (COPIED.includes(name)) await copyBucket(bucket, writer, { signal });
+    await copyBucket(bucket, writer, { signal });
+  }
+  await dropMembersAndAlarms(backend, writer);
+}
+
+export async function dropMembersAndAlarms(backend: EtcdBackend, writer: BoltWriter): Promise<void> {
+  for (const name of LEFT_EMPTY) {
+    const bucket = await backend.database.root.bucket(name);
+    if (bucket !== null) writer.begin(name, bucket.sequence);
   }
 }
 
@@ -47,11 +55,11 @@ export async function copyBucket(
   }
 }
 
-/** Copies the `meta` bucket and applies `changes` to the copy. */
+/** Copies the `meta` bucket and applies `changes` to the copy. A `null` value removes the key. */
 export async function writeMeta(
   backend: EtcdBackend,
   writer: BoltWriter,
-  changes: Readonly<Record<string, Buffer>>,
+  changes: Readonly<Record<string, Buffer | null>>,
 ): Promise<void> {
   const values = new Map<string, Buffer>();
   const bucket = await backend.database.root.bucket(BUCKETS.meta);
@@ -59,7 +67,10 @@ export async function writeMeta(
     for (let index = 0; index < leaf.count; index += 1)
       values.set(String(leaf.key(index)), leaf.value(index));
   }
-  for (const [name, value] of Object.entries(changes)) values.set(name, value);
+  for (const [name, value] of Object.entries(changes)) {
+    if (value === null) values.delete(name);
+    else values.set(name, value);
+  }
   writer.begin(BUCKETS.meta, bucket?.sequence);
   const pairs = [...values].map(([name, value]) => [Buffer.from(name), value] as const);
   for (const [key, value] of pairs.toSorted(([left], [right]) => Buffer.compare(left, right))) {

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import { BackendError } from './backend-error.ts';
 
@@ -26,7 +26,7 @@ export async function checkedDatabase(snapshot: ReadableFile): Promise<ReadableF
   const database = databaseIn(snapshot);
   const stored = Buffer.alloc(HASH_BYTES);
   await snapshot.readAt(stored, sizeBytes);
-  const found = await hashOf(database);
+  const found = (await hashOf(database)).digest();
   if (found.equals(stored)) return database;
   throw new BackendError(
     'hash-mismatch',
@@ -47,12 +47,15 @@ export function databaseIn(snapshot: ReadableFile): ReadableFile {
   };
 }
 
-/** Turns a database into a snapshot by appending its hash. */
-export async function sealSnapshot(database: ReadableFile & WritableFile): Promise<void> {
-  await database.writeAt(await hashOf(database), database.sizeBytes);
+/** Turns a database into a snapshot by appending its hash. Returns the SHA-256 of the entire snapshot in hex. */
+export async function sealSnapshot(database: ReadableFile & WritableFile): Promise<string> {
+  const hash = await hashOf(database);
+  const trailer = hash.copy().digest();
+  await database.writeAt(trailer, database.sizeBytes);
+  return hash.update(trailer).digest('hex');
 }
 
-async function hashOf(file: ReadableFile): Promise<Buffer> {
+async function hashOf(file: ReadableFile): Promise<Hash> {
   const hash = createHash('sha256');
   const piece = Buffer.allocUnsafe(READ_BYTES);
   for (let offset = 0; offset < file.sizeBytes; ) {
@@ -61,5 +64,5 @@ async function hashOf(file: ReadableFile): Promise<Buffer> {
     hash.update(piece.subarray(0, count));
     offset += count;
   }
-  return hash.digest();
+  return hash;
 }

@@ -66,20 +66,60 @@ export async function splice(
   target: ReadableFile & WritableFile,
   options: SpliceOptions,
 ): Promise<SpliceResult> {
-  const { full, raiseTo, signal } = options;
+  const { full, revision, signal } = options;
+  if (revision !== null && revision < full.revision) {
+    throw new BackendError(
+      'compacted',
+      `revision ${revision} was requested, but the full backup was taken later, at revision ${full.revision}`,
+      { hint: 'Use an older full backup.' },
+    );
+  }
   const writer = new BoltWriter(target, full.database.pageSizeBytes);
   await copySettings(full, writer, signal);
-  const { revision, events, uses, granted } = await spliceKeys(writer, options);
-  const unknownLeases = await writeLeases(writer, full, uses, granted);
-  await writeMeta(
-    full,
-    writer,
-    raiseTo === undefined ? {} : { [String(META.scheduledCompactRevision)]: revisionKey(raiseTo, 0, false) },
-  );
+  writer.begin(BUCKETS.key);
+  await copyBucket(full.keys, writer, { check: checkRevisionKey, signal });
+  const result = await appendChanges(writer, options);
   await writer.finish();
   await sealSnapshot(target);
-  const headRevision = raiseTo ?? revision;
-  return { revision, headRevision, events, sizeBytes: target.sizeBytes, unknownLeases };
+  return { ...result, sizeBytes: target.sizeBytes };
+}
+
+/**
+ * Appends the logged changes to the writer's open `key` bucket, which must hold the records of `options.full`. Then
+ * writes the `lease` and `meta` buckets.
+ */
+export async function appendChanges(
+  writer: BoltWriter,
+  options: SpliceOptions,
+): Promise<Omit<SpliceResult, 'sizeBytes'>> {
+  const { full, raiseTo } = options;
+  const { revision, events, uses, granted } = await spliceKeys(writer, options);
+  if (raiseTo === undefined) await writeMeta(full, writer, {});
+  else await raiseRevision(writer, { ...full, revision }, raiseTo);
+  const unknownLeases = await writeLeases(writer, full, uses, granted);
+  return { revision, headRevision: raiseTo ?? revision, events, unknownLeases };
+}
+
+/** An entry of the `key` bucket. */
+export interface StoredRecord {
+  readonly key: Buffer;
+  readonly value: Uint8Array;
+}
+
+/** Converts a revision's events to the records that etcd stores. Throws `malformed` if an event is invalid. */
+export function recordsOf({
+  revision,
+  events,
+}: RevisionEvents): readonly (StoredRecord & { readonly lease: bigint })[] {
+  return events.map((bytes, subRevision) => {
+    const { type, key, keyValue, lease } = checkedEvent(bytes, revision);
+    const isDelete = type === 'delete';
+    return {
+      key: revisionKey(revision, subRevision, isDelete),
+      value: isDelete ? tombstoneOf(key) : keyValue,
+      lease,
+    };
+  });
 }
 
 interface SplicedKeys {
@@ -92,17 +132,8 @@ interface SplicedKeys {
 }
 
 async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<SplicedKeys> {
-  const { full, batches, raiseTo, signal } = options;
+  const { full, batches, signal } = options;
   const end = options.revision ?? REVISION_MAX;
-  if (end < full.revision) {
-    throw new BackendError(
-      'compacted',
-      `revision ${end} was requested, but the full backup was taken later, at revision ${full.revision}`,
-      { hint: 'Use an older full backup.' },
-    );
-  }
-  writer.begin(BUCKETS.key);
-  await copyBucket(full.keys, writer, { check: checkRevisionKey, signal });
   const uses = new Set<bigint>();
   const granted = new Map<bigint, bigint | null>();
   let [revision, count] = [full.revision, 0];
@@ -114,14 +145,9 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
       if (revision === end) break;
       if (next <= revision && count === 0) continue;
       if (next !== revision + 1n) throw gap(revision, next);
-      for (const [subRevision, bytes] of events.entries()) {
-        const event = checkedEvent(bytes, next);
-        const isDelete = event.type === 'delete';
-        writer.append(
-          revisionKey(next, subRevision, isDelete),
-          isDelete ? tombstoneOf(event.key) : event.keyValue,
-        );
-        if (event.lease !== 0n) uses.add(event.lease);
+      for (const { key, value, lease } of recordsOf({ revision: next, events })) {
+        writer.append(key, value);
+        if (lease !== 0n) uses.add(lease);
       }
       revision = next;
       count += events.length;
@@ -134,19 +160,28 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
       `the archive ends at revision ${revision}, but revision ${end} was requested`,
     );
   }
-  if (raiseTo !== undefined) raise(writer, revision, raiseTo);
   return { revision, events: count, uses, granted };
 }
 
-/** Adds an empty record at revision `raiseTo`, as `etcdutl snapshot restore --bump-revision` does. */
-function raise(writer: BoltWriter, revision: bigint, raiseTo: bigint): void {
+/**
+ * Appends an empty record at revision `raiseTo` to the open `key` bucket, and writes a `meta` bucket that marks the
+ * revision as compacted. `etcdutl snapshot restore --bump-revision --mark-compacted` does the same.
+ */
+export async function raiseRevision(
+  writer: BoltWriter,
+  backend: EtcdBackend,
+  raiseTo: bigint,
+): Promise<void> {
+  const { revision } = backend;
   if (raiseTo <= revision || raiseTo > REVISION_MAX) {
     throw new BackendError(
       'future-revision',
       `cannot raise the revision from ${revision} to ${raiseTo}: the new revision must be higher and at most ${REVISION_MAX}`,
     );
   }
-  writer.append(revisionKey(raiseTo, 0, false), new Uint8Array());
+  const key = revisionKey(raiseTo, 0, false);
+  writer.append(key, new Uint8Array());
+  await writeMeta(backend, writer, { [String(META.scheduledCompactRevision)]: key });
 }
 
 function checkedEvent(bytes: Uint8Array, revision: bigint): EtcdEvent {

@@ -14,6 +14,7 @@ export const ELEMENT_BYTES = 16;
 /** A bucket header holds the root page (u64) and the sequence (u64). An inline page may follow the header. */
 export const BUCKET_HEADER_BYTES = 16;
 export const META_BYTES = 64;
+export const META_PAGES = 2;
 /** bbolt rejects keys that are empty or longer than this limit. */
 export const KEY_BYTES_MAX = 32_768;
 /** The supported page sizes in bytes. bbolt uses the page size of the system that created the database. */

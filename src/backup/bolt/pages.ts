@@ -102,6 +102,10 @@ export class Branch {
     return new Branch(page, count);
   }
 
+  key(index: number): Buffer {
+    return keyAt(this.#page, elementAt(index), BRANCH);
+  }
+
   child(index: number): number {
     return pageIdAt(this.#page, elementAt(index) + 8);
   }
@@ -111,7 +115,7 @@ export class Branch {
     let [low, high] = [0, this.count - 1];
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
-      if (Buffer.compare(keyAt(this.#page, elementAt(middle), BRANCH), key) <= 0) low = middle;
+      if (Buffer.compare(this.key(middle), key) <= 0) low = middle;
       else high = middle - 1;
     }
     return low;

@@ -13,6 +13,7 @@ import {
   pageIdAt,
   readPageHeader,
 } from './format.ts';
+import type { FreePages } from './free-pages.ts';
 import { PageCache, type TreePage } from './page-cache.ts';
 import { Branch, Leaf } from './pages.ts';
 
@@ -42,8 +43,21 @@ export interface BoltBucket {
   get(key: Uint8Array): Promise<Buffer | null>;
   /** Returns the last key and its value, or `null` if the bucket is empty. */
   last(): Promise<{ readonly key: Buffer; readonly value: Buffer } | null>;
+  rightEdge(): Promise<RightEdge>;
+  /**
+   * Like {@link leaves}, but also checks the branch keys and marks each page of the tree as used in `freePages`. Nested
+   * buckets are not entered.
+   */
+  checkedLeaves(freePages: FreePages): AsyncGenerator<Leaf, void, undefined>;
   /** Returns a nested bucket, or `null` if it does not exist. Throws `corrupt` if `name` refers to a plain value. */
   bucket(name: Uint8Array): Promise<BoltBucket | null>;
+}
+
+/** The pages on the path to a tree's last key. */
+export interface RightEdge {
+  /** The branch pages, starting at the root. */
+  readonly branches: readonly Branch[];
+  readonly leaf: Leaf;
 }
 
 /** Throws a {@link BoltError} if the file is not a complete bbolt database. */
@@ -92,12 +106,14 @@ function createBucket(pages: PageCache, root: number | TreePage, sequence: bigin
   return {
     sequence,
     leaves,
+    checkedLeaves: (freePages) => walk(pages, root, undefined, freePages),
+    rightEdge: async () => await rightEdgeOf(pages, root),
     get: async (key) => {
       const found = await find(key);
       return found === null || found.leaf.isBucket(0) ? null : found.leaf.value(0);
     },
     last: async () => {
-      const leaf = await lastLeaf(pages, root);
+      const { leaf } = await rightEdgeOf(pages, root);
       if (leaf.count === 0) return null;
       return { key: leaf.key(leaf.count - 1), value: leaf.value(leaf.count - 1) };
     },
@@ -123,6 +139,12 @@ function parseBucket(pages: PageCache, value: Buffer, name: string): BoltBucket 
   return createBucket(pages, { header: { ...header, id: 0 }, bytes }, sequence);
 }
 
+/** A branch page and the index of the child that is being read. */
+interface Step {
+  readonly branch: Branch;
+  index: number;
+}
+
 /**
  * Yields a tree's leaves in key order. The depth and the number of leaf pages are limited so that a corrupt file cannot
  * cause an endless loop. Throws if keys are out of order or a non-root leaf is empty.
@@ -131,8 +153,9 @@ async function* walk(
   pages: PageCache,
   root: number | TreePage,
   from: Uint8Array | undefined,
+  freePages?: FreePages,
 ): AsyncGenerator<Leaf, void, undefined> {
-  const path: { readonly branch: Branch; index: number }[] = [];
+  const path: Step[] = [];
   let next = root;
   let seek = from;
   let lastKey: Buffer | null = null;
@@ -141,6 +164,7 @@ async function* walk(
     const loaded: TreePage | Promise<TreePage> = typeof next === 'number' ? pages.page(next) : next;
     const page = loaded instanceof Promise ? await loaded : loaded;
     const name = nameOf(page);
+    if (typeof next === 'number') freePages?.markUsed(next, 1 + page.header.overflow);
     if (page.header.flags === PAGE_FLAG.branch) {
       if (path.length === DEPTH_MAX)
         throw corrupt(`the B+tree is more than ${DEPTH_MAX} levels deep at ${name}`);
@@ -158,6 +182,7 @@ async function* walk(
       if (lastKey !== null && Buffer.compare(lastKey, leaf.key(0)) >= 0) {
         throw corrupt(`the keys of ${name} do not sort after the keys of the previous leaf`);
       }
+      if (freePages !== undefined) checkBranchKeys(path, lastKey, leaf.key(0), name);
       lastKey = leaf.key(leaf.count - 1);
       const wanted = seek === undefined ? leaf : leaf.after(leaf.indexFrom(seek));
       if (wanted.count > 0) {
@@ -173,16 +198,29 @@ async function* walk(
   }
 }
 
-async function lastLeaf(pages: PageCache, root: number | TreePage): Promise<Leaf> {
+/** Checks that the branch keys above a leaf separate it from the previous leaf. Otherwise, lookups would miss keys. */
+function checkBranchKeys(path: readonly Step[], previous: Buffer | null, first: Buffer, name: string): void {
+  for (const { branch, index } of path.toReversed()) {
+    const key = branch.key(index);
+    if (key.compare(first) > 0 || (previous !== null && key.compare(previous) <= 0)) {
+      throw corrupt(`a branch page has the wrong key for ${name}`);
+    }
+    if (index > 0) return;
+  }
+}
+
+async function rightEdgeOf(pages: PageCache, root: number | TreePage): Promise<RightEdge> {
+  const branches: Branch[] = [];
   let next = root;
   for (let depth = 0; depth <= DEPTH_MAX; depth += 1) {
     const page: TreePage = typeof next === 'number' ? await pages.page(next) : next;
     if (page.header.flags === PAGE_FLAG.leaf) {
       const leaf = Leaf.parse(page.bytes, page.header.count, nameOf(page));
       if (leaf.count === 0 && depth > 0) throw corrupt(`${nameOf(page)} is empty`);
-      return leaf;
+      return { branches, leaf };
     }
     const branch = Branch.parse(page.bytes, page.header.count, nameOf(page));
+    branches.push(branch);
     next = branch.child(branch.count - 1);
   }
   throw corrupt(`the B+tree is more than ${DEPTH_MAX} levels deep`);

@@ -1,0 +1,31 @@
+import { corrupt, META_PAGES } from './format.ts';
+
+/** Tracks the unused pages of a database. Every page counts as free until it is marked as used. */
+export class FreePages {
+  readonly #used: Uint8Array;
+  /** The page at which the search resumes, keyed by run length. Pages are never freed, so no earlier run can fit. */
+  readonly #searchFrom = new Map<number, number>();
+
+  constructor(pages: number) {
+    this.#used = new Uint8Array(pages).fill(1, 0, META_PAGES);
+  }
+
+  /** Throws a `BoltError` (`corrupt`) if one of the pages is already in use. */
+  markUsed(first: number, count: number): void {
+    for (let id = first; id < first + count; id += 1) {
+      if (this.#used[id] === 1) throw corrupt(`page ${id} is used twice`);
+      this.#used[id] = 1;
+    }
+  }
+
+  /** Allocates `count` consecutive pages and returns the first ID, or `null` if there is no such run. */
+  take(count: number): number | null {
+    let end = this.#searchFrom.get(count) ?? 0;
+    let run = 0;
+    for (; run < count && end < this.#used.length; end += 1) run = this.#used[end] === 1 ? 0 : run + 1;
+    this.#searchFrom.set(count, end);
+    if (run < count) return null;
+    this.markUsed(end - count, count);
+    return end - count;
+  }
+}
