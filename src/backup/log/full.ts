@@ -239,7 +239,12 @@ export async function* readFull(
 }
 
 /** Exposes the first `sizeBytes` of an object as a random-access file. */
-function objectFile(store: ArchiveStore, key: string, sizeBytes: number, signal: AbortSignal): ReadableFile {
+export function objectFile(
+  store: ArchiveStore,
+  key: string,
+  sizeBytes: number,
+  signal: AbortSignal,
+): ReadableFile {
   return {
     sizeBytes,
     readAt: async (target, offset) => {
@@ -286,7 +291,7 @@ async function* snapshotOf(
 }
 
 /** Verifies an etcd snapshot stream, whose last 32 bytes are the SHA-256 of everything before them. */
-interface HashCheck {
+export interface HashCheck {
   update(part: Uint8Array): void;
   readonly sizeBytes: number;
   /** Throws if the trailing hash does not match. */
@@ -295,7 +300,7 @@ interface HashCheck {
   sha256(): string;
 }
 
-function createHashCheck(name: string): HashCheck {
+export function createHashCheck(name: string): HashCheck {
   /** The running hash of all bytes before `tail`. */
   const body = createHash('sha256');
   let tail: Uint8Array = new Uint8Array();

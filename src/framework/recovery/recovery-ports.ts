@@ -1,0 +1,44 @@
+import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
+
+/** The I/O that the scheduler needs only for a recovery. */
+export interface RecoveryPorts {
+  /** The base URL at which agents reach this scheduler directly, without Admin Router. */
+  readonly schedulerUrl: string;
+  /** Sends a GET request on a new connection. Resolves within about a second, and never rejects. */
+  readonly probe: (url: string, signal: AbortSignal) => Promise<PortAnswer>;
+  /** Runs `--fence-command` with a timeout. Rejects unless it exits with 0. `null` if the option is not set. */
+  readonly fence: ((host: Pick<Seat, 'hostname' | 'agentId'>, signal: AbortSignal) => Promise<void>) | null;
+  /** `null` if `--initial-snapshot` is not set. */
+  readonly initialSnapshot: InitialSnapshot | null;
+}
+
+/**
+ * - `responds`: the status is 200. `clusterId` is etcd's `X-Etcd-Cluster-ID` header, if present.
+ * - `refused`: the host refuses the connection.
+ * - `foreign`: another kind of server has the port. It does not speak HTTP or does not know the path.
+ * - `silent`: the connection is accepted, but no response arrives.
+ * - `unknown`: anything else, such as a host that cannot be reached.
+ */
+export type PortAnswer =
+  | { readonly kind: 'responds'; readonly clusterId: string | null }
+  | { readonly kind: 'refused' | 'foreign' | 'silent' | 'unknown' };
+
+/** The data that a new cluster starts with. Nothing is read until a method is called. */
+export interface InitialSnapshot {
+  /** The location for use in messages. It contains no credentials. */
+  readonly place: string;
+  /** Rejects if the data cannot be restored. The error stops the scheduler. */
+  check(signal: AbortSignal): Promise<void>;
+  /** Safe to call repeatedly. */
+  open(signal: AbortSignal): Promise<RecoverySource>;
+}
+
+export type RecoverySource =
+  /** The store returns decrypted data. */
+  | { readonly kind: 'archive'; readonly store: ArchiveStore }
+  | {
+      readonly kind: 'file';
+      readonly sizeBytes: number | null;
+      readonly read: (signal: AbortSignal) => AsyncIterable<Uint8Array>;
+    };
