@@ -20,7 +20,7 @@ export async function replaceFile(path: string, content: Uint8Array | string): P
 /** Writes and syncs a file. The caller must also sync the parent directory to make a new file durable. */
 export async function writeSynced(
   path: string,
-  flags: 'w' | 'wx' | 'a',
+  flags: 'w' | 'wx' | 'a' | 'r+',
   content: Uint8Array | string,
 ): Promise<void> {
   const file = await open(path, flags, FILE_MODE);

@@ -18,6 +18,8 @@ export interface EtcdMonitorOptions {
   readonly onPoll: (look: PollResult) => Promise<void>;
   /** Called when etcd rejects a poll because authentication is enabled. In that case etcd is still serving. */
   readonly onRefused: () => void;
+  /** Called after a successful quorum check, with the monotonic time at which the check began. */
+  readonly onQuorum: (atMs: number) => void;
   /** Called whenever the result of `probe()` may have changed. */
   readonly onChange: () => void;
 }
@@ -190,6 +192,7 @@ export class EtcdMonitor {
     try {
       const confirmed = await withDeadline(clock, CONFIRM_MS_MAX, signal, async (within) => {
         const { needsUser } = await client.confirmQuorum(within);
+        if (!signal.aborted) this.#options.onQuorum(atMs);
         return { atMs, needsUser, members: await unlessRefused(client.members(within)) };
       });
       // Poll at once when a quorum is first confirmed, because only then are a new member's IDs trusted.

@@ -1,21 +1,40 @@
-import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { describeError, hasCode } from '../base/errors.ts';
 import { logPosition, slotName } from '../protocol/identifiers.ts';
 import { TARBALL_LAYOUT } from '../protocol/tarball-layout.ts';
-import { DRAFT_SUFFIX, replaceFile, syncDirectory } from './durable-file.ts';
+import { DRAFT_SUFFIX, syncDirectory, writeSynced } from './durable-file.ts';
 import {
+  adoptDraft,
+  markDraft,
+  readRecoveryFiles,
+  removeEpochsBefore,
+  removeWorkFiles,
+} from './recovery/draft-files.ts';
+import { shrinkOldLogs } from './recovery/old-logs.ts';
+import {
+  type Fence,
   fenceSchema,
   identitySchema,
   type MemberVolume,
   type StoredIdentity,
   VolumeError,
 } from './volume.ts';
+import {
+  createLogHome,
+  emptyDirectory,
+  epochDirectory,
+  epochsIn,
+  exists,
+  holdsLog,
+  io,
+  isLogOf,
+  logOf,
+  readJson,
+  type VolumeRoots,
+  writeJson,
+} from './volume-files.ts';
 import { locateVolume, type VolumeLocation } from './volume-location.ts';
-
-/** The size above which a volume's metadata file counts as corrupt. Valid files have a few hundred bytes. */
-const FILE_BYTES_MAX = 16 * 1024;
 
 const ownerSchema = z.strictObject({
   volumeId: z.string(),
@@ -27,29 +46,28 @@ const ownerSchema = z.strictObject({
   dataVolumeId: z.string().optional(),
 });
 type StoredOwner = z.infer<typeof ownerSchema>;
-const logSchema = z.strictObject({ attempt: z.number().int().min(1), token: z.string().min(1) });
+
+export interface FileVolume extends MemberVolume {
+  /** Valid once the volume has been opened. */
+  roots(): VolumeRoots;
+}
 
 /**
  * Implements a member's volume on a file system. Each metadata file holds one line of JSON and is replaced atomically,
  * so a crash leaves either the old or the new content. Reads reject incomplete files.
  * @param path the absolute path at which Mesos mounts or links the volume into the sandbox.
  */
-export function createFileVolume(path: string, options: FileVolumeOptions = {}): MemberVolume {
+export function createFileVolume(path: string, options: FileVolumeOptions = {}): FileVolume {
   const { walPath = null, location = null } = options;
   let root = path;
   let walRoot = walPath;
-  const directoryOf = (epoch: number) => join(root, `epoch-${epoch}`);
+  const directoryOf = (epoch: number) => epochDirectory(root, epoch);
   const dataOf = (epoch: number) => join(directoryOf(epoch), 'data');
   const identityOf = (epoch: number) => join(directoryOf(epoch), 'identity.json');
   const readIdentityOf = async (epoch: number) => await readJson(identityOf(epoch), identitySchema);
-  const createLog = async ({ epoch, attempt, token }: StoredIdentity): Promise<void> => {
-    if (walRoot === null) return;
-    const directory = logHome(walRoot, epoch);
-    await emptyDirectory(directory);
-    await writeJson(directory, 'log.json', logSchema.parse({ attempt, token }));
-    await syncDirectory(walRoot);
-  };
+  const roots = (): VolumeRoots => ({ data: root, wal: walRoot });
   return {
+    roots,
     open: async ({ volumeId, walVolumeId, cluster, slot }) => {
       root = await locateVolume(path, location);
       // Write the WAL volume's `volume.json` first, because the data volume's metadata refers to the WAL volume.
@@ -60,7 +78,7 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
       await claim(root, { volumeId, cluster, slot, ...(walVolumeId === null ? {} : { walVolumeId }) });
     },
     readFence: async () => await readJson(join(root, 'fence.json'), fenceSchema),
-    writeFence: async (fence) => await writeJson(root, 'fence.json', fenceSchema.parse(fence)),
+    writeFence: async (fence) => await writeFence(root, fenceSchema.parse(fence)),
     readIdentity: async () => {
       for (const epoch of await epochsIn(root)) {
         const identity = await readIdentityOf(epoch);
@@ -76,7 +94,9 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
         // Remove the identity file first, so that leftover data is ignored if this operation is interrupted.
         await rm(identityOf(identity.epoch), { force: true });
         if (await exists(directory)) await syncDirectory(directory);
-        await createLog(identity);
+        await removeWorkFiles(roots());
+        await shrinkOldLogs(roots(), identity.epoch);
+        if (walRoot !== null) await createLogHome(walRoot, identity);
         await emptyDirectory(directory);
         await mkdir(dataOf(identity.epoch), { mode: 0o700 });
         await syncDirectory(directory);
@@ -96,6 +116,11 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
         if (!(await isLogOf(walRoot, epoch, await readIdentityOf(epoch)))) return 'absent';
         return (await holdsLog(logOf(walRoot, epoch))) ? 'present' : 'empty';
       }),
+    readRecoveryFiles: async (epoch) => await io(root, async () => await readRecoveryFiles(roots(), epoch)),
+    markDraft: async (draft) => await io(root, async () => await markDraft(roots(), draft)),
+    adoptDraft: async (identity) => await io(root, async () => await adoptDraft(roots(), identity)),
+    removeWorkFiles: async () => await io(root, async () => await removeWorkFiles(roots())),
+    removeEpochsBefore: async (epoch) => await io(root, async () => await removeEpochsBefore(roots(), epoch)),
     dataDirectory: (epoch) => dataOf(epoch),
     logDirectory: (epoch) => (walRoot === null ? null : logOf(walRoot, epoch)),
   };
@@ -106,34 +131,6 @@ export interface FileVolumeOptions {
   readonly walPath?: string;
   /** Used to validate the location of the volumes. By default, any location is accepted. */
   readonly location?: VolumeLocation;
-}
-
-const logHome = (walRoot: string, epoch: number): string => join(walRoot, `epoch-${epoch}`);
-const logOf = (walRoot: string, epoch: number): string => join(logHome(walRoot, epoch), 'wal');
-
-/** Whether the WAL directory belongs to the data directory that `identity` describes. */
-async function isLogOf(walRoot: string, epoch: number, identity: StoredIdentity | null): Promise<boolean> {
-  const mark = await readJson(join(logHome(walRoot, epoch), 'log.json'), logSchema);
-  return mark !== null && mark.attempt === identity?.attempt && mark.token === identity.token;
-}
-
-/**
- * Whether the directory contains a `.wal` file, which is how etcd itself detects a WAL. Other files are ignored,
- * because a crash can leave harmless temporary files behind (`.touch`, `wal.tmp`, `wal.broken.…`, `db.tmp.…`).
- * Validating the WAL's contents is left to etcd.
- */
-async function holdsLog(directory: string): Promise<boolean> {
-  try {
-    return (await readdir(directory)).some((name) => name.endsWith('.wal'));
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return false;
-    throw error;
-  }
-}
-
-async function emptyDirectory(directory: string): Promise<void> {
-  await rm(directory, { recursive: true, force: true });
-  await mkdir(directory, { mode: 0o700 });
 }
 
 async function claim(root: string, owner: StoredOwner): Promise<void> {
@@ -167,70 +164,26 @@ function isAllowedOnBlank(name: string): boolean {
 const FILE_SYSTEM_NAMES =
   /^(lost\+found|a?quota\.(user|group|project)|\.snapshots?|\.zfs|\.nfs[0-9a-f]+|\.Trash-\d+)$/;
 
-/** Lists the epochs that have a directory under `root`, newest first. */
-async function epochsIn(root: string): Promise<readonly number[]> {
-  const names = await io(root, async () => await readdir(root));
-  return names
-    .flatMap((name) => /^epoch-([1-9]\d{0,8})$/.exec(name)?.[1] ?? [])
-    .map(Number)
-    .toSorted((left, right) => right - left);
-}
-
 async function writeIdentity(directory: string, identity: StoredIdentity): Promise<void> {
   await writeJson(directory, 'identity.json', identitySchema.parse(identity));
 }
 
-async function readJson<T>(file: string, schema: z.ZodType<T>): Promise<T | null> {
-  const bytes = await io(file, async () => {
-    if (!(await exists(file))) return null;
-    if ((await stat(file)).size > FILE_BYTES_MAX) throw new VolumeError('corrupt', `${file} is too large`);
-    return await readFile(file);
-  });
-  if (bytes === null) return null;
-  let json: unknown;
+/**
+ * Stores the fence even on a full disk, where a new scheduler could otherwise neither read the log nor free up space.
+ * Overwriting the file needs no new block, and is atomic because the file fits into one sector. The file can grow only
+ * by its final newline, so it stays valid if a power loss discards the new length.
+ */
+async function writeFence(root: string, fence: Fence): Promise<void> {
   try {
-    json = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
-  } catch (cause) {
-    throw new VolumeError('corrupt', `${file} is not JSON`, { cause });
-  }
-  const parsed = schema.safeParse(json);
-  if (parsed.success) return parsed.data;
-  if (parsed.error.issues.every(({ code }) => code === 'unrecognized_keys')) {
-    throw new VolumeError('newer', `${file} was written by a later release of etcd-mesos`, {
-      hint: 'Use the etcd-mesos release that wrote the file, or a newer release.',
+    await writeJson(root, 'fence.json', fence);
+  } catch (error) {
+    if (!(error instanceof VolumeError && error.code === 'full')) throw error;
+    const file = join(root, 'fence.json');
+    const text = JSON.stringify(fence);
+    await io(file, async () => {
+      const sizeBytes = (await exists(file)) ? (await stat(file)).size : 0;
+      if (text.length > sizeBytes) throw error;
+      await writeSynced(file, 'r+', `${text.padEnd(sizeBytes - 1)}\n`);
     });
-  }
-  throw new VolumeError('corrupt', `${file} is malformed: ${z.prettifyError(parsed.error)}`);
-}
-
-async function writeJson(directory: string, name: string, value: unknown): Promise<void> {
-  const file = join(directory, name);
-  await io(file, async () => await replaceFile(file, `${JSON.stringify(value)}\n`));
-}
-
-async function exists(path: string): Promise<boolean> {
-  try {
-    await stat(path);
-    return true;
-  } catch (error) {
-    if (hasCode(error, 'ENOENT')) return false;
-    throw error;
-  }
-}
-
-async function io<T>(path: string, work: () => Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (error) {
-    if (error instanceof VolumeError) throw error;
-    if (hasCode(error, 'ENOSPC', 'EDQUOT')) {
-      throw new VolumeError('full', `no space left for ${path}`, {
-        cause: error,
-        hint: 'Free up space on the agent’s disk, or configure a larger disk for members.',
-      });
-    }
-    if (hasCode(error, 'ENOENT'))
-      throw new VolumeError('missing', `${path} no longer exists`, { cause: error });
-    throw new VolumeError('io', `${path}: ${describeError(error)}`, { cause: error });
   }
 }

@@ -7,7 +7,11 @@ import { PREVIOUS_PROTOCOL_VERSION } from '../protocol/launch.ts';
 import { toProtocolVersion } from '../protocol/member-status.ts';
 import { STATUS_WAIT_MS_MAX } from '../protocol/members-port.ts';
 import { signedOrderSchema } from '../protocol/orders.ts';
+import { TRANSFER_STALL_MS } from '../protocol/recovery/download.ts';
+import { TICKET_HEADER, TicketError } from '../protocol/recovery/ticket.ts';
 import { limitConnections } from './connection-limit.ts';
+import { DataFileError, type ServedFile } from './recovery/data-file-server.ts';
+import { written } from './response-writing.ts';
 import type { Supervisor } from './supervisor.ts';
 
 export interface MemberServer {
@@ -108,6 +112,17 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
     respond(response, 200, await supervisor.order(parsed.data));
   };
 
+  const dataFile = async (request: IncomingMessage, response: ServerResponse, sha256: string) => {
+    try {
+      const ticket = String(request.headers[TICKET_HEADER] ?? '');
+      await sendFile(await supervisor.dataFile({ sha256, ticket }), response);
+    } catch (error) {
+      if (error instanceof TicketError) return respond(response, 403, { error: error.message });
+      if (!(error instanceof DataFileError)) throw error;
+      respond(response, error.code === 'busy' ? 503 : 404, { error: error.message });
+    }
+  };
+
   return async (request, response) => {
     const url = URL.parse(request.url ?? '/', 'http://member');
     const route = `${request.method} ${url?.pathname}`;
@@ -115,9 +130,31 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
       return await status(request, response, url?.searchParams ?? new URLSearchParams());
     if (route === 'GET /v1/health') return health(response);
     if (route === 'POST /v1/orders') return await order(request, response);
-    const known = ['/v1/status', '/v1/health', '/v1/orders'].includes(url?.pathname ?? '');
+    if (route === 'GET /v1/data-file')
+      return await dataFile(request, response, url?.searchParams.get('sha256') ?? '');
+    const known = ['/v1/status', '/v1/health', '/v1/orders', '/v1/data-file'].includes(url?.pathname ?? '');
     respond(response, known ? 405 : 404, { error: `${route} is not served here` });
   };
+}
+
+async function sendFile(file: ServedFile, response: ServerResponse): Promise<void> {
+  const cutOff = (): void => void response.destroy();
+  file.cancelled.addEventListener('abort', cutOff);
+  response.setTimeout(TRANSFER_STALL_MS, cutOff);
+  response.setHeader('content-type', 'application/octet-stream').setHeader('content-length', file.sizeBytes);
+  try {
+    for await (const chunk of file.chunks) {
+      if (response.destroyed || file.cancelled.aborted) return cutOff();
+      await written(response, chunk);
+    }
+    response.end();
+  } catch (error) {
+    if (response.headersSent) cutOff();
+    throw error;
+  } finally {
+    file.cancelled.removeEventListener('abort', cutOff);
+    file.release();
+  }
 }
 
 function waitOf(query: URLSearchParams): { after: number | null; waitMs: number } | { error: string } {

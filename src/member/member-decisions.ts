@@ -2,6 +2,7 @@ import type { EtcdStatus } from '../etcd/port.ts';
 import { compareUint64 } from '../protocol/identifiers.ts';
 import type { EtcdMember, LogPosition, MemberStatus, SupervisorPhase } from '../protocol/member-status.ts';
 import type { Order, OrderProblem } from '../protocol/orders.ts';
+import type { DataDraft } from '../protocol/recovery/jobs.ts';
 import type { ClusterOrder } from './cluster-orders.ts';
 import type { SpaceOrder } from './space-orders.ts';
 import type { StoredIdentity } from './volume.ts';
@@ -22,6 +23,7 @@ export interface MemberView {
   readonly data: DataState;
   /** The highest Raft log position that this member has reported, as stored on the volume. */
   readonly floor: LogPosition | null;
+  readonly draft: DataDraft | null;
   readonly etcd: 'down' | 'running' | 'backing-off';
   /** An unresolved problem with the member's data, or `null` if none has been detected. */
   readonly dataProblem: DataProblem | null;
@@ -52,6 +54,9 @@ export type Work =
       /** Whether to skip etcd's initial corruption check. Applies to this start only. */
       readonly unchecked: boolean;
     }
+  /** Make the draft the member's data, then start etcd. */
+  | { readonly kind: 'adopt-draft'; readonly identity: StoredIdentity }
+  | (Order & { readonly kind: 'run-job' | 'discard' })
   /** A restart is already scheduled, so skip the delay and start etcd now. */
   | { readonly kind: 'retry-now' }
   | { readonly kind: 'stop'; readonly graceMs: number }
@@ -71,6 +76,12 @@ export function workFor(view: MemberView, order: Order): Work {
       return view.etcd === 'down'
         ? { kind: 'nothing', message: 'etcd is not running' }
         : { kind: 'stop', graceMs: order.args.graceMs };
+    case 'run-job':
+      return order;
+    case 'start-draft':
+      return startDraft(view, order);
+    case 'discard':
+      return discard(view, order);
     default:
       return refusalToAsk(view, order) ?? order;
   }
@@ -189,6 +200,59 @@ function first(view: MemberView, identity: StoredIdentity, started: StoredIdenti
   }
   const { mode, initialCluster } = args;
   return { kind: 'start', identity: started, mode, initialCluster, unchecked: false };
+}
+
+function startDraft(view: MemberView, order: Order & { kind: 'start-draft' }): Work {
+  const { identity, draft, slot, cluster } = view;
+  const { epoch, attempt } = order;
+  const { token } = order.args;
+  if (identity !== null && identity.epoch > epoch) return wrongEpoch(identity);
+  if (identity?.epoch === epoch && identity.started) {
+    if (identity.token !== token)
+      return refuse('already-started', `etcd has already run on other data in epoch ${epoch}`);
+    const args: StartArgs = {
+      mode: 'resume',
+      token,
+      initialCluster: [],
+      clusterId: null,
+      memberId: null,
+      floor: null,
+    };
+    const work = start(view, { ...order, kind: 'start', args });
+    // etcd answers its peers only after its corruption check, so founders would wait for each other until it times out.
+    // The scheduler has already compared the hashes of their data.
+    return work.kind === 'start' ? { ...work, unchecked: view.floor === null } : work;
+  }
+  if (draft?.epoch !== epoch || draft.attempt !== attempt || draft.token !== token) {
+    return refuse(
+      'data-missing',
+      `the volume has no draft for epoch ${epoch}, attempt ${attempt}`,
+      'data-missing',
+    );
+  }
+  const { clusterId, memberId } = draft;
+  const adopted = {
+    slot,
+    cluster,
+    epoch,
+    attempt,
+    token,
+    started: true,
+    removed: false,
+    clusterId,
+    memberId,
+  };
+  return { kind: 'adopt-draft', identity: adopted };
+}
+
+/** Refuses to delete what may be the member's only usable data (invariant S8). */
+function discard({ identity, draft }: MemberView, order: Order & { kind: 'discard' }): Work {
+  if (identity?.epoch === order.epoch && identity.started) return order;
+  if (order.args.what === 'old-epochs') {
+    return refuse('wrong-epoch', `the old data is kept until etcd has been started in epoch ${order.epoch}`);
+  }
+  if (draft?.epoch !== order.epoch || draft.attempt !== order.attempt) return order;
+  return refuse('not-empty', `the draft is kept because it holds the data of epoch ${order.epoch}`);
 }
 
 /** Maps each data problem to the error code used to reject an order. */

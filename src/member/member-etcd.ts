@@ -47,6 +47,8 @@ export class MemberEtcd {
   #exitTrouble: string | null = null;
   #portHolders: readonly PortHolder[] = [];
   #isClosing = false;
+  /** The monotonic time at which the last successful quorum check of the current data began. */
+  #quorumAtMs: number | null = null;
 
   constructor(options: MemberEtcdOptions, volume: VolumeState, onChange: () => void) {
     this.#options = options;
@@ -71,6 +73,7 @@ export class MemberEtcd {
     const { launch } = this.#options;
     return {
       ...this.#volume.known,
+      draft: this.#volume.known.recovery.draft,
       slot: launch.slot,
       cluster: launch.cluster,
       peerUrl: peerUrlOf(launch),
@@ -91,6 +94,10 @@ export class MemberEtcd {
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
     };
+  }
+
+  quorumAgeMs(): number | null {
+    return this.#quorumAtMs === null ? null : this.#options.clock.monotonicMs() - this.#quorumAtMs;
   }
 
   /** Returns a human-readable reason why etcd is not serving. */
@@ -132,8 +139,25 @@ export class MemberEtcd {
   /** Stops etcd and creates an empty data directory. On failure, rejects with a `VolumeError`. */
   async replaceData(identity: StoredIdentity): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);
+    this.#quorumAtMs = null;
     await this.#volume.createData(identity);
     this.#exitTrouble = null;
+  }
+
+  /** Stops etcd and makes the draft its data. On failure, rejects with a `VolumeError`. */
+  async adoptDraft(identity: StoredIdentity): Promise<void> {
+    await this.kill();
+    this.#quorumAtMs = null;
+    await this.#volume.adoptDraft(identity);
+    this.#exitTrouble = null;
+  }
+
+  /**
+   * Stops etcd at once. Without a quorum, a graceful stop would wait for a leadership transfer and for hanging
+   * requests. Nothing is lost, because etcd logs each entry before it acknowledges it.
+   */
+  async kill(): Promise<void> {
+    await this.process.stop(0);
   }
 
   /** Runs `work` with an etcd client, then polls etcd more often for a while. Returns `null` if etcd is not running. */
@@ -159,6 +183,9 @@ export class MemberEtcd {
       client,
       onPoll: async (look) => await this.#noteLook(look),
       onRefused: () => this.#noteServing(),
+      onQuorum: (atMs) => {
+        this.#quorumAtMs = atMs;
+      },
       onChange: this.#onChange,
     });
     const running = { monitor, client };
@@ -215,6 +242,7 @@ export class MemberEtcd {
    */
   async #endForeign(message: string): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);
+    this.#quorumAtMs = null;
     await this.sweep(NEVER);
     if (this.#portHolders.length === 0) this.#volume.noteDataProblem('data-foreign', message);
     this.#onChange();

@@ -7,11 +7,13 @@ import {
   type MemberStatus,
   NO_MAINTENANCE_RESULTS,
 } from '../protocol/member-status.ts';
-import type { Order, OrderProblem, Receipt } from '../protocol/orders.ts';
+import type { Order, OrderKind, OrderProblem, Receipt } from '../protocol/orders.ts';
 import { CLUSTER_ORDER_MS_MAX, changeCluster, VotersError } from './cluster-orders.ts';
 import { REFUSAL_OF, type Work, workFor } from './member-decisions.ts';
 import type { MemberEtcd } from './member-etcd.ts';
 import { compareFences, receiptOf } from './order-check.ts';
+import type { DataFileServer } from './recovery/data-file-server.ts';
+import { JobError, type JobRunner } from './recovery/job-runner.ts';
 import { type SpaceOrder, spaceOrderMsMax, withDone, workOnSpace } from './space-orders.ts';
 import { type Fence, VolumeError } from './volume.ts';
 import type { VolumeState } from './volume-state.ts';
@@ -21,9 +23,14 @@ export interface OrderWorkOptions {
   readonly log: Logger;
   readonly volume: VolumeState;
   readonly etcd: MemberEtcd;
+  readonly jobs: JobRunner;
+  readonly dataFiles: DataFileServer;
   /** Called when the status may have changed. */
   readonly onChange: () => void;
 }
+
+/** These orders also work if the files of the member's epoch are corrupt, because a recovery replaces that epoch. */
+const RECOVERY_ORDERS: ReadonlySet<OrderKind> = new Set(['fence', 'run-job', 'discard']);
 
 /** Executes accepted orders and tracks their progress for the member status. */
 export class OrderWork {
@@ -61,17 +68,21 @@ export class OrderWork {
     if (etcd.isClosing)
       return receiptOf(order.id, 'failed', 'not-running', 'the supervisor is shutting down');
     if (volume.known.trouble !== null) await volume.open();
-    const { trouble, fence: known } = volume.known;
-    if (trouble !== null) {
+    const { trouble, isOwned, identity, fence: known } = volume.known;
+    const replacesData = order.kind === 'start-draft' && order.epoch !== identity?.epoch;
+    const mayRecover =
+      isOwned && trouble?.dataProblem === 'corrupt' && (replacesData || RECOVERY_ORDERS.has(order.kind));
+    if (trouble !== null && !mayRecover) {
       const problem = trouble.dataProblem === null ? 'volume-error' : REFUSAL_OF[trouble.dataProblem];
       return receiptOf(order.id, 'refused', problem, trouble.message);
     }
     if (known === null || compareFences(fence, known) !== 0) await volume.raiseFence(fence);
+    if (order.kind === 'start-draft' || order.kind === 'discard') await volume.readRecoveryFiles();
     return await this.#do(order, workFor(etcd.view(), order));
   }
 
   async #do(order: Order, work: Work): Promise<Receipt> {
-    const { volume, etcd } = this.#options;
+    const { volume, etcd, jobs, dataFiles } = this.#options;
     const done = (message: string) => receiptOf(order.id, 'done', null, message);
     switch (work.kind) {
       case 'nothing':
@@ -80,11 +91,30 @@ export class OrderWork {
         if (work.dataProblem !== null) volume.noteDataProblem(work.dataProblem, work.message);
         return receiptOf(order.id, 'refused', work.problem, work.message);
       case 'create-data':
+        await jobs.forget();
         await etcd.replaceData(work.identity);
         return done(`prepared epoch ${order.epoch}, attempt ${order.attempt}`);
       case 'start':
+        await jobs.forget();
         await etcd.start(work);
         return done('etcd is running');
+      case 'run-job':
+        if (order.access !== undefined) dataFiles.noteSchedulerTime(order.generation, order.access.sentAtMs);
+        if (work.args.job.kind === 'read-log') await etcd.kill();
+        jobs.run(work);
+        return done(`accepted the ${work.args.job.kind} job`);
+      case 'adopt-draft':
+        await jobs.forget();
+        await etcd.adoptDraft(work.identity);
+        return await this.#do(order, workFor(etcd.view(), order));
+      case 'discard':
+        if (work.args.what === 'old-epochs') {
+          await volume.removeEpochsBefore(order.epoch);
+          return done(`deleted the data of all epochs before ${order.epoch}`);
+        }
+        await jobs.forget();
+        await volume.removeWorkFiles();
+        return done('deleted the work files');
       case 'retry-now':
         etcd.process.retryNow();
         return done('etcd is restarting');
@@ -153,7 +183,7 @@ export class OrderWork {
 
 function failureOf(error: unknown): OrderProblem {
   if (error instanceof VolumeError) return error.code === 'missing' ? 'volume-missing' : 'volume-error';
-  return 'etcd-refused';
+  return error instanceof JobError ? 'timeout' : 'etcd-refused';
 }
 
 const PROBLEMS: Partial<Record<EtcdError['code'], OrderProblem>> = {

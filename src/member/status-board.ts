@@ -12,7 +12,7 @@ export interface StatusBoard {
   wait(after: number, waitMs: number, signal: AbortSignal): Promise<void>;
 }
 
-/** The minimum interval between status updates that only report write progress, such as a new Raft index. */
+/** The minimum interval between status updates that only report progress, such as a new Raft index. */
 const PROGRESS_MS = 1_000;
 const LEARNER_PROGRESS_MS = 250;
 
@@ -61,9 +61,22 @@ const WITHOUT_MOVING = {
 
 /** Serializes the status fields whose changes are published immediately. */
 function significantPart(draft: StatusDraft): string {
-  return JSON.stringify({ ...draft, floor: undefined, probe: { ...draft.probe, ...WITHOUT_MOVING } });
+  const job = { ...draft.recovery?.job, progress: undefined };
+  const recovery = { ...draft.recovery, job, quorumAgeMs: undefined };
+  return JSON.stringify({
+    ...draft,
+    recovery,
+    floor: undefined,
+    probe: { ...draft.probe, ...WITHOUT_MOVING },
+  });
 }
 
-function progressPart({ probe, floor }: StatusDraft): string {
-  return JSON.stringify([floor, probe?.revision, probe?.raftAppliedIndex, probe?.dbSizeBytes]);
+function progressPart({ probe, floor, recovery }: StatusDraft): string {
+  return JSON.stringify([
+    floor,
+    probe?.revision,
+    probe?.raftAppliedIndex,
+    probe?.dbSizeBytes,
+    recovery?.job?.progress,
+  ]);
 }

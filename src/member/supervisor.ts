@@ -1,11 +1,14 @@
 import type { KeyObject } from 'node:crypto';
 import { PROTOCOL_VERSION } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
+import type { DataFileRequest } from '../protocol/members-port.ts';
 import type { Receipt, SignedOrder } from '../protocol/orders.ts';
 import { phaseOf } from './member-decisions.ts';
 import { MemberEtcd, type MemberEtcdOptions, VOLUME_RETRY_MS } from './member-etcd.ts';
 import { createOrderQueue } from './order-queue.ts';
 import { OrderWork } from './order-work.ts';
+import { DataFileServer, type ServedFile } from './recovery/data-file-server.ts';
+import { JobRunner, type JobWork } from './recovery/job-runner.ts';
 import { createStatusBoard, type StatusDraft } from './status-board.ts';
 import type { MemberVolume, StoredIdentity } from './volume.ts';
 import { VolumeState } from './volume-state.ts';
@@ -27,11 +30,14 @@ export interface Supervisor {
   waitStatus(after: number, waitMs: number, signal: AbortSignal): Promise<MemberStatus>;
   /** Executes an order. Orders run one at a time, first in, first out. */
   order(signed: SignedOrder): Promise<Receipt>;
+  /** Begins a download of the data file. Rejects with a `TicketError` or a `DataFileError`. */
+  dataFile(request: DataFileRequest): Promise<ServedFile>;
 }
 
 export interface SupervisorOptions extends MemberEtcdOptions {
   readonly schedulerKey: KeyObject;
   readonly volume: MemberVolume;
+  readonly loadJobs: () => Promise<JobWork>;
   /** The version and short hash of this etcd-mesos build. */
   readonly build: string;
   /** Human-readable warnings about known bugs in this etcd version. */
@@ -39,7 +45,7 @@ export interface SupervisorOptions extends MemberEtcdOptions {
 }
 
 export function createSupervisor(options: SupervisorOptions): Supervisor {
-  const { launch, clock, log } = options;
+  const { launch, clock, log, loadJobs, schedulerKey } = options;
   const { cluster, slot, task } = launch;
   const owner = { volumeId: launch.volume.id, walVolumeId: launch.wal?.id ?? null, cluster, slot };
   const board = createStatusBoard(clock);
@@ -49,13 +55,16 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const publish = (): void => board.publish(draftOf(options, parts));
   const volume = new VolumeState({ volume: options.volume, owner, clock, log, onOpen: publish });
   const etcd = new MemberEtcd(options, volume, publish);
-  const work = new OrderWork({ clock, log, volume, etcd, onChange: publish });
-  const parts = { volume, etcd, work };
+  const isEtcdDown = (): boolean => etcd.process.state === 'down';
+  const jobs = new JobRunner({ clock, log, volume, loadJobs, isEtcdDown, onChange: publish });
+  const dataFiles = new DataFileServer({ clock, log, cluster, schedulerKey, jobs, loadJobs });
+  const work = new OrderWork({ clock, log, volume, etcd, jobs, dataFiles, onChange: publish });
+  const parts = { volume, etcd, work, jobs };
   const orders = createOrderQueue({
     clock,
     cluster,
     task,
-    schedulerKey: options.schedulerKey,
+    schedulerKey,
     fence: () => volume.known.fence,
     carryOut: async (order, fence) => await work.carryOut(order, fence),
   });
@@ -92,28 +101,33 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       await ready.promise;
       return await orders.take(signed);
     },
+    dataFile: async (request) => await dataFiles.open(request),
     async run(signal) {
       await start(signal);
       while (!signal.aborted) {
         await clock.sleep(VOLUME_RETRY_MS, signal);
         // Keep rechecking an empty volume, because its disk may not have been mounted yet.
         const isOpen = volume.known.trouble === null && volume.known.identity !== null;
-        if (isOpen || etcd.process.state !== 'down' || signal.aborted) continue;
+        if (isOpen || !isEtcdDown() || signal.aborted) continue;
         await orders.between(async () => await volume.open());
       }
       await etcd.close();
+      await jobs.forget().catch((error: unknown) => log.error('job still running', { error }));
       log.info('supervisor exiting');
     },
   };
 }
 
+interface Parts {
+  readonly volume: VolumeState;
+  readonly etcd: MemberEtcd;
+  readonly work: OrderWork;
+  readonly jobs: JobRunner;
+}
+
 function draftOf(
   { launch, build, warnings }: SupervisorOptions,
-  {
-    volume,
-    etcd,
-    work,
-  }: { readonly volume: VolumeState; readonly etcd: MemberEtcd; readonly work: OrderWork },
+  { volume, etcd, work, jobs }: Parts,
 ): StatusDraft {
   const { fence, identity, floor, trouble, dataTrouble, writeTrouble } = volume.known;
   const worst = trouble ?? dataTrouble;
@@ -133,6 +147,7 @@ function draftOf(
     warnings: [...warnings],
     ...etcd.status(),
     ...work.status(),
+    recovery: { ...volume.known.recovery, job: jobs.status(), quorumAgeMs: etcd.quorumAgeMs() },
   };
 }
 

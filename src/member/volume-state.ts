@@ -2,10 +2,12 @@ import { describeError } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { createWorkQueue } from '../base/work-queue.ts';
 import type { LogPosition } from '../protocol/member-status.ts';
+import type { DataDraft } from '../protocol/recovery/jobs.ts';
 import { checkData, type DataProblem, type DataState, isBehind, raiseFloor } from './member-decisions.ts';
 import {
   type Fence,
   type MemberVolume,
+  type RecoveryFiles,
   type StoredIdentity,
   VolumeError,
   type VolumeOwner,
@@ -19,6 +21,9 @@ export interface Trouble {
 }
 
 export interface KnownVolume {
+  /** Whether the volume belongs to this member and its fence is readable, even if the files of an epoch are not. */
+  readonly isOwned: boolean;
+  readonly recovery: RecoveryFiles;
   readonly fence: Fence | null;
   readonly identity: StoredIdentity | null;
   /** The last known state of the data directory for `identity.epoch`. */
@@ -37,6 +42,8 @@ export interface KnownVolume {
   readonly writeTrouble: string | null;
 }
 const NOTHING_KNOWN: KnownVolume = {
+  isOwned: false,
+  recovery: { draft: null, hasWorkFiles: false, hasOldEpochs: false },
   fence: null,
   identity: null,
   data: 'absent',
@@ -77,14 +84,22 @@ export class VolumeState {
   /** Opens the volume and reloads its state. Never rejects. Errors are recorded in {@link KnownVolume.trouble}. */
   async open(): Promise<void> {
     const { volume, owner, onOpen } = this.#options;
+    let isOwned = false;
     await this.#read('volume unusable', async () => {
       await volume.open(owner);
       this.#note({ fence: await volume.readFence() });
+      isOwned = true;
       const identity = await volume.readIdentity();
+      // An order can fail after it has replaced the data.
+      if (identity !== null && identity.epoch > (this.#known.identity?.epoch ?? 0)) {
+        this.#note({ floor: null, logSeen: false, dataTrouble: null });
+      }
       this.#note({ identity });
       this.#note({ floor: identity === null ? null : await volume.readFloor(identity.epoch) });
       await this.#readDataState();
     });
+    this.#note({ isOwned });
+    if (isOwned) await this.readRecoveryFiles();
     const found = this.#known.trouble === null ? checkData({ ...owner, ...this.#known }) : null;
     if (found !== null) this.noteDataProblem(found);
     onOpen();
@@ -127,6 +142,47 @@ export class VolumeState {
       await this.#readDataState();
     });
     this.#note({ dataTrouble: null });
+    await this.readRecoveryFiles();
+  }
+
+  async markDraft(draft: DataDraft): Promise<void> {
+    await this.#inTurn(async () => {
+      await this.#options.volume.markDraft(draft);
+      this.#note({ recovery: { ...this.#known.recovery, draft } });
+    });
+  }
+
+  async adoptDraft(identity: StoredIdentity): Promise<void> {
+    await this.#inTurn(async () => {
+      await this.#options.volume.adoptDraft(identity);
+      const { fence, isOwned } = this.#known;
+      const recovery = { ...this.#known.recovery, draft: null };
+      this.#known = { ...NOTHING_KNOWN, fence, isOwned, recovery, identity, data: 'present', logSeen: true };
+      this.#floorStoredAtMs = Number.NEGATIVE_INFINITY;
+    });
+    await this.readRecoveryFiles();
+  }
+
+  async removeWorkFiles(): Promise<void> {
+    await this.#inTurn(async () => {
+      this.#note({ recovery: { ...this.#known.recovery, draft: null } });
+      await this.#options.volume.removeWorkFiles();
+    });
+    await this.readRecoveryFiles();
+  }
+
+  async removeEpochsBefore(epoch: number): Promise<void> {
+    // Deleting gigabytes takes a while, and must not hold up the writes for the running etcd.
+    await this.#options.volume.removeEpochsBefore(epoch);
+    await this.readRecoveryFiles();
+  }
+
+  /** Rechecks which files of a recovery exist. Never rejects, because etcd can run without this knowledge. */
+  async readRecoveryFiles(): Promise<void> {
+    const { volume, log } = this.#options;
+    await this.#inTurn(async () => {
+      this.#note({ recovery: await volume.readRecoveryFiles(this.#known.identity?.epoch ?? 0) });
+    }).catch((error: unknown) => log.warn('recovery files unreadable', { error }));
   }
 
   /** Stores the member and cluster IDs, unless the data directory was replaced in the meantime. Never rejects. */

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { CodedError } from '../base/errors.ts';
 import { etcdId, slotName } from '../protocol/identifiers.ts';
 import type { LogPosition } from '../protocol/member-status.ts';
+import type { DataDraft, RecoveryStatus } from '../protocol/recovery/jobs.ts';
 
 /**
  * A member's persistent volume, with this layout:
@@ -11,6 +12,7 @@ import type { LogPosition } from '../protocol/member-status.ts';
  *     epoch-<n>/identity.json identifies the data; written atomically after the data directory is created.
  *     epoch-<n>/floor.json    the highest Raft log position that the member has reported.
  *     epoch-<n>/data/         etcd's data directory.
+ *     recovery/               the work files of recovery jobs; see {@link RECOVERY_LAYOUT}.
  *
  * A separate WAL volume, if configured, has this layout:
  *
@@ -33,7 +35,7 @@ export interface MemberVolume {
   writeFence(fence: Fence): Promise<void>;
   /** Reads identity.json from the newest epoch's directory. Returns `null` if the volume has no such file. */
   readIdentity(): Promise<StoredIdentity | null>;
-  /** Creates an empty data directory, then writes the identity. Deletes any data left by a failed bootstrap attempt. */
+  /** Creates an empty data directory, then writes the identity. Deletes work files and a failed bootstrap's data. */
   createData(identity: StoredIdentity): Promise<void>;
   /** Rewrites the identity file without touching the data. */
   writeIdentity(identity: StoredIdentity): Promise<void>;
@@ -45,11 +47,34 @@ export interface MemberVolume {
    * WAL are ignored.
    */
   dataState(epoch: number): Promise<'absent' | 'empty' | 'present'>;
+  /** @param epoch the member's current epoch, or 0 if it has none */
+  readRecoveryFiles(epoch: number): Promise<RecoveryFiles>;
+  /** Records that the data directory written by `RecoveryDisk.writeDraft` is complete. */
+  markDraft(draft: DataDraft): Promise<void>;
+  /**
+   * Atomically turns the draft into the data of `identity.epoch`. Rejects with `missing` if there is no draft, or with
+   * `foreign` if etcd has already been started in that epoch.
+   */
+  adoptDraft(identity: StoredIdentity): Promise<void>;
+  /** Deletes the draft and all other files of recovery jobs. */
+  removeWorkFiles(): Promise<void>;
+  removeEpochsBefore(epoch: number): Promise<void>;
   /** Returns an absolute path. */
   dataDirectory(epoch: number): string;
   /** Returns the absolute path of the WAL directory, or `null` if the WAL is inside the data directory. */
   logDirectory(epoch: number): string | null;
 }
+export type RecoveryFiles = Pick<RecoveryStatus, 'draft' | 'hasWorkFiles' | 'hasOldEpochs'>;
+
+/** Paths relative to the data volume. A draft includes its small WAL, because the WAL volume may be full. */
+export const RECOVERY_LAYOUT = {
+  directory: 'recovery',
+  dataFile: 'recovery/snapshot.db',
+  salvage: 'recovery/salvage',
+  draft: 'recovery/draft',
+  draftData: 'recovery/draft/data',
+} as const;
+
 export interface VolumeOwner {
   readonly volumeId: string;
   /** The ID of the WAL volume, or `null` if the WAL is on the data volume. */

@@ -6,10 +6,13 @@ import {
   type VolumeOwner,
 } from '../../src/member/volume.ts';
 import type { LogPosition } from '../../src/protocol/member-status.ts';
+import type { DataDraft } from '../../src/protocol/recovery/jobs.ts';
 
 /** An in-memory disk that survives supervisor restarts. Each supervisor opens it with {@link connect}. */
 export interface MemoryDisk {
   connect(): MemberVolume;
+  /** Returns the files of recovery jobs. Throws like any other access if the disk is lost, unreadable or full. */
+  workFiles(access: 'read' | 'write'): WorkFiles;
   /** Makes the volume disappear, as if its disk were not mounted. */
   lose(): void;
   /** Returns a copy for {@link restore}. */
@@ -29,7 +32,14 @@ export interface MemoryDisk {
 }
 export type DiskCopy = Readonly<Record<'memory disk', unknown>>;
 
+export interface WorkFiles {
+  dataFile: { bytes: Uint8Array } | null;
+  hasDraftData: boolean;
+  draft: DataDraft | null;
+}
+
 interface Contents {
+  work: WorkFiles;
   owner: VolumeOwner | null;
   fence: Fence | null;
   readonly identities: Map<number, StoredIdentity>;
@@ -66,7 +76,7 @@ export function createMemoryDisk(
       return read().fence;
     },
     writeFence: async (fence) => {
-      write().fence = fence;
+      (read().fence === null ? write() : read()).fence = fence;
     },
     readIdentity: async () => {
       const { identities } = read();
@@ -77,6 +87,7 @@ export function createMemoryDisk(
       identities.set(identity.epoch, identity);
       floors.delete(identity.epoch);
       data.set(identity.epoch, 'empty');
+      read().work = noWorkFiles();
     },
     writeIdentity: async (identity) => void write().identities.set(identity.epoch, identity),
     readFloor: async (epoch) => read().floors.get(epoch) ?? null,
@@ -84,14 +95,18 @@ export function createMemoryDisk(
     dataState: async (epoch) => {
       if (suspect) throw new VolumeError('corrupt', `${dataDirectory(epoch)} holds .touch`);
       const state = read().data.get(epoch) ?? 'absent';
-      return options.dataPresent?.(dataDirectory(epoch)) === true ? 'present' : state;
+      if (options.dataPresent === undefined) return state;
+      if (options.dataPresent(dataDirectory(epoch))) return 'present';
+      return state === 'absent' ? 'absent' : 'empty';
     },
+    ...recoveryMethods(read, write),
     dataDirectory,
     logDirectory: () => null,
   });
 
   return {
     connect,
+    workFiles: (access) => (access === 'read' ? read() : write()).work,
     lose: () => {
       contents = null;
     },
@@ -115,6 +130,51 @@ export function createMemoryDisk(
   };
 }
 
+function recoveryMethods(
+  read: () => Contents,
+  write: () => Contents,
+): Pick<
+  MemberVolume,
+  'readRecoveryFiles' | 'markDraft' | 'adoptDraft' | 'removeWorkFiles' | 'removeEpochsBefore'
+> {
+  const epochsBefore = (epoch: number) => [...read().identities.keys()].filter((old) => old < epoch);
+  return {
+    readRecoveryFiles: async (epoch) => {
+      const { draft, dataFile, hasDraftData } = read().work;
+      return {
+        draft,
+        hasWorkFiles: dataFile !== null || hasDraftData,
+        hasOldEpochs: epochsBefore(epoch).length > 0,
+      };
+    },
+    markDraft: async (draft) => {
+      write().work.draft = draft;
+    },
+    adoptDraft: async (identity) => {
+      const { identities, floors, data, work } = write();
+      if (identities.get(identity.epoch)?.started === true)
+        throw new VolumeError('foreign', 'already started');
+      if (work.draft === null) throw new VolumeError('missing', 'there is no draft');
+      identities.set(identity.epoch, identity);
+      floors.delete(identity.epoch);
+      data.set(identity.epoch, 'present');
+      read().work = noWorkFiles();
+    },
+    removeWorkFiles: async () => {
+      read().work = noWorkFiles();
+    },
+    removeEpochsBefore: async (epoch) => {
+      const { identities, floors, data } = read();
+      for (const old of epochsBefore(epoch))
+        for (const files of [identities, floors, data]) files.delete(old);
+    },
+  };
+}
+
+function noWorkFiles(): WorkFiles {
+  return { dataFile: null, hasDraftData: false, draft: null };
+}
+
 function claim(read: () => Contents, write: () => Contents, owner: VolumeOwner): void {
   const known = read().owner;
   if (known === null) {
@@ -129,5 +189,12 @@ function claim(read: () => Contents, write: () => Contents, owner: VolumeOwner):
 }
 
 function emptyContents(): Contents {
-  return { owner: null, fence: null, identities: new Map(), floors: new Map(), data: new Map() };
+  return {
+    work: noWorkFiles(),
+    owner: null,
+    fence: null,
+    identities: new Map(),
+    floors: new Map(),
+    data: new Map(),
+  };
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../src/base/ports.ts';
+import type { ServedFile } from '../../src/member/recovery/data-file-server.ts';
 import { PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
 import { memberStatusSchema, toProtocolVersion } from '../../src/protocol/member-status.ts';
 import { type Members, MembersError, STATUS_WAIT_MS_MAX } from '../../src/protocol/members-port.ts';
@@ -80,6 +81,15 @@ export function createSimMembers(options: SimMembersOptions): Members {
   };
 
   return {
+    async *dataFile(url, wanted, signal) {
+      yield* await request(url, signal, async (member) => {
+        try {
+          return await readServed(await member.dataFile(wanted));
+        } catch (cause) {
+          throw new MembersError('malformed', `${url} did not send the data file`, { cause });
+        }
+      });
+    },
     status: async (url, wait, signal) => {
       const { after, waitMs } = wait ?? { after: 0, waitMs: 0 };
       if (!(Number.isInteger(after) && waitMs >= 0 && waitMs <= STATUS_WAIT_MS_MAX)) {
@@ -102,4 +112,15 @@ export function createSimMembers(options: SimMembersOptions): Members {
         return receipt;
       }),
   };
+}
+
+/** Reads a whole file, so that it can cross the simulated network as one message. */
+export async function readServed(file: ServedFile): Promise<readonly Uint8Array[]> {
+  try {
+    const chunks = await Array.fromAsync(file.chunks, (chunk) => Buffer.from(chunk));
+    file.cancelled.throwIfAborted();
+    return chunks;
+  } finally {
+    file.release();
+  }
 }

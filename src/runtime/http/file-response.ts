@@ -2,6 +2,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import type { ReadableStreamBYOBReader } from 'node:stream/web';
 import { describeError } from '../../base/errors.ts';
+import { written } from '../../member/response-writing.ts';
 
 /* Serves large files through one reused buffer. Allocating a buffer for each chunk takes four times the CPU time. */
 
@@ -66,15 +67,4 @@ function fileReaderOf(response: Response): ReadableStreamBYOBReader | null {
     // A standby scheduler relays the file as an ordinary stream.
     return null;
   }
-}
-
-/** Resolves once the kernel has taken the chunk, or the connection has closed. */
-function written(outgoing: ServerResponse, chunk: Uint8Array): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      outgoing.off('close', done);
-      resolve();
-    };
-    outgoing.once('close', done).write(chunk, done);
-  });
 }

@@ -1,0 +1,148 @@
+import { backoffMs } from '../../base/backoff.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import { CodedError, describeError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import type { Order } from '../../protocol/orders.ts';
+import type { Job, JobResult, JobStatus } from '../../protocol/recovery/jobs.ts';
+import type { VolumeState } from '../volume-state.ts';
+import type { JobWatch } from './recovery-disk.ts';
+
+/** The code behind the jobs. It is loaded on first use, because most supervisors never run a job. */
+export interface JobWork {
+  run(job: Job, context: JobContext): Promise<JobResult>;
+  /** Streams the data file. Each chunk is valid only until the next one is requested. */
+  readDataFile(): AsyncIterable<Uint8Array>;
+}
+
+export interface JobContext extends JobWatch {
+  readonly volume: VolumeState;
+  readonly access: Order['access'];
+}
+
+/** A job did not succeed. The code becomes the job's state. Any other error counts as `failed`. */
+export class JobError extends CodedError<'failed' | 'unusable'> {}
+
+export interface JobRunnerOptions {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly volume: VolumeState;
+  readonly loadJobs: () => Promise<JobWork>;
+  readonly isEtcdDown: () => boolean;
+  readonly onChange: () => void;
+}
+
+const RETRY_FIRST_MS = 2_000;
+const RETRY_MS_MAX = 30_000;
+/** How long an aborted job may take to end. Only a hanging disk takes this long. */
+const ABORT_MS_MAX = 30_000;
+/** Jobs report progress for every chunk, which is too often to rebuild the status. */
+const PROGRESS_MS = 250;
+
+interface CurrentJob {
+  readonly job: Job;
+  /** Aborts when the job is replaced or forgotten. */
+  readonly stop: AbortController;
+  status: JobStatus;
+  failures: number;
+  retryAtMs: number;
+}
+
+/** Runs one recovery job at a time in the background. */
+export class JobRunner {
+  readonly #options: JobRunnerOptions;
+  #current: CurrentJob | null = null;
+  /** Resolves once no job is using the volume. */
+  #idle: Promise<void> = Promise.resolve();
+
+  constructor(options: JobRunnerOptions) {
+    this.#options = options;
+  }
+
+  status(): JobStatus | null {
+    return this.#current?.status ?? null;
+  }
+
+  /** The data file that the latest job has built. `withdrawn` aborts before the file is changed or deleted. */
+  builtFile(): {
+    readonly sha256: string;
+    readonly sizeBytes: number;
+    readonly withdrawn: AbortSignal;
+  } | null {
+    const current = this.#current;
+    if (current?.status.result?.kind !== 'build') return null;
+    return { ...current.status.result.file, withdrawn: current.stop.signal };
+  }
+
+  /** Starts a new job, or repeats a failed one if its retry delay has passed. */
+  run({ args: { id, job }, access }: Order & { readonly kind: 'run-job' }): void {
+    let current = this.#current;
+    if (current?.status.id !== id) {
+      current?.stop.abort();
+      const status = { id, state: 'running', progress: null, problem: null, result: null } as const;
+      current = { job, stop: new AbortController(), status, failures: 0, retryAtMs: 0 };
+    } else if (current.status.state === 'failed' && this.#options.clock.monotonicMs() >= current.retryAtMs) {
+      current.status = { ...current.status, state: 'running' };
+    } else return;
+    this.#current = current;
+    this.#idle = this.#idle.then(async () => await this.#attempt(current, access));
+  }
+
+  /** Aborts and forgets the latest job. Resolves once it has stopped using the volume. */
+  async forget(): Promise<void> {
+    const current = this.#current;
+    if (current === null) return;
+    current.stop.abort();
+    try {
+      await withDeadline(this.#options.clock, ABORT_MS_MAX, new AbortController().signal, () => this.#idle);
+    } catch (cause) {
+      const error = new JobError('failed', `the ${current.job.kind} job did not stop`, { cause });
+      const status = { ...current.status, state: 'failed', problem: describeError(error) } as const;
+      this.#current = { ...current, stop: new AbortController(), status };
+      throw error;
+    }
+    this.#current = null;
+  }
+
+  /** Never rejects. */
+  async #attempt(current: CurrentJob, access: Order['access']): Promise<void> {
+    const { clock, log, volume, onChange } = this.#options;
+    const about = { job: current.job.kind, id: current.status.id };
+    const startedAtMs = clock.monotonicMs();
+    let ending: Pick<JobStatus, 'state' | 'problem' | 'result'>;
+    try {
+      ending = { state: 'done', problem: null, result: await this.#work(current, access) };
+    } catch (error) {
+      const state = error instanceof JobError ? error.code : 'failed';
+      ending = { state, problem: describeError(error), result: null };
+      current.failures += 1;
+      current.retryAtMs = clock.monotonicMs() + backoffMs(current.failures, RETRY_FIRST_MS, RETRY_MS_MAX);
+    }
+    await volume.readRecoveryFiles();
+    if (current.stop.signal.aborted) {
+      log.info('job aborted', about);
+      return;
+    }
+    const { state, problem } = ending;
+    const durationMs = Math.round(clock.monotonicMs() - startedAtMs);
+    log[state === 'done' ? 'info' : 'warn']('job ended', { ...about, state, problem, durationMs });
+    current.status = { ...current.status, ...ending, progress: null };
+    onChange();
+  }
+
+  async #work(current: CurrentJob, access: Order['access']): Promise<JobResult> {
+    const { clock, volume, loadJobs, isEtcdDown, onChange } = this.#options;
+    const { signal } = current.stop;
+    const work = await loadJobs();
+    signal.throwIfAborted();
+    if (!isEtcdDown())
+      throw new JobError('failed', `cannot run a ${current.job.kind} job while etcd is running`);
+    let publishAtMs = 0;
+    const onProgress: JobWatch['onProgress'] = (progress) => {
+      current.status = { ...current.status, progress };
+      if (clock.monotonicMs() < publishAtMs) return;
+      publishAtMs = clock.monotonicMs() + PROGRESS_MS;
+      onChange();
+    };
+    return await work.run(current.job, { volume, access, signal, onProgress });
+  }
+}

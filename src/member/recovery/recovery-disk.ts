@@ -1,0 +1,47 @@
+import type { EditableFile } from '../../backup/bolt/file-port.ts';
+import type { JobProgress, SalvageExtent } from '../../backup/recovery/build-ports.ts';
+import type { DataDraft, Job, LogReading } from '../../protocol/recovery/jobs.ts';
+
+export type DraftJob = Extract<Job, { kind: 'write-draft' }>;
+
+/**
+ * Gives recovery jobs access to a member's volume. The volume has room for only one extra copy of the database, which
+ * is the data file. No method modifies the data of an epoch.
+ */
+export interface RecoveryDisk {
+  /** Reads the write-ahead log of an epoch. A missing or damaged log is a result, not an error. */
+  readLog(epoch: number, signal: AbortSignal): Promise<DiskLog>;
+  /**
+   * Replaces the data file with a copy of the epoch's database, and applies the log to the copy. Rejects with a
+   * `SalvageError` whose code is `damaged` if another attempt cannot succeed.
+   */
+  salvage(
+    epoch: number,
+    extent: SalvageExtent,
+    watch: JobWatch,
+  ): Promise<{ readonly committedRevision: bigint }>;
+  /** Replaces the data file with an empty one. */
+  createFile(): Promise<OpenDataFile>;
+  /** Returns `null` if there is no data file. */
+  openFile(): Promise<OpenDataFile | null>;
+  /** Moves the data file into a new data directory for this member. `MemberVolume.markDraft` completes the draft. */
+  writeDraft(job: DraftJob): Promise<Pick<DataDraft, 'clusterId' | 'memberId'>>;
+  freeBytes(): Promise<number>;
+}
+
+export interface DiskLog {
+  readonly reading: LogReading;
+  /** The IDs that the log contains, or `null` if they cannot be read. */
+  readonly clusterId: string | null;
+  readonly memberId: string | null;
+}
+
+export interface JobWatch {
+  readonly signal: AbortSignal;
+  readonly onProgress: (progress: JobProgress) => void;
+}
+
+export interface OpenDataFile extends EditableFile {
+  sync(): Promise<void>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,79 @@
+import type { SalvageExtent } from '../../src/backup/recovery/build-ports.ts';
+import type {
+  DraftJob,
+  JobWatch,
+  OpenDataFile,
+  RecoveryDisk,
+} from '../../src/member/recovery/recovery-disk.ts';
+import type { MemoryDisk } from './memory-volume.ts';
+
+/** The parts of a {@link RecoveryDisk} that depend on how etcd's data is modelled. */
+export interface ModelData extends Pick<RecoveryDisk, 'readLog'> {
+  /** Returns the bytes of a backend file. */
+  salvage(
+    epoch: number,
+    extent: SalvageExtent,
+    watch: JobWatch,
+  ): Promise<{ readonly bytes: Uint8Array; readonly committedRevision: bigint }>;
+  /** @param snapshot the bytes of the data file, including its trailing hash */
+  writeDraft(job: DraftJob, snapshot: Uint8Array): ReturnType<RecoveryDisk['writeDraft']>;
+}
+
+/** Keeps the data file of recovery jobs on a {@link MemoryDisk}. */
+export function createMemoryRecoveryDisk(disk: MemoryDisk, model: ModelData): RecoveryDisk {
+  return {
+    readLog: async (epoch, signal) => {
+      disk.workFiles('read');
+      return await model.readLog(epoch, signal);
+    },
+    salvage: async (epoch, extent, watch) => {
+      const file = { bytes: new Uint8Array() };
+      disk.workFiles('write').dataFile = file;
+      const { bytes, committedRevision } = await model.salvage(epoch, extent, watch);
+      file.bytes = Uint8Array.from(bytes);
+      return { committedRevision };
+    },
+    createFile: async () => {
+      const file = { bytes: new Uint8Array() };
+      disk.workFiles('write').dataFile = file;
+      return opened(disk, file);
+    },
+    openFile: async () => {
+      const { dataFile } = disk.workFiles('read');
+      return dataFile === null ? null : opened(disk, dataFile);
+    },
+    writeDraft: async (job) => {
+      const work = disk.workFiles('write');
+      const { dataFile } = work;
+      if (dataFile === null) throw new Error('there is no data file');
+      Object.assign(work, { dataFile: null, hasDraftData: true, draft: null });
+      return await model.writeDraft(job, dataFile.bytes);
+    },
+    freeBytes: async () => Number.POSITIVE_INFINITY,
+  };
+}
+
+function opened(disk: MemoryDisk, file: { bytes: Uint8Array }): OpenDataFile {
+  return {
+    get sizeBytes() {
+      return file.bytes.length;
+    },
+    readAt: async (target, offset) => {
+      disk.workFiles('read');
+      const part = file.bytes.subarray(offset, offset + target.length);
+      target.set(part);
+      return part.length;
+    },
+    writeAt: async (bytes, offset) => {
+      disk.workFiles('write');
+      const end = offset + bytes.length;
+      if (end > file.bytes.length) file.bytes = Buffer.concat([file.bytes], end);
+      file.bytes.set(bytes, offset);
+    },
+    truncate: async (sizeBytes) => {
+      file.bytes = file.bytes.subarray(0, sizeBytes);
+    },
+    sync: async () => {},
+    close: async () => {},
+  };
+}
