@@ -5,9 +5,9 @@ import type { PublishedArchive } from '../../src/protocol/api/archive-view.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { type ArchiveChecks, archiverProblems, createArchiveChecks } from './archive-checks.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from './memory-archive-store.ts';
+import { eventsOf } from './model-backend.ts';
 import type { EtcdProcess } from './model-etcd.ts';
 import type { Entry, RaftNode } from './model-raft.ts';
-import { eventsOf } from './model-stream.ts';
 import { createVirtualClock } from './virtual-clock.ts';
 
 /** Each test deliberately breaks one rule and expects the checker to report it. */

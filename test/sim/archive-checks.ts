@@ -6,10 +6,10 @@ import { readLog } from '../../src/backup/log/log-reader.ts';
 import type { PublishedArchive } from '../../src/protocol/api/archive-view.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { MemoryArchiveStore } from './memory-archive-store.ts';
+import { eventsOf } from './model-backend.ts';
 import type { EtcdProcess } from './model-etcd.ts';
 import type { Entry, RaftNode } from './model-raft.ts';
 import { applyToStore, type Change, createKeyStore, type KeyStore } from './model-store.ts';
-import { eventsOf } from './model-stream.ts';
 import type { ArchiveObserver } from './sim-archive.ts';
 
 /**

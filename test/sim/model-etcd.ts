@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { assert } from '../../src/base/assert.ts';
 import type { Clock, ProcessExit, Processes, ProcessSpec, RunningProcess } from '../../src/base/ports.ts';
@@ -12,14 +11,14 @@ import {
 } from '../../src/etcd/port.ts';
 import type { EtcdMember } from '../../src/protocol/member-status.ts';
 import { type EtcdCommandLine, parseEtcdCommandLine, portOf } from './etcd-command-line.ts';
+import { hashOf } from './model-backend.ts';
+import { type CreateFounder, createFounding, memberIdOf } from './model-founding.ts';
 import {
-  bootstrapLog,
   copyOfData,
   createDataDirectory,
   createRaftGroup,
   type DataDirectory,
   type Entry,
-  type MemberState,
   type Payload,
   quorumOf,
   type RaftGroup,
@@ -27,7 +26,7 @@ import {
   type Rejection,
   votersOf,
 } from './model-raft.ts';
-import { alarmsOf, exceedsQuota, hasAlarm, hashOf, inUseOf } from './model-store.ts';
+import { alarmsOf, exceedsQuota, hasAlarm, inUseOf } from './model-store.ts';
 import { createModelVersions, versionOfProgram } from './model-versions.ts';
 import type { RandomStream } from './prng.ts';
 
@@ -49,11 +48,14 @@ export interface ModelEtcd {
   copyOf(host: string, path: string): DataCopy;
   /** Overwrites the data directories with their copies. */
   restore(copy: DataCopy): void;
+  readonly createFounder: CreateFounder;
+  /** Moves a finished data directory to this path. */
+  install(host: string, path: string, data: DataDirectory): void;
   /** The members' data at or under this path. */
   dataUnder(host: string, path: string): readonly DataDirectory[];
   /**
-   * Turns etcd authentication on or off. Loopback clients, such as supervisors, are treated as anonymous. All other
-   * clients are treated as authenticated.
+   * Turns etcd authentication on or off in all existing data. Loopback clients, such as supervisors, are treated as
+   * anonymous. All other clients are treated as authenticated.
    */
   requireUser(when: RequiresUser): void;
   /** Must be called whenever the connectivity between hosts changes. */
@@ -91,6 +93,10 @@ export interface EtcdProcess {
   node: RaftNode | null;
   /** Whether the process accepts client requests. */
   serving: boolean;
+  /** Whether the process was stopped with SIGSTOP. It then accepts connections, but only reacts to SIGKILL. */
+  isFrozen: boolean;
+  /** Freezes a member that has started raft, until the returned function is called. */
+  freeze(): () => void;
   kill(signal: 'SIGTERM' | 'SIGKILL' | 'SIGQUIT'): void;
   readonly exit: Promise<ProcessExit>;
   /** Listeners that are called when the process exits. */
@@ -105,6 +111,8 @@ export interface ModelEtcdOptions {
   readonly reachable: (fromHost: string, toHost: string) => boolean;
   readonly latencyMs: (fromHost: string, toHost: string) => number;
   readonly observer: EtcdObserver;
+  /** Called when a member tells a client that its write has succeeded. */
+  readonly onAcknowledged?: (node: RaftNode, key: string) => void;
   /** The extra write latency of this host's disk. Default: 0. */
   readonly diskMs?: (host: string) => number;
 }
@@ -152,8 +160,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   const { clock, random, observer } = options;
   const directories = new Map<string, DataDirectory>();
   const versions = createModelVersions();
-  /** Cluster ID → the initial log entries shared by all founding members. */
-  const bootstraps = new Map<string, readonly Entry[]>();
+  const createFounder = createFounding();
   const running = new Set<EtcdProcess>();
   /** Data of members that are being defragmented. */
   const rewriting = new Set<DataDirectory>();
@@ -199,6 +206,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     const { host, pid, version, args } = program;
     const { promise: exit, resolve } = Promise.withResolvers<ProcessExit>();
     let ending = false;
+    let pendingSignal: 'SIGTERM' | 'SIGQUIT' | null = null;
     let current: EtcdProcess | null = null;
     const end = (result: ProcessExit) => {
       if (ending) return;
@@ -218,8 +226,22 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     };
     const kill = (signal: 'SIGTERM' | 'SIGKILL' | 'SIGQUIT') => {
       if (signal === 'SIGKILL') end({ code: null, signal });
+      else if (current?.isFrozen === true) pendingSignal = signal;
       else if (signal === 'SIGQUIT') end({ code: 2, signal: null });
       else void leave(current).then(() => end({ code: null, signal }));
+    };
+    const freeze = () => {
+      const process = current;
+      if (process?.node == null || process.isFrozen) return () => {};
+      process.isFrozen = true;
+      Object.assign(process.node, { role: 'follower', leader: null });
+      raft.stop(process.node);
+      return () => {
+        if (ending || !process.isFrozen) return;
+        process.isFrozen = false;
+        run(process, spec, end);
+        if (pendingSignal !== null) kill(pendingSignal);
+      };
     };
     const boot = async () => {
       let commandLine: EtcdCommandLine;
@@ -251,6 +273,8 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         data: opened.data,
         node: null,
         serving: false,
+        isFrozen: false,
+        freeze,
         kill,
         exit,
         onExit: new Set(),
@@ -317,10 +341,6 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     if (!initialCluster.some((member) => member.peerUrl === peerUrl)) {
       return `couldn't find local name "${commandLine.name}" in the initial cluster configuration`;
     }
-    const members = initialCluster
-      .map(({ name, peerUrl: url }) => ({ name, url, id: memberIdOf(url, token) }))
-      .toSorted((left, right) => compareIds(left.id, right.id));
-    const clusterId = clusterIdOf(members.map((member) => member.id));
     const ownId = memberIdOf(peerUrl, token);
     for (const peer of peersOf(host, commandLine)) {
       const known = peer.data.members.get(ownId);
@@ -328,12 +348,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         return `member ${ownId} has already been bootstrapped`;
       }
     }
-    const data = createDataDirectory(clusterId, ownId);
-    const entries = bootstraps.get(clusterId) ?? members.map(bootstrapEntry);
-    bootstraps.set(clusterId, entries);
-    bootstrapLog(data, entries);
-    for (const member of members) (data.members.get(member.id) as MemberState).name = member.name;
-    return data;
+    return createFounder(commandLine, null);
   };
 
   const join = (host: string, commandLine: EtcdCommandLine): DataDirectory | string => {
@@ -351,7 +366,9 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     }
     const own = listed.find((member) => member.peerUrl === commandLine.peerUrl);
     if (own === undefined) return `couldn't find local name "${commandLine.name}" in the cluster`;
-    return createDataDirectory(peer.data.clusterId, own.id);
+    const data = createDataDirectory(peer.data.clusterId, own.id);
+    data.store.authentication = peer.data.store.authentication;
+    return data;
   };
 
   /** Returns the other members of the initial cluster that are running and reachable. */
@@ -432,8 +449,8 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     const port = portOf(url);
     const closed = new AbortController();
 
-    const rejectWithoutUser = (when: RequiresUser): void => {
-      if (!loopback || requiresUser === 'no' || (when === 'always' && requiresUser !== 'always')) return;
+    const rejectWithoutUser = ({ data }: RaftNode, when: RequiresUser): void => {
+      if (!loopback || !data.store.authentication || (when === 'always' && requiresUser !== 'always')) return;
       throw new EtcdError('needs-user', 'etcdserver: user name is empty');
     };
 
@@ -463,6 +480,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         await clock.sleep(loopback ? random.between(0.1, 0.5) : 2 * options.latencyMs(fromHost, host));
         process = serverOf();
         process.onExit.add(onDisconnect);
+        if (process.isFrozen) return await promise;
         assert(process.node !== null, 'a member that serves runs raft');
         while (rewriting.has(process.node.data)) await clock.sleep(10);
         return await work(process.node, caller);
@@ -493,7 +511,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         call(
           signal,
           (node, caller) => {
-            rejectWithoutUser(when);
+            rejectWithoutUser(node, when);
             return work(node, caller);
           },
           callMs,
@@ -508,7 +526,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       confirmQuorum: (signal) =>
         call(signal, async (node, caller) => {
           await confirm(rejectLearner(node), caller);
-          return { needsUser: loopback && requiresUser !== 'no' };
+          return { needsUser: loopback && node.data.store.authentication };
         }),
       members: (signal) => checkedRead(signal, async (node) => membersOf(rejectLearner(node))),
       alarms: (signal) =>
@@ -551,7 +569,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
           const target = Number(revision);
           if (target > store.revision) throw rejected('future-revision');
           if (target <= store.compactRevision && target < store.revision) throw rejected('compacted');
-          return { hash: hashOf(store, target), compactRevision: String(store.compactRevision) };
+          return { hash: await hashOf(store, target), compactRevision: String(store.compactRevision) };
         }),
       keySizes: (from, countMax, signal) =>
         checkedChange(signal, async (node) => {
@@ -562,6 +580,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         call(signal, async (node) => {
           rejectWithoutSpace(rejectLearner(node), key, value);
           await proposed(node, { kind: 'put', key, value });
+          options.onAcknowledged?.(node, key);
         }),
       delete: (key, signal) =>
         call(signal, async (node) => {
@@ -728,12 +747,15 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     restore: (copy) => {
       for (const [key, data] of copy) directories.set(key, copyOfData(data));
     },
+    createFounder,
+    install: (host, path, data) => void directories.set(directoryKey(host, path), data),
     dataUnder: (host, path) => keysUnder(host, path).map((key) => directories.get(key) as DataDirectory),
     erase: (host, path) => {
       for (const key of keysUnder(host, path)) directories.delete(key);
     },
     requireUser: (when) => {
       requiresUser = when;
+      for (const { store } of directories.values()) store.authentication = when !== 'no';
     },
     networkChanged: raft.review,
     running,
@@ -761,15 +783,6 @@ interface Caller {
   hasLeft: boolean;
 }
 
-function bootstrapEntry(member: { readonly id: string; readonly url: string }, position: number): Entry {
-  return {
-    index: position + 1,
-    term: 1,
-    payload: { kind: 'add', memberId: member.id, peerUrl: member.url, isLearner: false },
-    committedAtMs: 0,
-  };
-}
-
 const REJECTIONS: Partial<Record<Rejection, string>> = {
   'unhealthy-cluster': 'etcdserver: unhealthy cluster',
   'member-not-found': 'etcdserver: member not found',
@@ -786,28 +799,6 @@ const REJECTIONS: Partial<Record<Rejection, string>> = {
 
 function rejected(rejection: Rejection): EtcdError {
   return new EtcdError(rejection, REJECTIONS[rejection] ?? 'etcdserver: request refused');
-}
-
-/**
- * Computes a member ID as etcd does, from the first eight bytes of SHA-1(peer URL + salt). The salt is the cluster
- * token for a founding member, and the current time for a member that is added later.
- */
-function memberIdOf(peerUrl: string, salt: string): string {
-  return idOf(createHash('sha1').update(peerUrl).update(salt).digest());
-}
-
-function clusterIdOf(sortedMemberIds: readonly string[]): string {
-  const hash = createHash('sha1');
-  for (const id of sortedMemberIds) hash.update(Buffer.from(id.padStart(16, '0'), 'hex'));
-  return idOf(hash.digest());
-}
-
-function idOf(digest: Buffer): string {
-  return digest.readBigUInt64BE(0).toString(16);
-}
-
-function compareIds(left: string, right: string): number {
-  return left.padStart(16, '0') < right.padStart(16, '0') ? -1 : 1;
 }
 
 function portsOf(commandLine: EtcdCommandLine): readonly number[] {

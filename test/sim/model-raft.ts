@@ -12,6 +12,8 @@ import type { RandomStream } from './prng.ts';
 
 export type Payload =
   | { readonly kind: 'noop' }
+  /** The first entry of a restored cluster. It stands for the snapshot that the leader sends to a new member. */
+  | { readonly kind: 'restore'; readonly store: KeyStore }
   | StorePayload
   | {
       readonly kind: 'publish';
@@ -593,6 +595,11 @@ export function bootstrapLog(data: DataDirectory, entries: readonly Entry[]): vo
 export function applyPayload(data: DataDirectory, payload: Payload): Rejection | null {
   switch (payload.kind) {
     case 'noop':
+      return null;
+    case 'restore':
+      Object.assign(data.store, structuredClone(payload.store), {
+        authentication: data.store.authentication,
+      });
       return null;
     case 'put':
     case 'delete':

@@ -2,7 +2,7 @@ import type { AlarmName } from '../../src/etcd/port.ts';
 
 /**
  * The model of etcd's key-value store: keys, the size of the database, compactions and alarms. Everything except {@link
- * KeyStore.fileBytes} and {@link KeyStore.damage} follows from the log, so it is the same on every member.
+ * KeyStore.fileBytes}, {@link KeyStore.damage} and {@link KeyStore.authentication} follows from the log.
  */
 export interface KeyStore {
   revision: number;
@@ -12,6 +12,10 @@ export interface KeyStore {
   readonly history: { readonly revision: number; readonly bytes: number }[];
   /** The changes still available to watches, one per revision since the last compaction. */
   readonly changes: Change[];
+  /** Key → the change that gave the key its value before the first of {@link changes}. Ordered by revision. */
+  readonly compacted: Map<string, Change>;
+  /** Whether etcd authentication is enabled. */
+  authentication: boolean;
   /** The size of the keys and their history, excluding the fixed overhead of an empty database. */
   usedBytes: number;
   /** The active alarms, each formatted as `memberId NAME`. */
@@ -46,7 +50,7 @@ const EMPTY_BYTES = 16_384;
 const VERSION_BYTES = 64;
 /** The overhead that etcd adds to the size of a write when it checks the quota. */
 const COST_BYTES = 512;
-/** Values in watch events are truncated to this many characters. */
+/** Values in watch events and snapshots are truncated to this many characters. */
 const VALUE_SHOWN = 64;
 
 export function createKeyStore(): KeyStore {
@@ -56,6 +60,8 @@ export function createKeyStore(): KeyStore {
     values: new Map(),
     history: [],
     changes: [],
+    compacted: new Map(),
+    authentication: false,
     usedBytes: 0,
     alarms: new Set(),
     fileBytes: EMPTY_BYTES,
@@ -93,8 +99,11 @@ export function applyToStore(store: KeyStore, payload: StorePayload): StoreRejec
       while ((store.history[0]?.revision ?? Number.POSITIVE_INFINITY) <= payload.revision) {
         store.usedBytes -= store.history.shift()?.bytes ?? 0;
       }
-      while ((store.changes[0]?.revision ?? Number.POSITIVE_INFINITY) < payload.revision)
-        store.changes.shift();
+      while ((store.changes[0]?.revision ?? Number.POSITIVE_INFINITY) < payload.revision) {
+        const oldest = store.changes.shift() as Change;
+        store.compacted.delete(oldest.key);
+        if (oldest.value !== null) store.compacted.set(oldest.key, oldest);
+      }
       break;
   }
   store.fileBytes = Math.max(store.fileBytes, inUseOf(store));
@@ -121,13 +130,9 @@ export function alarmsOf(store: KeyStore): { readonly memberId: string; readonly
   });
 }
 
-/** Models HashKV. Members get the same hash if they have the same data and the same compaction revision. */
-export function hashOf(store: KeyStore, revision: number): number {
-  let hash = 0x811c9dc5;
-  for (const character of `${revision} ${store.compactRevision} ${store.damage ?? ''}`) {
-    hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193) >>> 0;
-  }
-  return hash;
+/** Returns the changes that the database file holds, ordered by revision. */
+export function recordsOf(store: KeyStore): readonly Change[] {
+  return [...store.compacted.values(), ...store.changes];
 }
 
 function change(store: KeyStore, key: string, value: string | null): void {

@@ -1,13 +1,10 @@
 import { createHash } from 'node:crypto';
-import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import type { Clock } from '../../src/base/ports.ts';
 import { EtcdError, type StreamClient, type WatchResponse } from '../../src/etcd/port.ts';
-import { encodeFields } from '../../src/etcd/protobuf.ts';
-import { smallestBackend } from '../backup/smallest-backend.ts';
 import { watchAnswer } from '../backup/watch-answer.ts';
 import { portOf } from './etcd-command-line.ts';
+import { AUTH_REVISION, databaseOf, eventsOf } from './model-backend.ts';
 import type { EtcdProcess, ModelEtcd } from './model-etcd.ts';
-import type { Change } from './model-store.ts';
 import type { Network } from './network.ts';
 
 /** The snapshot and watch streams that an archiver reads from the simulated etcd members. */
@@ -35,8 +32,6 @@ export interface SnapshotBehavior {
 const RESPONSE_REVISIONS_MAX = 50;
 /** Number of parts in which a snapshot is sent. */
 const SNAPSHOT_PARTS = 4;
-/** The authentication revision of a member that never had authentication enabled. */
-const AUTH_REVISION = 1n;
 
 export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
   const { clock, network, etcd } = options;
@@ -114,8 +109,7 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
       const process = server();
       const { store } = process.data;
       const { durationMs, failure } = options.nextSnapshot();
-      const newest = store.changes.at(-1) ?? { revision: store.revision, key: 'any', value: '' };
-      const data = await smallestBackend(eventsOf(newest), AUTH_REVISION);
+      const data = await databaseOf(store);
       const hash = createHash('sha256').update(data).digest();
       if (failure === 'altered') data[data.byteLength - 1] = 1 + (data.at(-1) ?? 0);
       const partBytes = Math.ceil(data.byteLength / SNAPSHOT_PARTS);
@@ -147,25 +141,6 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
   };
 
   return { connect };
-}
-
-/** The events of a revision as etcd sends them. Versions of keys are not modelled. */
-export function eventsOf({ revision, key, value }: Change): RevisionEvents {
-  const keyValue =
-    value === null
-      ? encodeFields([
-          [1, key],
-          [3, BigInt(revision)],
-        ])
-      : encodeFields([
-          [1, key],
-          [2, BigInt(revision)],
-          [3, BigInt(revision)],
-          [4, 1n],
-          [5, value],
-        ]);
-  const kind = value === null ? ([[1, 1n]] as const) : [];
-  return { revision: BigInt(revision), events: [encodeFields([...kind, [2, keyValue]])] };
 }
 
 function responseOf(
