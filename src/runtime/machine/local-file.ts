@@ -1,7 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
-import type { ReadableFile, WritableFile } from '../../backup/bolt/file-port.ts';
+import type { EditableFile } from '../../backup/bolt/file-port.ts';
 
-export interface LocalFile extends ReadableFile, WritableFile {
+export interface LocalFile extends EditableFile {
   /** Syncs the file's contents to disk. A new file is durable only after its directory is synced too. */
   sync(): Promise<void>;
   close(): Promise<void>;
@@ -9,6 +9,12 @@ export interface LocalFile extends ReadableFile, WritableFile {
 
 export async function openLocalFile(path: string): Promise<LocalFile> {
   const handle = await open(path, 'r');
+  return wrapHandle(handle, (await handle.stat()).size);
+}
+
+/** Opens an existing file for reading and writing. */
+export async function editLocalFile(path: string): Promise<LocalFile> {
+  const handle = await open(path, 'r+');
   return wrapHandle(handle, (await handle.stat()).size);
 }
 
@@ -37,6 +43,10 @@ function wrapHandle(handle: FileHandle, initialSizeBytes: number): LocalFile {
         done += (await handle.write(bytes, done, bytes.length - done, offset + done)).bytesWritten;
       }
       sizeBytes = Math.max(sizeBytes, offset + bytes.length);
+    },
+    truncate: async (newSizeBytes) => {
+      await handle.truncate(newSizeBytes);
+      sizeBytes = newSizeBytes;
     },
     sync: async () => await handle.sync(),
     close: async () => await handle.close(),
