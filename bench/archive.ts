@@ -3,17 +3,12 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { BUCKETS, META } from '../src/backup/backend/backend.ts';
-import { revisionKey } from '../src/backup/backend/revision-key.ts';
-import { sealSnapshot } from '../src/backup/backend/snapshot-file.ts';
-import { BoltWriter } from '../src/backup/bolt/writer.ts';
 import { replay } from '../src/backup/restore/replay.ts';
 import { createReplayClient } from '../src/etcd/replay-client.ts';
-import { createLocalFile } from '../src/runtime/machine/local-file.ts';
 import { clock } from '../test/wait.ts';
 import { measureFulls } from './archive-fulls.ts';
 import { measureLag } from './archive-lag.ts';
-import { batchesAfter, keyValue } from './backend-data.ts';
+import { batchesAfter, writeFull } from './backend-data.ts';
 import { snapshotRestoreProgram, startBenchEtcd } from './bench-etcd.ts';
 import { builtProgram } from './built-program.ts';
 import { type Benchmark, type Comparison, summarise } from './harness.ts';
@@ -103,21 +98,4 @@ async function secondsOfReplay(directory: string, full: string): Promise<number>
     await etcd.stop();
     await rm(join(directory, 'etcd'), { recursive: true });
   }
-}
-
-async function writeFull(path: string, keys: number): Promise<void> {
-  const file = await createLocalFile(path);
-  const writer = new BoltWriter(file, 4096);
-  writer.begin(BUCKETS.key);
-  for (let index = 0; index < keys; index += 1) {
-    const revision = BigInt(index + 2);
-    writer.append(revisionKey(revision, 0, false), keyValue(index, revision, 1n));
-    await writer.drain();
-  }
-  writer.begin(BUCKETS.meta);
-  writer.append(META.consistentIndex, Buffer.alloc(8, 1));
-  await writer.finish();
-  await sealSnapshot(file);
-  await file.sync();
-  await file.close();
 }

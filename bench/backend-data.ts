@@ -1,11 +1,18 @@
+import { BUCKETS, META } from '../src/backup/backend/backend.ts';
+import { revisionKey } from '../src/backup/backend/revision-key.ts';
+import { sealSnapshot } from '../src/backup/backend/snapshot-file.ts';
 import type { SpliceBatch } from '../src/backup/backend/splice.ts';
+import { BoltWriter } from '../src/backup/bolt/writer.ts';
 import { encodeFields } from '../src/etcd/protobuf.ts';
+import { createLocalFile } from '../src/runtime/machine/local-file.ts';
 
 const VALUE_BYTES = 1000;
+/** Three keys fit on a 4 KiB page. */
+export const KEYS_PER_MIB = 768;
 const BATCH_REVISIONS = 1000;
 
 /** Encodes key number `index` as an etcd KeyValue. The key is assumed to be created at revision `index` + 2. */
-export function keyValue(index: number, revision: bigint, version: bigint): Buffer {
+function keyValue(index: number, revision: bigint, version: bigint): Buffer {
   return encodeFields([
     [1, `bench/${String(index).padStart(10, '0')}`],
     [2, BigInt(index + 2)],
@@ -24,4 +31,22 @@ export function* batchesAfter(revision: bigint, events: number): Generator<Splic
     });
     yield { revisions, leases: [] };
   }
+}
+
+/** Writes a snapshot file. */
+export async function writeFull(path: string, keys: number): Promise<void> {
+  const file = await createLocalFile(path);
+  const writer = new BoltWriter(file, 4096);
+  writer.begin(BUCKETS.key);
+  for (let index = 0; index < keys; index += 1) {
+    const revision = BigInt(index + 2);
+    writer.append(revisionKey(revision, 0, false), keyValue(index, revision, 1n));
+    await writer.drain();
+  }
+  writer.begin(BUCKETS.meta);
+  writer.append(META.consistentIndex, Buffer.alloc(8, 1));
+  await writer.finish();
+  await sealSnapshot(file);
+  await file.sync();
+  await file.close();
 }

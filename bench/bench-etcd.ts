@@ -14,7 +14,7 @@ const TUNING = {
   snapshotCount: 100_000,
 } as const;
 
-function benchBinary(): EtcdBinary {
+export function benchBinary(): EtcdBinary {
   const [binary] = etcdBinaries();
   if (binary === undefined) throw new Error('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
   return binary;

@@ -7,6 +7,7 @@ import { identify, isAlive } from '../src/local/containers/process-table.ts';
 import { type PublishedMember, type PublishedView, publishedViewSchema } from '../src/protocol/api/view.ts';
 import { memberStatusSchema } from '../src/protocol/member-status.ts';
 import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
+import { agentNames } from '../test/e2e/small-agents.ts';
 import { createApacheMesos } from '../test/real-mesos/apache-mesos.ts';
 import { freePorts } from '../test/wait.ts';
 import { PROGRAM, startScheduler, stop } from './scheduler-process.ts';
@@ -21,7 +22,7 @@ export interface Setup {
 }
 
 /** Polling the view costs the scheduler CPU time. A member's address is in the view long before it serves. */
-const VIEW_POLL_MS = 150;
+export const VIEW_POLL_MS = 150;
 
 /** Starts a Mesos with four agents. The scheduler starts with an empty state directory, so nothing is cached. */
 export async function createScheduledCluster({ home, artifact }: Setup): Promise<TimedCluster> {
@@ -70,12 +71,12 @@ export async function createScheduledCluster({ home, artifact }: Setup): Promise
   };
 }
 
-async function startMesos(home: string | null, directory: string): Promise<LocalCluster> {
+export async function startMesos(home: string | null, directory: string, agents = 4): Promise<LocalCluster> {
   const path = process.env['PATH'] ?? '';
   return await startLocalCluster({
     directory,
-    agents: [1, 2, 3, 4].map((index) => ({
-      hostname: `agent-${index}`,
+    agents: agentNames(agents).map((hostname) => ({
+      hostname,
       cpus: 4,
       memMb: 4096,
       diskMb: 20_480,
@@ -123,7 +124,7 @@ async function follower(
 
 const clientUrl = (member: PublishedMember): string => `http://${member.host}:${member.ports?.client ?? 0}`;
 
-async function view(api: string): Promise<PublishedView> {
+export async function view(api: string): Promise<PublishedView> {
   return publishedViewSchema.parse(await fetchJson(`${api}/v1/view`));
 }
 

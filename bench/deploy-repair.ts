@@ -42,7 +42,7 @@ export const profile: Benchmark = async (_repeats, note) => {
   return [];
 };
 
-function setups(note: (line: string) => void): readonly Setup[] {
+export function setups(note: (line: string) => void): readonly Setup[] {
   const local: Setup = { name: 'local Mesos', home: null, artifact: 'checkout' };
   const [home = ''] = (process.env['MESOS_DIR'] ?? '').split(':');
   if (home !== '') return [local, { name: 'Apache Mesos', home, artifact: 'serve' }];

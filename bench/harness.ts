@@ -24,10 +24,13 @@ export interface BenchResult extends Comparison {
   };
 }
 
-/** Minimum number of repeats for a median. */
-export const REPEATS_MIN = 7;
+/** The duration of one run and of its steps. */
+export interface Timing {
+  readonly seconds: number;
+  readonly steps: readonly (readonly [name: string, seconds: number])[];
+}
 
-/** A benchmark reports its progress through `note`. `repeats` is at least {@link REPEATS_MIN}. */
+/** A benchmark reports its progress through `note`. */
 export type Benchmark = (repeats: number, note: (line: string) => void) => Promise<readonly BenchResult[]>;
 
 export function summarise(

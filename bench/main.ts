@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import { type Benchmark, type BenchResult, print, REPEATS_MIN } from './harness.ts';
+import { type Benchmark, type BenchResult, print } from './harness.ts';
 
-/** `npm run bench -- NAME… [--json] [--repeats N]` */
+/** `npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…]` */
 const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   archive: async () => (await import('./archive.ts')).archive,
   'deploy-repair': async () => (await import('./deploy-repair.ts')).deployRepair,
@@ -9,22 +9,30 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   repair: async () => (await import('./deploy-repair.ts')).repair,
   profile: async () => (await import('./deploy-repair.ts')).profile,
   offers: async () => (await import('./offers.ts')).offers,
+  recovery: async () => (await import('./recovery.ts')).recoveryOf(sizesMib),
 };
+
+/** A larger store would exceed the default quota. */
+const SIZE_MIB_MAX = 1800;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     json: { type: 'boolean', default: false },
-    repeats: { type: 'string', default: `${REPEATS_MIN}` },
+    repeats: { type: 'string', default: '7' },
+    sizes: { type: 'string', default: '0,100,1024' },
   },
 });
 const loaders = positionals.flatMap((name) => BENCHMARKS[name] ?? []);
 const areNamesKnown = loaders.length > 0 && loaders.length === positionals.length;
 const repeats = Number(values.repeats);
-if (!areNamesKnown || !Number.isInteger(repeats) || repeats < REPEATS_MIN) {
+const sizesMib = values.sizes.split(',').map(Number);
+const areSizesValid = sizesMib.every((size) => Number.isInteger(size) && size >= 0 && size <= SIZE_MIB_MAX);
+if (!areNamesKnown || !areSizesValid || !Number.isInteger(repeats) || repeats < 1) {
   process.stderr.write(
-    `usage: npm run bench -- NAME… [--json] [--repeats N]\n` +
-      `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least ${REPEATS_MIN}.\n`,
+    `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…]\n` +
+      `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
+      `--sizes lists the store sizes for recovery, each from 0 to ${SIZE_MIB_MAX} MiB.\n`,
   );
   process.exit(2);
 }

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { createEtcdClient } from '../src/etcd/client.ts';
+import { createEtcdClient, createKvClient } from '../src/etcd/client.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
 
 /** The first deployment, or the loss of a follower's etcd, supervisor or agent. */
@@ -13,7 +13,8 @@ export interface TimedCluster extends Record<Scenario, () => Promise<() => Promi
 }
 
 const POLL_MS = 10;
-const LIMIT_MS = 60_000;
+/** Allows for loading a large database on a slow machine. */
+const LIMIT_MS = 300_000;
 const clock = createSystemClock();
 
 /** Waits for the port to open. A gRPC client that connected earlier would add its reconnect backoff to the timing. */
@@ -38,6 +39,15 @@ export async function untilHealthy(url: string): Promise<void> {
   } finally {
     client.close();
   }
+}
+
+/** Waits until the member at `url` acknowledges a write. */
+export async function untilWritten(url: string): Promise<void> {
+  const client = createKvClient({ url }, clock);
+  await until(async (signal) => {
+    await client.put('bench/written', '', signal);
+    return true;
+  }).finally(client.close);
 }
 
 /**

@@ -1,0 +1,132 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { etcdArguments } from '../src/etcd/arguments.ts';
+import { createEtcdClient } from '../src/etcd/client.ts';
+import { parseEtcdVersion } from '../src/protocol/etcd-versions.ts';
+import { etcdOptions } from '../src/protocol/launch.ts';
+import { findEtcdProgram } from '../src/runtime/artifact/etcd-program.ts';
+import { createSystemClock } from '../src/runtime/machine/clock.ts';
+import { freePorts } from '../test/wait.ts';
+import { until, untilHealthy, untilListening } from './timed-cluster.ts';
+
+const clock = createSystemClock();
+
+export interface ManualMember {
+  readonly name: string;
+  readonly peerPort: number;
+  readonly clientPort: number;
+  readonly directory: string;
+  process: ChildProcess | null;
+}
+
+/** etcd processes that run without a supervisor, but with the same arguments. */
+export interface ManualMembers {
+  readonly directory: string;
+  /** The member list that a starting member is given. */
+  readonly members: ManualMember[];
+  createMember(): Promise<ManualMember>;
+  start(member: ManualMember, state: 'new' | 'existing'): void;
+  /** Adds a learner, and promotes it as soon as it has caught up. */
+  grow(): Promise<void>;
+  close(): Promise<void>;
+}
+
+export async function createManualMembers(binary = 'etcd'): Promise<ManualMembers> {
+  const etcd = await findEtcdProgram(binary);
+  const directory = await mkdtemp(join(tmpdir(), 'etcd-by-hand-'));
+  const members: ManualMember[] = [];
+  let created = 0;
+  const createMember = async (): Promise<ManualMember> => {
+    const [peerPort = 0, clientPort = 0] = await freePorts(2);
+    created += 1;
+    return {
+      name: `hand-${created}`,
+      peerPort,
+      clientPort,
+      directory: join(directory, `hand-${created}`),
+      process: null,
+    };
+  };
+  const start = (member: ManualMember, state: 'new' | 'existing'): void => {
+    const args = etcdArguments({
+      version: parseEtcdVersion(`etcd Version: ${etcd.version}`),
+      name: member.name,
+      dataDirectory: member.directory,
+      logDirectory: null,
+      listenPeerUrls: [peerUrl(member)],
+      listenClientUrls: [clientUrl(member)],
+      peerUrl: peerUrl(member),
+      clientUrl: clientUrl(member),
+      state,
+      token: 'by-hand',
+      initialCluster: members.map((each) => ({ name: each.name, peerUrl: peerUrl(each) })),
+      options: etcdOptions.parse({}),
+    });
+    member.process = spawn(etcd.path, args, { stdio: 'ignore', env: { PATH: '/usr/bin:/bin' } });
+  };
+  const grow = async (): Promise<void> => {
+    const contact = members[0] as ManualMember;
+    const next = await createMember();
+    const added = await onMember(contact, (client, signal) => client.memberAddLearner(peerUrl(next), signal));
+    members.push(next);
+    start(next, 'existing');
+    await untilListening(clientUrl(next));
+    await until(async (signal) => {
+      const learner = createEtcdClient({ url: clientUrl(next) }, clock);
+      const leader = createEtcdClient({ url: clientUrl(contact) }, clock);
+      try {
+        const target = await leader.status(signal);
+        const reached = await learner.status(signal);
+        return BigInt(reached.raftAppliedIndex) >= BigInt(target.raftAppliedIndex);
+      } finally {
+        learner.close();
+        leader.close();
+      }
+    });
+    await onMember(contact, (client, signal) => client.memberPromote(added.memberId, signal));
+    await untilHealthyMember(next);
+  };
+
+  return {
+    directory,
+    members,
+    createMember,
+    start,
+    grow,
+    close: async () => {
+      await Promise.all(members.map((member) => kill(member)));
+      await rm(directory, { recursive: true, force: true });
+    },
+  };
+}
+
+export async function kill(member: ManualMember): Promise<void> {
+  const running = member.process;
+  member.process = null;
+  if (running === null || running.exitCode !== null || running.signalCode !== null) return;
+  const exit = once(running, 'exit');
+  running.kill('SIGKILL');
+  await exit;
+}
+
+/** Retries `work` until it succeeds. */
+export function onMember<T>(
+  member: ManualMember,
+  work: (client: ReturnType<typeof createEtcdClient>, signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const client = createEtcdClient({ url: clientUrl(member) }, clock);
+  const results: T[] = [];
+  return until(async (signal) => results.push(await work(client, signal)) > 0)
+    .then(() => results[0] as T)
+    .finally(() => client.close());
+}
+
+export const peerUrl = (member: ManualMember): string => `http://127.0.0.1:${member.peerPort}`;
+export const clientUrl = (member: ManualMember): string => `http://127.0.0.1:${member.clientPort}`;
+
+export function untilHealthyMember(member: ManualMember): Promise<void> {
+  return untilHealthy(clientUrl(member));
+}
