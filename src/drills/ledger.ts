@@ -29,6 +29,7 @@ export interface LedgerOptions {
   readonly prefix: string;
   /** Milliseconds between two writes. Default 5. */
   readonly intervalMs?: number;
+  readonly onAck?: ((key: string, revision: string) => void) | undefined;
 }
 
 /** The write timeout. After a timeout the write's outcome is unknown, and the next write uses another member. */
@@ -53,7 +54,10 @@ export function createLedger(options: LedgerOptions): Ledger {
     const client = clients.get(url) ?? options.open(url);
     clients.set(url, client);
     try {
-      await withDeadline(clock, WRITE_MS_MAX, signal, (limit) => client.put(key, value, limit));
+      const { revision } = await withDeadline(clock, WRITE_MS_MAX, signal, (limit) =>
+        client.put(key, value, limit),
+      );
+      options.onAck?.(key, revision);
       return true;
     } catch {
       // The outcome of this write is unknown. Send the next write to a different member.
@@ -98,7 +102,12 @@ export function createLedger(options: LedgerOptions): Ledger {
   };
 }
 
-async function readAll(client: KvClient, prefix: string, signal: AbortSignal): Promise<Map<string, string>> {
+/** Reads every key that starts with `prefix`. */
+export async function readAll(
+  client: KvClient,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   const end = `${prefix}~`;
   for (let from = prefix; ; ) {

@@ -117,15 +117,15 @@ export interface ReservedResources {
 }
 
 export function reservedResourcesOf(seat: Seat): ReservedResources {
-  const { agentId, ports, resources, nameShare, volumeId } = seat;
+  const { agentId, ports, resources, nameShare, volumeId, wal } = seat;
   const { cpus, memMb, diskMb } = resources;
   return {
     agentId,
     cpus: Math.round((cpus + (nameShare?.cpus ?? 0)) * 1000) / 1000,
     memMb: memMb + (nameShare?.memMb ?? 0),
-    diskMb,
+    diskMb: diskMb + (wal?.diskMb ?? 0),
     ports: Object.values(ports).toSorted((a, b) => a - b),
-    volumes: [volumeId],
+    volumes: wal === null ? [volumeId] : [volumeId, wal.volumeId].toSorted(),
   };
 }
 
@@ -176,7 +176,7 @@ function addResource(reserved: ReservedResources, resource: Resource): ReservedR
       return { ...reserved, memMb: reserved.memMb + amount };
     case 'disk': {
       const volume = resource.disk?.persistence?.id;
-      const volumes = volume === undefined ? reserved.volumes : [...reserved.volumes, volume];
+      const volumes = volume === undefined ? reserved.volumes : [...reserved.volumes, volume].toSorted();
       return { ...reserved, diskMb: reserved.diskMb + amount, volumes };
     }
     case 'ports': {

@@ -121,7 +121,7 @@ test('the quorum is lost when two agents are drained at once, and restored when 
 test('without a quorum, no member is removed when its timeout expires', async () => {
   await startMesosWith(4);
   const timeoutMs = 10_000;
-  const scheduler = trial.start('--volume-timeout', `${timeoutMs / 1000}s`);
+  const scheduler = trial.start('--volume-timeout', `${timeoutMs / 1000}s`, '--auto-reseed=false');
   const formed = await trial.settled('three members');
   const writer = await trial.startWriter();
   const agents = await drainTwo(formed);

@@ -36,12 +36,7 @@ const IGNORED_FILES = [
   'notes from the last outage.txt',
 ];
 
-function dataOf(seat: Seat): string {
-  const { directory } = trial.mesos.agents[trial.agentOf(seat)] ?? { directory: '' };
-  const [volume] = globSync(join(directory, 'volumes', 'roles', '*', seat.volumeId));
-  if (volume === undefined) throw new Error(`no volume of ${seat.slot} in ${directory}`);
-  return join(volume, 'epoch-1', 'data');
-}
+const dataOf = (seat: Seat): string => join(trial.volumeOf(seat), 'epoch-1', 'data');
 
 async function cutPower(): Promise<void> {
   await Promise.all(trial.mesos.agents.map(async (_, agent) => await trial.mesos.killHost(agent)));

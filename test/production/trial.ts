@@ -1,8 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { createLedger, type Ledger } from '../../src/drills/ledger.ts';
+import { createLedger, type Ledger, type LedgerOptions } from '../../src/drills/ledger.ts';
 import { createKvClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { basicHeaders } from '../../src/mesos/credentials.ts';
@@ -71,7 +71,7 @@ export interface Trial {
   /** Starts a scheduler that stores its state in `directory`. The previous scheduler must have exited. */
   start(...args: readonly string[]): SchedulerProcess;
   /** Like `start`, but runs the build at `entry`, which packs a tarball for the members. */
-  startBuilt(entry: string): SchedulerProcess;
+  startBuilt(entry: string, ...args: readonly string[]): SchedulerProcess;
   record(): ClusterRecord;
   /** The events that the schedulers logged, in order. */
   story(): readonly string[];
@@ -85,7 +85,10 @@ export interface Trial {
   reservations(): ReturnType<typeof reservationsOfMaster>;
   /** The index of the agent that has this seat. */
   agentOf(seat: Seat): number;
-  startWriter(): Promise<Writer>;
+  /** The path of the seat's data volume. */
+  volumeOf(seat: Seat): string;
+  /** @param onAck called for every acknowledged write */
+  startWriter(onAck?: LedgerOptions['onAck']): Promise<Writer>;
   /** Sends an operator call to the master. */
   callMaster(call: { readonly type: string; readonly [field: string]: unknown }): Promise<unknown>;
   /** Polls the member list until `stop` is called. */
@@ -139,7 +142,7 @@ export async function startTrial(
     record,
     start: (...args) =>
       launch({ args: args.includes('--artifact') ? args : ['--artifact', 'checkout', ...args] }),
-    startBuilt: (entry) => launch({ args: [], entry }),
+    startBuilt: (entry, ...args) => launch({ args, entry }),
     story: () => {
       const lines = readFileSync(join(directory, 'scheduler.log'), 'utf8').split('\n').slice(0, -1);
       const entries = lines.map((line) => JSON.parse(line) as { event: string; text?: string });
@@ -157,19 +160,29 @@ export async function startTrial(
         if (!isAtRest || !areAllUsable || !isComplete || !extraCondition(current)) return null;
         const voters = await votersOf(current);
         const reserved = current.seats.filter(({ storage }) => storage !== 'sandbox');
-        expect(Object.fromEntries(await trial.reservations())).toEqual(
+        const old = new Set(current.oldDisks.map(({ seat }) => seat.id));
+        const held = [...(await trial.reservations())].filter(([seat]) => !old.has(seat));
+        expect(Object.fromEntries(held)).toEqual(
           Object.fromEntries(reserved.map((seat) => [seat.id, reservedResourcesOf(seat)])),
         );
         return { record: current, voters };
       }),
     reservations: () => reservationsOfMaster(mesos, transport, operator && basicHeaders(...operator)),
     agentOf: (seat) => mesos.agents.findIndex(({ hostname }) => hostname === seat.hostname),
-    startWriter: async () => {
+    volumeOf: (seat) => {
+      const [volume] = globSync(
+        join(mesos.directory, 'agents', seat.hostname, 'volumes/roles/*', seat.volumeId),
+      );
+      if (volume === undefined) throw new Error(`${seat.hostname} has no volume of ${seat.slot}`);
+      return volume;
+    },
+    startWriter: async (onAck) => {
       const ledger = createLedger({
         clock,
         endpoints: () => record().seats.map(clientUrlOf),
         open: (url) => createKvClient({ url }, clock),
         prefix: `${name}/`,
+        onAck,
       });
       const stop = runUntilStopped(async (signal) => await ledger.run(signal));
       cleanups.unshift(stop);

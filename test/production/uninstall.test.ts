@@ -4,19 +4,18 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
-import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createSystemRandom } from '../../src/runtime/machine/random.ts';
 import { createSockets } from '../../src/runtime/machine/sockets.ts';
 import { createZooKeeper } from '../../src/zookeeper/client.ts';
 import type { ZooKeeperSession } from '../../src/zookeeper/port.ts';
 import { runCli } from '../cli/run-cli.ts';
-import { etcdProcesses, reservationsOfMaster, taskProcesses, tasksOfMaster } from '../e2e/etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler } from '../e2e/scheduler-process.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { lacksZooKeeper, skipWithout } from '../needs.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { clock, until } from '../wait.ts';
 import { startZooKeeper, type ZooKeeperServer } from '../zookeeper-server.ts';
+import { expectNoLeftovers } from './leftovers.ts';
 
 /*
  * Uninstalling must leave no task, process, reservation, volume, framework or state behind, regardless of how the
@@ -38,7 +37,6 @@ let directory = '';
 let cluster: LocalCluster | null = null;
 let schedulers: SchedulerProcess[] = [];
 let zooKeeper: ZooKeeperServer | null = null;
-const transport = createHttpTransport();
 
 beforeEach((context) => {
   skipWithout(context, 'etcd', 'setpriv');
@@ -95,51 +93,6 @@ const awaitUninstalled = async (scheduler: SchedulerProcess): Promise<PublishedV
     const view = await scheduler.view();
     return view.uninstall?.done === true ? view : null;
   });
-
-/** An executor exits shortly after its task. */
-const EXECUTOR_END_MS_MAX = 10_000;
-
-async function expectNoLeftovers(...args: Parameters<typeof leftovers>): Promise<void> {
-  await until('nothing is left', EXECUTOR_END_MS_MAX, async () => {
-    expect(await leftovers(...args)).toEqual([]);
-    return true;
-  });
-}
-
-/**
- * Tasks, reservations, volumes and processes of the service that still exist, except those on the lost
- * agents.
- */
-async function leftovers(
-  mesos: LocalCluster,
-  view: PublishedView,
-  lost: readonly number[],
-): Promise<readonly unknown[]> {
-  const lostIds = new Set(lost.map((index) => mesos.agentId(index)));
-  const tasks = [...(await tasksOfMaster(mesos, transport))].filter(
-    ([, { agentId }]) => !lostIds.has(agentId),
-  );
-  const reservations = [...(await reservationsOfMaster(mesos, transport))].filter(
-    ([, { agentId }]) => !lostIds.has(agentId),
-  );
-  const volumes = mesos.agents.flatMap(({ directory: work }, index) =>
-    lost.includes(index) ? [] : volumesIn(work),
-  );
-  const clusterId = view.cluster ?? '';
-  return [...tasks, ...reservations, ...volumes, ...taskProcesses(clusterId), ...etcdProcesses(clusterId)];
-}
-
-function volumesIn(workDirectory: string): readonly string[] {
-  const roles = join(workDirectory, 'volumes', 'roles');
-  try {
-    // Search recursively, because a role with slashes may map to one escaped directory or to nested directories.
-    return readdirSync(roles, { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map((entry) => join(entry.parentPath, entry.name));
-  } catch {
-    return [];
-  }
-}
 
 /** Whether the master lists the framework. */
 async function isRegistered(mesos: LocalCluster): Promise<boolean> {

@@ -6,6 +6,11 @@ const ROOT = { name: 'root', password: 'a-password' };
 export async function enableAuthentication(url: string): Promise<void> {
   await post(url, 'user/add', ROOT);
   await post(url, 'user/grant', { user: ROOT.name, role: 'root' });
+  await reenableAuthentication(url);
+}
+
+/** Enables authentication in a cluster that already has the root user. */
+export async function reenableAuthentication(url: string): Promise<void> {
   await post(url, 'enable', {});
 }
 

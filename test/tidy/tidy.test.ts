@@ -44,6 +44,7 @@ describe('the project', () => {
       'operations',
       'real-etcd',
       'real-mesos',
+      'recovery',
       'replay',
       'scripts',
       'sim',

@@ -17,7 +17,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, type TestContext, test } from 'vitest';
 import type { TarballArtifact, VolumeCopy } from '../../../src/framework/config.ts';
-import { tarballCommandOf } from '../../../src/framework/tasks/tarball-command.ts';
+import {
+  type MixedArtifact,
+  mixedCommandOf,
+  tarballCommandOf,
+} from '../../../src/framework/tasks/tarball-command.ts';
 import { writePin } from '../../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { buildArtifact } from '../../../src/runtime/artifact/artifact.ts';
@@ -59,8 +63,10 @@ async function tarball({
   supervisor = REPORT_PLACE,
   chunk = 'one.js',
   isCompressed = false,
+  etcd = '3.5.30',
 } = {}): Promise<Tarball> {
   const parts = await fakeParts(await mkdtemp(join(top, 'parts-')), supervisor);
+  await writeScript(parts.etcd, `echo 'etcd Version: ${etcd}'`);
   await writeFile(join(parts.code, 'chunks', chunk), randomBytes(2 ** 20));
   const { path, sha256, filesSha256 } = await buildArtifact({
     cacheDirectory: join(top, 'cache'),
@@ -71,25 +77,28 @@ async function tarball({
 }
 
 /** Prepares a new sandbox as an agent does, and returns the task's script. */
-async function prepare(artifact: Tarball | VolumeCopy, on: Seat): Promise<string> {
+async function prepare(artifact: Tarball | VolumeCopy | MixedArtifact, on: Seat): Promise<string> {
   const pin = writePin({
     id: 'tarball',
     etcd: null,
     source: { from: 'scheduler' },
-    filesSha256: artifact.filesSha256,
+    filesSha256: artifact.kind === 'mixed' ? undefined : artifact.filesSha256,
   });
-  const { uris = [], value = '' } = tarballCommandOf(
-    artifact,
-    { ...on, pinned: { ...on.pinned, artifact: pin } },
-    '--option',
-  );
+  const { uris = [], value = '' } =
+    artifact.kind === 'mixed'
+      ? mixedCommandOf(artifact, '--option')
+      : tarballCommandOf(artifact, { ...on, pinned: { ...on.pinned, artifact: pin } }, '--option');
   sandbox = await mkdtemp(join(sandboxes, 'sandbox-'));
   await symlink(volume, join(sandbox, 'etcd-volume'));
   for (const uri of uris) await copyFile(uri.value, join(sandbox, uri.output_file ?? ''));
   return value;
 }
 
-async function launch(artifact: Tarball | VolumeCopy, on = NEW_SEAT, shell = 'sh'): Promise<string> {
+async function launch(
+  artifact: Tarball | VolumeCopy | MixedArtifact,
+  on = NEW_SEAT,
+  shell = 'sh',
+): Promise<string> {
   const script = await prepare(artifact, on);
   const env = { PATH: `${top}:${process.env['PATH']}`, LANG: 'C.UTF-8' };
   return (await run(shell, ['-c', script], { cwd: sandbox, env })).stdout.trim();
@@ -212,6 +221,36 @@ describe('the program runs from the sandbox, and the volume stays empty,', () =>
     expect(await launch(await tarball(), on)).toBe('sandbox');
     expect(await readdir(volume)).toEqual([]);
   });
+});
+
+describe('a supervisor with the etcd of another tarball', () => {
+  const supervisor = 'echo new; etcd-mesos/bin/etcd';
+  const old = () => tarball({ supervisor: 'echo old', etcd: '3.4.37', isCompressed: true });
+
+  test('runs from its own tarball or from a checkout', async () => {
+    const node = join(top, 'installed node');
+    await writeScript(node, supervisor);
+    const checkout = { kind: 'checkout', node, entry: 'main.js', etcdBinary: 'etcd' } as const;
+    for (const current of [await tarball({ supervisor }), checkout]) {
+      expect(await launch({ kind: 'mixed', supervisor: current, etcd: await old() })).toBe(
+        'new\netcd Version: 3.4.37',
+      );
+      expect(await readdir(sandbox)).toEqual(['etcd-volume']);
+    }
+  });
+
+  test.for(['supervisor', 'etcd'] as const)(
+    'does not run if the checksum for the %s is wrong',
+    async (part) => {
+      const both = { supervisor: await tarball({ supervisor }), etcd: await old() };
+      const damaged = { ...both[part], sha256: 'a'.repeat(64) };
+      await expect(launch({ kind: 'mixed', ...both, [part]: damaged })).rejects.toMatchObject({
+        code: 9,
+        stdout: '',
+      });
+      expect(await readdir(sandbox)).toEqual(['etcd-volume']);
+    },
+  );
 });
 
 describe('the sandbox is cleaned up', () => {

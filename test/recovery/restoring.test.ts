@@ -1,0 +1,149 @@
+import { execFile } from 'node:child_process';
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
+import { withRestored } from '../archive/checks.ts';
+import { startLoneEtcd } from '../archive/lone-etcd.ts';
+import { runCli } from '../cli/run-cli.ts';
+import { releaseOf } from '../operations/releases.ts';
+import { expectSameMembers } from '../production/trial.ts';
+import type { EtcdBinary } from '../real-etcd/binaries.ts';
+import { keysOf, resultOf, TRIAL_NAME, withClient } from './clients.ts';
+import { loseMajority, outputOf, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
+
+/* An operator chooses the data of a new epoch. */
+
+/** Restores the end of an epoch outside the cluster, and returns its keys and values. */
+async function archivedKeys(
+  trial: RecoveryTrial,
+  binary: EtcdBinary,
+  epoch: number,
+): Promise<ReadonlyMap<string, string>> {
+  const directory = mkdtempSync(join(trial.directory, 'restored-'));
+  const file = join(directory, 'snapshot.db');
+  outputOf(
+    await runCli(['restore', '--archive', trial.archive, `--epoch=${epoch}`, '--snapshot-file', file]),
+  );
+  let keys: Record<string, string> = {};
+  await withRestored(binary, file, join(directory, 'data'), async ({ etcd3 }) => {
+    keys = await etcd3.getAll().strings();
+  });
+  return new Map(Object.entries(keys));
+}
+
+test('restore --into-cluster goes back to a revision, and the archive keeps every epoch', async (context) => {
+  const binary = releaseOf(context, 5);
+  const trial = await startRecoveryTrial(context);
+  trial.start('--etcd-binary', binary.path, '--archive', trial.archive);
+  const clients = await trial.startClients();
+  const target = await clients.awaitWrites(1);
+  await trial.awaitArchived(await clients.awaitWrites(100));
+  await trial.command('restore', '--into-cluster', `--to=${target}`, '--yes');
+  const report = await trial.recovered(2);
+  expect(report).toMatchObject({ kind: 'restore', result: { file: { revision: `${target}` } } });
+  const undone = await clients.expectReportedLoss(report, target);
+  expect(undone.length).toBeGreaterThanOrEqual(100);
+  const replaced = await archivedKeys(trial, binary, 1);
+  expect(undone.filter(({ key }) => !replaced.has(key))).toEqual([]);
+
+  const second = await loseMajority(trial, clients);
+  await clients.stop();
+  const [leader] = await trial.members();
+  const keys = await keysOf(leader);
+  expect(undone.filter(({ key }) => keys.has(key))).toEqual([]);
+  await trial.awaitArchived(await trial.heldRevision(leader));
+  await trial.scheduler().stop();
+  outputOf(await runCli(['backup', 'verify', '--archive', trial.archive]));
+  expect(await archivedKeys(trial, binary, 3)).toEqual(await keysOf(leader));
+  const listed = outputOf(await runCli(['recovery', 'list', '--archive', trial.archive, '--json']));
+  expect(JSON.parse(listed)).toMatchObject({ reports: [{ id: report.id }, { id: second.id }] });
+});
+
+test('the members start again as they were if their data cannot be archived before a restore', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive);
+  const clients = await trial.startClients();
+  const before = await trial.settled('three members');
+  const target = await clients.awaitWrites(1);
+  await trial.awaitArchived(await clients.awaitWrites(20));
+  const restoring = trial.cli('restore', '--into-cluster', `--to=${target}`, '--yes');
+  await trial.awaitStep('archive-disks');
+  renameSync(trial.archive, `${trial.archive}.unmounted`);
+  writeFileSync(trial.archive, '');
+  expect((await restoring).code).toBe(1);
+  const after = await trial.settled('the old members', ({ recovery }) => recovery === null);
+  expectSameMembers(before, after);
+  expect(after.record.recoveries).toMatchObject([
+    { state: 'cancelled', reason: expect.stringContaining('archiv') },
+  ]);
+  expect(await clients.lostWrites()).toEqual([]);
+});
+
+test.for([4, 5, 6])(
+  '--initial-snapshot loads a file of etcd 3.%i, but only at the first start',
+  async (minor, context) => {
+    const binary = releaseOf(context, minor);
+    const trial = await startRecoveryTrial(context);
+    const [file, key] = [join(trial.directory, 'snapshot.db'), `${TRIAL_NAME}/from-the-snapshot`];
+    const source = await startLoneEtcd(binary, mkdtempSync(join(trial.directory, 'source-')));
+    try {
+      await source.etcd3.put(key).value('kept');
+      await promisify(execFile)(join(dirname(binary.path), 'etcdctl'), [
+        '--endpoints',
+        source.url,
+        'snapshot',
+        'save',
+        file,
+      ]);
+    } finally {
+      await source.stop();
+    }
+    const args = ['--etcd-binary', binary.path, '--initial-snapshot', file];
+    trial.start(...args);
+    expect((await trial.recovered(1)).kind).toBe('initial-snapshot');
+    const before = await trial.settled('three members');
+    for (const seat of before.record.seats) expect([...(await keysOf(seat))]).toEqual([[key, 'kept']]);
+
+    const clients = await trial.startClients();
+    await trial.scheduler().stop();
+    rmSync(file);
+    trial.start(...args);
+    await trial.members();
+    expectSameMembers(before, await trial.settled('the same members'));
+    expect(await clients.lostWrites()).toEqual([]);
+  },
+);
+
+test('an archive starts a copy of its cluster, and brings the cluster itself back on a new Mesos', async (context) => {
+  const original = await startRecoveryTrial(context);
+  original.start('--archive', original.archive);
+  await original.settled('three members');
+  await original.awaitArchived(1n);
+  const [leader] = await original.members();
+  const { revision } = await withClient(leader, (client, signal) =>
+    client.put(`${TRIAL_NAME}/archived`, 'kept', signal),
+  );
+  await original.awaitArchived(BigInt(revision));
+  const keys = await keysOf(leader);
+  await original.scheduler().kill();
+  await original.mesos.close();
+
+  const copy = await startRecoveryTrial(context);
+  copy.start('--framework-name=copy', '--initial-snapshot', original.archive, '--archive', copy.archive);
+  await copy.recovered(1);
+  for (const seat of await copy.members()) expect(await keysOf(seat)).toEqual(keys);
+  expect(copy.record().cluster).not.toBe(original.record().cluster);
+  await copy.scheduler().stop();
+  await copy.mesos.close();
+
+  const successor = await startRecoveryTrial(context);
+  const refused = await successor.start('--archive', original.archive).ended;
+  expect(refused.stderr).toContain('--bootstrap=restore');
+  successor.start('--archive', original.archive, '--bootstrap=restore');
+  const { file } = resultOf(await successor.recovered(2));
+  expect(BigInt(file.headRevision)).toBeGreaterThanOrEqual(BigInt(revision) + REVISION_BUMP);
+  for (const seat of await successor.members()) expect(await keysOf(seat)).toEqual(keys);
+  outputOf(await runCli(['backup', 'verify', '--archive', original.archive]));
+});

@@ -1,0 +1,104 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { clientUrlOf } from '../../src/protocol/launch.ts';
+import { releaseOf } from '../operations/releases.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
+import { disableAuthentication, enableAuthentication, reenableAuthentication } from '../real-etcd/users.ts';
+import { until } from '../wait.ts';
+import { keysOf, resultOf, TRIAL_NAME, withClient } from './clients.ts';
+import { loseMajority, startRecoveryTrial } from './trial.ts';
+
+/* Which data a recovery uses. */
+
+test('the archive wins over a former leader’s entries that were never committed', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  const { hosts } = trial;
+  trial.start('--archive', trial.archive);
+  const clients = await trial.startClients();
+  const [leader, ...followers] = await trial.members();
+  const key = `${TRIAL_NAME}/never-committed`;
+  hosts.signalEtcd('SIGSTOP', ...followers);
+  await expect(
+    withClient(leader, (client) => client.put(key, '', AbortSignal.timeout(1000))),
+  ).rejects.toThrow();
+  await hosts.powerOff(leader);
+  // Resuming the followers would let them read the entry from their sockets.
+  hosts.signalEtcd('SIGKILL', ...followers);
+  await trial.awaitArchived(await clients.awaitWrites(100));
+  await hosts.powerOff(...followers);
+  const held = await trial.heldRevision();
+  await hosts.markGone(...followers);
+  await hosts.powerOn(leader);
+  await hosts.reinstall(...followers);
+
+  const report = await trial.recovered(2);
+  expect(report.result).toMatchObject({ sourceSeat: leader.id, file: { forkRevision: expect.any(String) } });
+  expect((await keysOf(leader)).has(key)).toBe(false);
+  await clients.expectReportedLoss(report, held);
+});
+
+test('with --wal-disk, two logs prove that nothing was lost, although one of their databases is gone', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  const { hosts } = trial;
+  trial.start('--wal-disk=512', '--snapshot-count=20');
+  const clients = await trial.startClients();
+  const [leader, damaged, destroyed] = await trial.members();
+  await hosts.powerOff(damaged, destroyed);
+  const held = await trial.heldRevision(leader);
+  rmSync(join(trial.volumeOf(damaged), 'epoch-1/data/member/snap/db'));
+  await hosts.replace(destroyed);
+  await hosts.powerOn(damaged);
+
+  const report = await trial.recovered(2);
+  const { loss, file } = resultOf(report);
+  expect([loss.kind, file.headRevision]).toEqual(['complete', file.revision]);
+  await clients.expectReportedLoss(report, held);
+  await loseMajority(trial, clients);
+});
+
+test.for([4, 6])(
+  'etcd 3.%i keeps its authentication, unless an operator agrees to lose it',
+  async (minor, context) => {
+    const { path } = releaseOf(context, minor);
+    const trial = await startRecoveryTrial(context);
+    const { hosts } = trial;
+    trial.start('--etcd-binary', path, '--archive', trial.archive);
+    const clients = await trial.startClients();
+    const [survivor, ...lost] = await trial.members();
+    const held = await clients.awaitWrites(1);
+    const protect = async (enable: (url: string) => Promise<void>): Promise<void> => {
+      await enable(clientUrlOf(survivor));
+      await until('the scheduler to notice authentication', PHASE_MS_MAX, async () =>
+        (await trial.scheduler().view()).blocked.some(({ code }) => code === 'needs-user'),
+      );
+    };
+    await trial.awaitArchived(held);
+    await protect(enableAuthentication);
+    await hosts.powerOff(...lost);
+    await hosts.replace(...lost);
+    const report = await until('the new epoch to serve', PHASE_MS_MAX, () =>
+      trial.record().recoveries.find(({ state }) => state !== 'starting'),
+    );
+    expect(resultOf(report).file.authentication).toBe(true);
+    for (const seat of trial.record().seats) {
+      await until(`${seat.slot} to ask for a user`, PHASE_MS_MAX, async () => {
+        await expect(keysOf(seat)).rejects.toMatchObject({ code: 'needs-user' });
+        return true;
+      });
+    }
+    await disableAuthentication(clientUrlOf(survivor));
+    expect(await clients.expectReportedLoss(await trial.recovered(2), held)).toEqual([]);
+
+    // The archive cannot be extended while authentication is on, so its data is open to everybody.
+    const seats = await trial.members();
+    await protect(reenableAuthentication);
+    await hosts.powerOff(...seats);
+    await hosts.replace(...seats);
+    expect(await trial.awaitOutlook('asking')).toMatchObject({ authentication: true });
+    expect((await trial.cli('recover', '--yes')).code).toBe(1);
+    expect(trial.record().epoch.number).toBe(2);
+    await trial.command('recover', '--yes', '--allow-no-authentication');
+    await clients.expectReportedLoss(await trial.recovered(3), held);
+  },
+);

@@ -1,0 +1,157 @@
+import { join } from 'node:path';
+import { expect, type TestContext } from 'vitest';
+import { type RecoveryReport, type RecoveryStep, reportSchema } from '../../src/protocol/record/recovery.ts';
+import type { Seat } from '../../src/protocol/record/seat.ts';
+import type { RecoveryOutlook } from '../../src/protocol/recovery/outlook.ts';
+import { PROGRAM } from '../built-program.ts';
+import { type CliResult, runCli } from '../cli/run-cli.ts';
+import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
+import type { MesosOptions } from '../mesos-under-test.ts';
+import { skipWithout } from '../needs.ts';
+import { PHASE_MS_MAX, startTrial, type Trial } from '../production/trial.ts';
+import { clock, until } from '../wait.ts';
+import { type Clients, startClients, statusOf, TRIAL_NAME } from './clients.ts';
+import { type Hosts, hostsOf } from './hosts.ts';
+
+/* Runs a cluster that is about to lose its quorum. Everything is cleaned up when the test ends. */
+
+/** The default options. They are passed in the environment, so that a test's flags override them. */
+const ENVIRONMENT = {
+  ETCD_MESOS_ARTIFACT: 'checkout',
+  ETCD_MESOS_RESEED_TIMEOUT: '3s',
+  ETCD_MESOS_AUTO_RESEED_INTERVAL: '1s',
+  // Tests hold a recovery at its `fetch` step by withholding agents.
+  ETCD_MESOS_PREPARE_TIMEOUT: '5m',
+  ETCD_MESOS_BOOTSTRAP_WINDOW: '30s',
+};
+/** How long to check that no recovery starts. This is longer than the reseed timeout. */
+const OBSERVE_MS = 5_000;
+
+export interface RecoveryTrial extends Trial {
+  readonly hosts: Hosts;
+  /** A directory for `--archive`. */
+  readonly archive: string;
+  /** The scheduler that was started last. */
+  scheduler(): SchedulerProcess;
+  cli(...args: readonly string[]): Promise<CliResult>;
+  /** Like `cli`, but returns stdout, and fails if the exit code is not 0. */
+  command(...args: readonly string[]): Promise<string>;
+  /** Waits for the cluster and for its first full backup, if there is an archive. Then starts the clients. */
+  startClients(): Promise<Clients>;
+  /** Waits until the scheduler sees a healthy cluster, and returns the seats. */
+  members(): Promise<readonly [leader: Seat, follower: Seat, follower: Seat]>;
+  /** The highest revision that the archive or one of these running members has. */
+  heldRevision(...survivors: readonly Seat[]): Promise<bigint>;
+  awaitArchived(revision: bigint): Promise<void>;
+  awaitOutlook(state: RecoveryOutlook['state']): Promise<RecoveryOutlook>;
+  awaitStep(step: RecoveryStep): Promise<void>;
+  /** Waits until the recovery into this epoch has finished, and returns what `recovery show` prints. */
+  recovered(epoch: number): Promise<RecoveryReport>;
+  expectNoRecovery(durationMs?: number): Promise<void>;
+}
+
+export async function startRecoveryTrial(
+  context: TestContext,
+  { agents = 3, ...mesos }: { readonly agents?: number } & Pick<MesosOptions, 'program'> = {},
+): Promise<RecoveryTrial> {
+  skipWithout(context, 'etcd', 'setpriv');
+  const base = await startTrial(TRIAL_NAME, agents, { ...mesos, environment: ENVIRONMENT });
+  let scheduler: SchedulerProcess;
+  let clients: Clients | undefined;
+  context.onTestFinished(async ({ task }) => {
+    const hasFailed = task.result?.state === 'fail';
+    try {
+      await clients?.stop();
+      const url = scheduler?.apiUrl();
+      if (hasFailed && url) console.log((await runCli(['status', '--scheduler', url])).stdout);
+    } finally {
+      await base.end(hasFailed);
+    }
+  });
+  const trial: RecoveryTrial = {
+    ...base,
+    hosts: hostsOf(base),
+    archive: join(base.directory, 'archive'),
+    scheduler: () => scheduler,
+    start: (...args) => trial.startBuilt(PROGRAM, ...args),
+    startBuilt: (...args) => {
+      scheduler = base.startBuilt(...args);
+      return scheduler;
+    },
+    cli: async (...args) => {
+      const url = await until('the scheduler to listen', PHASE_MS_MAX, () => scheduler.apiUrl());
+      return await runCli([...args, '--scheduler', url], {}, null, PHASE_MS_MAX);
+    },
+    command: async (...args) => outputOf(await trial.cli(...args)),
+    startClients: async () => {
+      await trial.settled('three members');
+      await trial.awaitArchived(1n);
+      clients = await startClients(base);
+      await clients.awaitWrites(50);
+      return clients;
+    },
+    members: async () =>
+      await until('a healthy cluster', PHASE_MS_MAX, async () => {
+        const { health, members } = await scheduler.view();
+        const seats = base.record().seats;
+        const leader = seats.find(({ id }) => members.some((member) => member.leader && member.seat === id));
+        const [one, other] = seats.filter((seat) => seat !== leader);
+        return health.state === 'healthy' && leader && one && other && ([leader, one, other] as const);
+      }),
+    heldRevision: async (...survivors) => {
+      const statuses = await Promise.all(survivors.map(statusOf));
+      const archived = BigInt((await scheduler.view()).archive?.archivedRevision ?? 0);
+      return statuses.map(({ revision }) => BigInt(revision)).reduce((a, b) => (a > b ? a : b), archived);
+    },
+    awaitArchived: async (revision) => {
+      await until(`revision ${revision} to be archived`, PHASE_MS_MAX, async () => {
+        const { archive } = await scheduler.view();
+        return (
+          archive === null || (archive.lastFull !== null && BigInt(archive.archivedRevision) >= revision)
+        );
+      });
+    },
+    awaitOutlook: async (state) =>
+      await until(`the outlook "${state}"`, PHASE_MS_MAX, async () => {
+        const outlook = (await scheduler.view()).recovery?.outlook;
+        return outlook?.state === state && outlook;
+      }),
+    awaitStep: async (step) => {
+      await until(`the step ${step}`, PHASE_MS_MAX, () => base.record().recovery?.step === step);
+    },
+    recovered: async (number) => {
+      await trial.settled(
+        `the recovery into epoch ${number} to finish`,
+        ({ epoch, recoveries }) => epoch.number === number && recoveries.at(-1)?.state === 'finished',
+      );
+      return reportSchema.parse(JSON.parse(await trial.command('recovery', 'show', '--json')));
+    },
+    expectNoRecovery: async (durationMs = OBSERVE_MS) => {
+      const { epoch, recoveries } = base.record();
+      await clock.sleep(durationMs);
+      expect(base.record()).toMatchObject({ epoch, recoveries, recovery: null });
+    },
+  };
+  return trial;
+}
+
+/** Returns stdout, and fails if the exit code is not 0. */
+export function outputOf({ code, stdout, stderr }: CliResult): string {
+  expect(code, stdout + stderr).toBe(0);
+  return stdout;
+}
+
+/** Destroys the hosts of the leader and one follower, and checks the automatic recovery. */
+export async function loseMajority(trial: RecoveryTrial, clients: Clients): Promise<RecoveryReport> {
+  const [leader, follower, survivor] = await trial.members();
+  const { epoch } = trial.record();
+  await trial.hosts.powerOff(leader, follower);
+  const held = await trial.heldRevision(survivor);
+  await trial.hosts.replace(leader, follower);
+  const report = await trial.recovered(epoch.number + 1);
+  expect(report).toMatchObject({ by: null, result: { sourceSeat: survivor.id, loss: { kind: 'possible' } } });
+  expect(report.result?.founders).toHaveLength(3);
+  expect((await statusOf(survivor)).clusterId).not.toBe(epoch.clusterId);
+  await clients.expectReportedLoss(report, held);
+  return report;
+}
