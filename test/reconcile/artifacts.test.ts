@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
+import { readPin, tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
+import { type DraftSeat, freshStatus, startPass } from '../../src/reconcile/pass.ts';
+import { withCurrentSupervisor } from '../../src/reconcile/versions/older-supervisors.ts';
 import { SmallWorld } from './small-world.ts';
 
 const served = (digit: string, etcd: string): string =>
@@ -112,4 +114,54 @@ test('a successor runs the same tarball as its predecessor', () => {
   expect(world.record.seats.map(({ pinned }) => pinned.artifact)).toEqual(
     world.record.seats.map(() => served('a', '3.5.30')),
   );
+});
+
+describe('a supervisor that is too old for a recovery', () => {
+  const [OLD, CURRENT] = ['a', 'b'].map((digit) => tarballId(digit.repeat(64)));
+
+  /** Stores the new artifact of etcd-0, as a recovery does. */
+  function replace(world: SmallWorld): ReturnType<typeof withCurrentSupervisor> {
+    const pass = startPass(world.spec, world.record, world.observe(0));
+    const seat = pass.record.seats.find(({ slot }) => slot === 'etcd-0') as DraftSeat;
+    delete freshStatus(pass, seat)?.recovery;
+    const result = withCurrentSupervisor(pass, seat);
+    if ('artifact' in result) seat.pinned.artifact = result.artifact;
+    world.record = pass.record;
+    return result;
+  }
+  function relaunch(world: SmallWorld): void {
+    const { launches } = world.seat('etcd-0');
+    world.end('etcd-0', 'ended');
+    world.until(() => world.seat('etcd-0').launches > launches && world.isWhole());
+  }
+
+  test.for([
+    { to: '3.5.30', has: ['a'], runs: { id: CURRENT, etcd: '3.5.30' } },
+    { to: '3.5.31', has: ['a'], runs: { id: OLD, etcd: '3.5.30', supervisor: CURRENT } },
+    { to: '3.6.16', has: ['a'], runs: { id: OLD, etcd: '3.5.30', supervisor: CURRENT } },
+    { to: '3.5.31', has: [], runs: { id: CURRENT, etcd: '3.5.31' } },
+  ])(
+    'is replaced only once by a scheduler with etcd $to and the old tarballs $has',
+    ({ runs, ...options }) => {
+      const world = upgraded(options);
+      expect(replace(world)).toEqual(replace(world));
+      relaunch(world);
+      expect(readPin(world.seat('etcd-0').pinned.artifact)).toEqual({
+        ...runs,
+        source: { from: 'scheduler' },
+      });
+      expect(replace(world)).toEqual({ objection: expect.stringContaining('--artifact-uri') });
+    },
+  );
+
+  test.for(['3.5.29', '3.6.16'])('is kept if only etcd %s is available', (to) => {
+    expect(replace(upgraded({ to, has: [] }))).toEqual({ objection: expect.stringContaining('etcd 3.5.30') });
+  });
+
+  test('is kept if its data is in the sandbox', () => {
+    const world = new SmallWorld();
+    world.storage = 'sandbox';
+    world.until(() => world.isWhole());
+    expect(replace(world)).toEqual({ objection: expect.stringContaining('sandbox') });
+  });
 });

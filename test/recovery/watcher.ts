@@ -1,5 +1,5 @@
 import { readEvent } from '../../src/backup/format/events.ts';
-import { withDeadline } from '../../src/base/deadline.ts';
+import { startDeadline } from '../../src/base/deadline.ts';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { EtcdError } from '../../src/etcd/port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
@@ -31,14 +31,15 @@ export function startWatcher(endpoints: () => readonly string[]): Watcher {
     for (let turn = 0; !signal.aborted; turn += 1) {
       const urls = endpoints();
       const url = urls[turn % urls.length];
-      if (url !== undefined) await withDeadline(clock, VISIT_MS, signal, (limit) => visit(url, seen, limit));
+      if (url !== undefined) await visit(url, seen, signal);
       await clock.sleep(RECONNECT_MS, signal);
     }
   });
   return { seen, stop };
 }
 
-async function visit(url: string, seen: Watched, signal: AbortSignal): Promise<void> {
+async function visit(url: string, seen: Watched, stopped: AbortSignal): Promise<void> {
+  const { signal, release } = startDeadline(clock, VISIT_MS, stopped);
   const [client, stream] = [createEtcdClient({ url }, clock), createStreamClient({ url }, clock)];
   try {
     await client.confirmQuorum(signal);
@@ -61,6 +62,7 @@ async function visit(url: string, seen: Watched, signal: AbortSignal): Promise<v
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
   } finally {
+    release();
     client.close();
     stream.close();
   }
