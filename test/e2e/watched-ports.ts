@@ -36,7 +36,7 @@ export function watchPorts(ports: SchedulerPorts, watcher: PortWatcher): Schedul
     ...ports,
     store: watchedStore(ports.store, watched),
     members: {
-      status: (url, last, signal) => members.status(url, last, signal),
+      ...members,
       order: async (url, order, signal) =>
         await watched(
           orderKinds(order),

@@ -63,7 +63,7 @@ function withUninterruptedOrders(ports: SchedulerPorts): SchedulerPorts {
   const { members } = ports;
   const order: typeof members.order = async (url, signed) =>
     await members.order(url, signed, AbortSignal.timeout(ORDER_MS_MAX));
-  return { ...ports, members: { status: (...args) => members.status(...args), order } };
+  return { ...ports, members: { ...members, order } };
 }
 
 /** Counts archive appends. Only the appends that are selected as pause points are written to the journal. */
