@@ -44,6 +44,11 @@ export function compareUint64(left: string, right: string): number {
   return difference < 0n ? -1 : difference > 0n ? 1 : 0;
 }
 
+/** Returns the highest of the integers, or `0` if there are none. */
+export function highestUint64(values: readonly string[]): string {
+  return values.reduce((highest, value) => (compareUint64(value, highest) > 0 ? value : highest), '0');
+}
+
 /** Makes a framework name usable as a directory, role or znode name: `/team/etcd` becomes `team__etcd`. */
 export function flattenFrameworkName(frameworkName: string): string {
   return frameworkName.replace(/^\//, '').replaceAll('/', '__');

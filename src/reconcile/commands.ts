@@ -1,7 +1,8 @@
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
-import { type AppliedCommand, already, type CommandContext } from './command-answers.ts';
+import { type AppliedCommand, already, type CommandContext, refused, WAIT_HINT } from './command-answers.ts';
 import { applyPlanCommand, type PlanCommand } from './commands/plan-commands.ts';
 import { applyPodCommand, type MoveLeaderCommand, type PodCommand } from './commands/pod-commands.ts';
+import { applyRecoveryCommand, type RecoveryCommand } from './commands/recovery-commands.ts';
 import { applyScaleCommand, type ScaleCommand } from './commands/scale-command.ts';
 import { applySpaceCommand, type DefragmentCommand, type DisarmCommand } from './commands/space-commands.ts';
 import {
@@ -20,6 +21,7 @@ export type OperatorCommand =
   | DefragmentCommand
   | DisarmCommand
   | ScaleCommand
+  | RecoveryCommand
   | PlanCommand;
 
 /** Computes the result of a command. The caller must store the returned record before sending the response. */
@@ -37,6 +39,12 @@ export function applyCommand(
     return isContinued
       ? { record, answer: already('the plan is not paused') }
       : refuseWhileUninstalling(record);
+  }
+  if (command.kind === 'recover' || command.kind === 'restore' || command.kind === 'discard-disk') {
+    return applyRecoveryCommand(record, command, context);
+  }
+  if (record.recovery !== null && command.kind !== 'plan') {
+    return { record, answer: refused('a recovery is in progress', WAIT_HINT) };
   }
   switch (command.kind) {
     case 'pod':

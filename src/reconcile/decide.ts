@@ -28,6 +28,9 @@ import {
   startPass,
 } from './pass.ts';
 import { quorumOf } from './quorum.ts';
+import { finishRecovery } from './recovery/finish.ts';
+import { tendOldDisks } from './recovery/old-disks.ts';
+import { recover } from './recovery/recover.ts';
 import { compactExpired } from './space/compaction.ts';
 import { maintainSpace } from './space/space.ts';
 import { rollOut } from './updates/rollout.ts';
@@ -45,7 +48,12 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   // Do not bootstrap if a running member is missing from the cluster record. The record may be stale.
   const isRecordStale = forming && unknownMembers(pass).length > 0;
   if (forming && !isRecordStale) formOrAdopt(pass);
+  if (!forming) {
+    tendOldDisks(pass);
+    recover(pass, membershipOf(pass));
+  }
   const membership = membershipOf(pass);
+  if (!forming && pass.record.recovery !== null) return decideDuringRecovery(pass, membership);
   const objection = authenticationObstacle(pass);
   // Suspend membership changes while etcd requires authentication, because etcd would reject the requests.
   const changeable = objection === null ? membership : null;
@@ -73,7 +81,20 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   updateNameTasks(pass, membership);
   removeUnknown(pass, membership);
   explainRequest(pass, membership);
+  if (!forming) finishRecovery(pass, membership);
   return decisionOf(pass, { actions: permittedActions(pass), membership, givenUp: false });
+}
+
+/**
+ * A recovery suspends all other work, except for keeping the supervisors running. Its orders do not wait for a majority
+ * of the supervisors, because that majority may be lost. The recovery itself fences every supervisor that it reaches.
+ */
+function decideDuringRecovery(pass: Pass, membership: Membership | null): Decision {
+  releaseUnusedSeats(pass, membership);
+  keepMembersRunning(pass, null);
+  updateNameTasks(pass, membership);
+  explainRequest(pass, membership);
+  return decisionOf(pass, { actions: pass.actions, membership, givenUp: false });
 }
 
 function decideUninstall(pass: Pass): Decision {
@@ -107,7 +128,11 @@ function decisionOf(
 
 function formOrAdopt(pass: Pass): void {
   if (pass.record.epoch.phase === 'adopting') adopt(pass);
-  else form(pass);
+  else if (pass.record.recovery === null) form(pass);
+  else {
+    releaseUnusedSeats(pass, null);
+    recover(pass, null);
+  }
 }
 
 /**

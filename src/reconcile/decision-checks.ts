@@ -94,8 +94,10 @@ const unexplainedChange = checkEachOrder(({ body }, { decision: { record } }) =>
     : `the order ${body.kind} ${JSON.stringify(body.args)} is not part of any operation in the cluster record`,
 );
 
-function isExplained(body: OrderBody, { intent, disruption }: ClusterRecord): boolean {
+function isExplained(body: OrderBody, { intent, disruption, epoch }: ClusterRecord): boolean {
   switch (body.kind) {
+    case 'start-draft':
+      return epoch.phase === 'formed' && epoch.token === body.args.token;
     case 'member-add':
       return intent?.committed === true && intent.add?.peerUrl === body.args.peerUrl;
     case 'member-remove': {
@@ -194,13 +196,17 @@ const earlyRelease: Check = ({ before, seen, decision: { listed }, after }) => {
   if (before.epoch.phase !== 'formed' || isUninstalling(after)) return null;
   return firstOf(before.seats, (seat) => {
     if (after.seats.some(({ id }) => id === seat.id)) return null;
+    if (after.oldDisks.some((disk) => disk.seat.id === seat.id)) return null;
     const leaving = after.leaving.find(({ seat: { id } }) => id === seat.id)?.seat;
     const isNothingLeft = seen.mesos.agentsGone.has(seat.agentId) || seat.storage === 'sandbox';
     if (leaving === undefined && !isNothingLeft)
       return `seat ${seat.id} would be dropped from the cluster record before its reservation is released`;
     if (listed !== null && memberOf(listed, seat) !== undefined)
       return `${seat.id} would be released although it still has a member`;
-    if (seat.data?.started !== true) return null;
+    const isEmpty =
+      leaving?.lost?.cause === 'volume-gone' || seen.members.get(seat.id)?.status?.phase === 'idle';
+    const isLeftBehind = after.epoch.number > before.epoch.number && (isNothingLeft || isEmpty);
+    if (seat.data?.started !== true || isLeftBehind) return null;
     if (listed === null)
       return `seat ${seat.id} would be released before a quorum has confirmed the member list`;
     const isSurplus = leaving?.lost?.cause === 'surplus' || slotIndexOf(seat.slot) >= after.size;
@@ -221,7 +227,8 @@ const spareSeat: Check = ({ before, after }) =>
   });
 
 const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
-  if (record.epoch.phase !== 'formed' || isUninstalling(record)) return null;
+  // During an outage there is no quorum to protect, unless an operator has requested a restore.
+  if (record.epoch.phase !== 'formed' || isUninstalling(record) || record.outage !== null) return null;
   return firstOf(actions, (action) => {
     const seat = stoppedBy(action, record);
     // Stopping a member that is already down cannot affect the quorum.

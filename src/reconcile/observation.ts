@@ -114,6 +114,8 @@ export interface Observation {
     readonly offered: ReadonlyMap<string, OfferedSeat>;
     /** Agents that were marked gone or replaced. A replacement has the same address but lacks the member's volume. */
     readonly agentsGone: ReadonlySet<string>;
+    /** The agents in `agentsGone` that an operator has marked gone, thereby confirming that their hosts are off. */
+    readonly markedGone: ReadonlySet<string>;
     /** The start time (Unix milliseconds) of upcoming or ongoing maintenance, keyed by agent ID. */
     readonly maintenance: ReadonlyMap<string, number>;
     /** Offered reservations that have this framework's labels but are not in the cluster record. */
@@ -125,6 +127,10 @@ export interface Observation {
   readonly archive: ObservedArchive | null;
   /** The newest revision that is old enough to compact. `null` if unknown or if periodic compaction is off. */
   readonly expiredRevision: string | null;
+  /** The cluster's revision at some of the linearizable reads that this scheduler has seen, oldest first. */
+  readonly revisions: readonly { readonly revision: string; readonly ageMs: number }[];
+  /** The time since each member last completed a linearizable read, keyed by seat ID. */
+  readonly upToDateAgesMs: ReadonlyMap<string, number>;
   readonly recovery: RecoveryObservation;
 }
 

@@ -43,22 +43,23 @@ export function seatRelaunched(
     readonly atMs: number;
   },
 ): ClusterRecord {
+  const relaunched = (seat: Seat): Seat =>
+    seat.id === seatId
+      ? {
+          ...seat,
+          task,
+          taskEnd: null,
+          launches: seat.launches + 1,
+          launchedAtMs: atMs,
+          absentMs: 0,
+          pinned: run,
+          resources: resources ?? seat.resources,
+        }
+      : seat;
   return {
     ...record,
-    seats: record.seats.map((seat) =>
-      seat.id === seatId
-        ? {
-            ...seat,
-            task,
-            taskEnd: null,
-            launches: seat.launches + 1,
-            launchedAtMs: atMs,
-            absentMs: 0,
-            pinned: run,
-            resources: resources ?? seat.resources,
-          }
-        : seat,
-    ),
+    seats: record.seats.map(relaunched),
+    oldDisks: record.oldDisks.map((disk) => ({ ...disk, seat: relaunched(disk.seat) })),
   };
 }
 

@@ -157,12 +157,15 @@ export class SmallWorld {
         tasks: new Map(this.tasks),
         offered: new Map(this.offered),
         agentsGone: new Set(this.agentsGone),
+        markedGone: new Set(this.agentsGone),
         maintenance: new Map(this.maintenance),
         strays: [...this.strays],
       },
       members: new Map([...this.members].map(([id, member]) => [id, this.view(member)])),
       archive: this.archive,
       expiredRevision: this.expiredRevision,
+      revisions: [],
+      upToDateAgesMs: new Map(),
       recovery: NO_RESULTS,
     };
   }

@@ -200,6 +200,7 @@ function withData(
   const listed = members?.find((member) => member.peerUrls.includes(peerUrlOf(seat)));
   const identity = status?.identity ?? null;
   if (status !== undefined && listed === undefined && identity?.started !== true) return seat;
+  const isCurrent = identity?.epoch === epoch;
   return {
     ...seat,
     data: {
@@ -207,8 +208,8 @@ function withData(
       attempt,
       // An unresponsive member may have data on its volume, so the volume must never be reinitialized.
       started: true,
-      memberId: listed?.id ?? (members === null ? (identity?.memberId ?? null) : null),
-      floor: status?.floor ?? null,
+      memberId: listed?.id ?? (members === null && isCurrent ? identity.memberId : null),
+      floor: isCurrent ? (status?.floor ?? null) : null,
     },
   };
 }

@@ -249,7 +249,7 @@ function volumeIdOf(resource: Resource): string | undefined {
  * Reads the seat's ports from its labels. Older reservations have no port label. In that case, the lowest port is the
  * peer port, followed by the client and supervisor ports. Returns `null` if a port is missing.
  */
-function portsOf(found: FoundSeat): Seat['ports'] | null {
+export function portsOf(found: FoundSeat): Seat['ports'] | null {
   const held = found.resources
     .flatMap((resource) => (resource.name === 'ports' ? (resource.ranges?.range ?? []) : []))
     .flatMap(({ begin, end }) => Array.from({ length: Math.min(8, end - begin + 1) }, (_, at) => begin + at))

@@ -220,7 +220,7 @@ function relaunchMember(matching: Matching, want: Want & { kind: 'relaunch' }): 
     ...(resized === null ? {} : { resources }),
     atMs: input.wallMs,
   });
-  const next = matching.record.seats.find(({ id }) => id === seat.id) as Seat;
+  const next = seatsOf(matching.record).find(({ id }) => id === seat.id) as Seat;
   const copy = hasVolumeCopy(seat, run) ? volumeCopyOf(seat, run) : null;
   const agent = operationsOn(matching, available.rest);
   agent.operations.push(
@@ -274,7 +274,7 @@ function seatAndOffer(
   { record, offers }: Matching,
   seatId: string,
 ): { readonly seat: Seat; readonly offer: AgentOffer } | null {
-  const seat = record.seats.find(({ id }) => id === seatId);
+  const seat = seatsOf(record).find(({ id }) => id === seatId);
   const offer = offers.find(({ agent }) => agent.id === seat?.agentId);
   return seat === undefined || offer === undefined ? null : { seat, offer };
 }

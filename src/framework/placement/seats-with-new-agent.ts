@@ -9,15 +9,21 @@ import { labelledFor } from './offered-seats.ts';
  * is updated only if the agent's address is unchanged, because the other members connect to that address.
  *
  * An abandoned seat normally stays abandoned, because its replacement may already have been launched. While the cluster
- * is being adopted, no replacements exist yet, so an abandoned seat is put back into use.
+ * is being adopted, no replacements exist yet, so an abandoned seat is put back into use. The same applies during an
+ * outage, when the cluster needs every disk that it can get.
  */
 export function withNewAgents(record: ClusterRecord, offers: readonly AgentOffer[]): ClusterRecord {
   const isAdopting = record.epoch.phase === 'adopting';
   const seats = record.seats.map((seat) => {
     if (seat.lost?.cause !== 'agent-gone') return onNewAgent(seat, offers);
-    if (!isAdopting) return seat;
-    const updated = onNewAgent(seat, offers);
-    return updated === seat ? seat : { ...updated, lost: null };
+    const isReplaced = record.seats.some(
+      ({ id, slot, data }) => id !== seat.id && slot === seat.slot && data?.started === true,
+    );
+    return isAdopting || (record.outage !== null && !isReplaced) ? returned(seat, offers) : seat;
+  });
+  const oldDisks = record.oldDisks.map((entry) => {
+    const seat = returned(entry.seat, offers);
+    return seat === entry.seat ? entry : { ...entry, seat };
   });
   const leaving = record.leaving.map((entry) => {
     const seat = onNewAgent(entry.seat, offers);
@@ -25,8 +31,14 @@ export function withNewAgents(record: ClusterRecord, offers: readonly AgentOffer
   });
   const isSame =
     seats.every((seat, at) => seat === record.seats[at]) &&
+    oldDisks.every((entry, at) => entry === record.oldDisks[at]) &&
     leaving.every((entry, at) => entry === record.leaving[at]);
-  return isSame ? record : { ...record, seats, leaving };
+  return isSame ? record : { ...record, seats, leaving, oldDisks };
+}
+
+function returned(seat: Seat, offers: readonly AgentOffer[]): Seat {
+  const updated = onNewAgent(seat, offers);
+  return updated === seat ? seat : { ...updated, lost: null };
 }
 
 function onNewAgent(seat: Seat, offers: readonly AgentOffer[]): Seat {

@@ -27,7 +27,8 @@ export function wantedKeys(
   const wants = match.unmatched.map((want) =>
     want.kind === 'place' ? `place:${want.slot}` : `${want.kind}:${want.seat}`,
   );
-  const leaving = match.record.leaving
+  const unread = match.record.oldDisks.filter(({ state }) => state === 'unread');
+  const leaving = [...match.record.leaving, ...unread]
     .filter((entry) => isUninstalling(match.record) || needsOffers(entry, seen))
     .map(({ seat }) => `leaving:${seat.id}:${seen.mesos.tasks.get(seat.task)?.kind === 'over'}`);
   // An uninstall needs a fresh offer for each seat once its task has terminated. The key includes the task's state, so
@@ -48,7 +49,7 @@ const RESCAN_DURATION_MS = 60_000;
  * one minute per hour, because the agent may never return. The requests never stop entirely, because only an offer can
  * show that the agent has returned without the reservation. A wall-clock jump merely shifts this schedule.
  */
-function needsOffers({ seat, sinceMs }: Leaving, seen: Observation): boolean {
+function needsOffers({ seat, sinceMs }: Pick<Leaving, 'seat' | 'sinceMs'>, seen: Observation): boolean {
   if (consequencesOf(seat)?.keepsVolume === true) return false;
   const evidence = seen.mesos.tasks.get(seat.task);
   if (evidence?.kind === 'alive') return true;
@@ -64,7 +65,8 @@ function needsOffers({ seat, sinceMs }: Leaving, seen: Observation): boolean {
  */
 function scansForStrays(record: ClusterRecord, ageMs: number): boolean {
   const { epoch } = record;
-  if (epoch.phase === 'adopting') return true;
+  // During an outage, offers also reveal hosts that have returned with a new agent ID.
+  if (epoch.phase === 'adopting' || record.outage?.quorum === 'impossible') return true;
   if (epoch.phase !== 'formed' || isUninstalling(record)) return false;
   return (epoch.source.kind === 'adopted' && ageMs < INITIAL_SCAN_MS) || isRescanDue(ageMs);
 }

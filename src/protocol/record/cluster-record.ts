@@ -1,7 +1,14 @@
 import * as z from 'zod';
 import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
 import { disruptionSchema, intentSchema, rolloutSchema, spaceSchema } from './open-changes.ts';
-import { oldDiskSchema, outageSchema, REPORTS_MAX, recoverySchema, reportSchema } from './recovery.ts';
+import {
+  OLD_DISKS_MAX,
+  oldDiskSchema,
+  outageSchema,
+  REPORTS_MAX,
+  recoverySchema,
+  reportSchema,
+} from './recovery.ts';
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 
 export const RECORD_SCHEMA_VERSION = 5 as const;
@@ -157,7 +164,9 @@ export const recordSchema = z.strictObject({
   recovery: recoverySchema.nullable(),
   /** The reports of the most recent recoveries, oldest first. */
   recoveries: z.array(reportSchema).max(REPORTS_MAX),
-  oldDisks: z.array(oldDiskSchema).max(64),
+  oldDisks: z.array(oldDiskSchema).max(OLD_DISKS_MAX),
+  /** When the last two automatic recoveries started their epochs. The times are adjusted if the wall clock jumps. */
+  automaticAtMs: z.array(wallMs).max(2),
 });
 export type ClusterRecord = z.infer<typeof recordSchema>;
 
@@ -216,11 +225,18 @@ export function idleRecordFields(): Pick<
 
 export type RecoveryFields = Pick<
   ClusterRecord,
-  'authentication' | 'outage' | 'recovery' | 'recoveries' | 'oldDisks'
+  'authentication' | 'outage' | 'recovery' | 'recoveries' | 'oldDisks' | 'automaticAtMs'
 >;
 
 export function noRecoveryFields(): RecoveryFields {
-  return { authentication: false, outage: null, recovery: null, recoveries: [], oldDisks: [] };
+  return {
+    authentication: false,
+    outage: null,
+    recovery: null,
+    recoveries: [],
+    oldDisks: [],
+    automaticAtMs: [],
+  };
 }
 
 /** Returns all seats in the cluster record, including abandoned seats that have not been released yet. */

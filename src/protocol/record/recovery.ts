@@ -165,6 +165,8 @@ export const reportSchema = z.strictObject({
 });
 export type RecoveryReport = z.infer<typeof reportSchema>;
 
+export const OLD_DISKS_MAX = 32;
+
 /** The seat of a member that a recovery has left behind. Its etcd is never started again (invariant S8). */
 export const oldDiskSchema = z.strictObject({
   seat: seatSchema,

@@ -12,6 +12,7 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
+import { nameOf } from '../recovery/fates.ts';
 import { tokenOf } from './formation.ts';
 
 /**
@@ -65,6 +66,11 @@ function readSeat(pass: Pass, seat: DraftSeat): Reading {
     return { kind: 'removed', seat, problem: 'the member was removed from the cluster' };
   if (dataProblem !== null) return { kind: 'broken', seat, problem: problem ?? dataProblem };
   if (phase === 'failed') return { kind: 'unread', seat, problem: problem ?? 'the supervisor has failed' };
+  const isSuperseded = pass.record.seats.some((other) => {
+    const newer = freshStatus(pass, other)?.identity;
+    return identity?.started === true && newer?.started === true && newer.epoch > identity.epoch;
+  });
+  if (isSuperseded) return { kind: 'removed', seat, problem: 'the data is from before a recovery' };
   if (identity?.started === true) return { kind: 'held', seat, status, identity };
   return { kind: 'blank', seat, identity };
 }
@@ -77,7 +83,7 @@ function startNewAttempt(pass: Pass, readings: readonly Reading[], unread: reado
     return;
   }
   if (broken.length > 0) {
-    const what = broken.map(({ seat, problem }) => `${nameOfSeat(seat)}: ${problem}`).join('; ');
+    const what = broken.map(({ seat, problem }) => `${nameOf(seat)}: ${problem}`).join('; ');
     block(
       pass,
       'adoption-contradiction',
@@ -116,14 +122,13 @@ function commonOriginOf(held: readonly Held[]): ClusterOrigin | string {
   const found = (what: string, select: (identity: Identity) => string | null): string | null => {
     const values = held.flatMap(({ seat, identity }) => {
       const value = select(identity);
-      return value === null ? [] : [{ value, where: `${value} on ${nameOfSeat(seat)}` }];
+      return value === null ? [] : [{ value, where: `${value} on ${nameOf(seat)}` }];
     });
     if (new Set(values.map(({ value }) => value)).size <= 1) return null;
     return `the volumes contain data from different ${what}: ${values.map(({ where }) => where).join(', ')}`;
   };
   const contradiction =
     found('etcd clusters', ({ clusterId }) => clusterId) ??
-    found('epochs', ({ epoch }) => String(epoch)) ??
     found('bootstrap attempts', ({ attempt }) => String(attempt)) ??
     found('cluster tokens', ({ token }) => token);
   if (contradiction !== null || first === undefined) return contradiction ?? 'no volume contains etcd data';
@@ -151,7 +156,7 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
       if (areQuorum(pass, origin)) return true;
       startHeld(pass, held, origin);
     }
-    const where = held.map(({ seat }) => nameOfSeat(seat)).join(', ');
+    const where = held.map(({ seat }) => nameOf(seat)).join(', ');
     const message = `found ${slots} of ${all} members (${where}), but a quorum needs ${quorumOf(all)}`;
     block(pass, 'adoption-incomplete', null, `${message}; waiting for the agents of the remaining members`);
     return false;
@@ -166,7 +171,7 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
 
 function reportUnread(pass: Pass, unread: readonly Reading[]): void {
   const what = unread.map((reading) =>
-    'problem' in reading ? `${nameOfSeat(reading.seat)}: ${reading.problem}` : nameOfSeat(reading.seat),
+    'problem' in reading ? `${nameOf(reading.seat)}: ${reading.problem}` : nameOf(reading.seat),
   );
   const message =
     what.length === 0
@@ -255,8 +260,4 @@ function raiseGeneration(pass: Pass): void {
   const seen = record.seats.map((seat) => freshStatus(pass, seat)?.fence.generation ?? 0);
   const highest = Math.max(0, ...seen);
   if (highest >= record.generation) record.generation = highest + 1;
-}
-
-function nameOfSeat(seat: DraftSeat): string {
-  return `${seat.slot} on ${seat.hostname}`;
 }

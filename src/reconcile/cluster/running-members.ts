@@ -1,4 +1,5 @@
 import { taskIdOf } from '../../protocol/identifiers.ts';
+import type { MemberStatus } from '../../protocol/member-status.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Leaving } from '../../protocol/record/seat.ts';
 import { consequencesOf } from '../losses.ts';
@@ -21,6 +22,7 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { isPaused, isReplacementPaused } from '../paused-plans.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from '../recovery/drafts.ts';
 import {
   type Launchable,
   launchable,
@@ -42,7 +44,7 @@ export function keepMembersRunning(pass: Pass, membership: Membership | null): v
   for (const seat of pass.record.seats) {
     if (seat.lost !== null && !isStillNeeded(pass, membership, seat)) continue;
     if (seat.taskEnd !== null) requestRelaunch(pass, membership, seat);
-    else startEtcd(pass, membership, seat);
+    else if (pass.record.recovery === null || !isKnown) startEtcd(pass, membership, seat);
   }
   releaseLeavingSeats(pass, membership);
 }
@@ -156,6 +158,11 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
     }
     return;
   }
+  if (data?.started === true && (hasUnstartedDraft(pass, status) || hasLostDraft(seat, status))) {
+    const body = { kind: 'start-draft', args: { token: pass.record.epoch.token } } as const;
+    if (mayResume(pass, membership, seat)) order(pass, seat, body, `epoch ${data.epoch} has begun`);
+    return;
+  }
   if (status.phase === 'failed') {
     const info = [status.problem ?? 'the supervisor has failed', replaceOlderSupervisor(pass, seat, status)];
     block(pass, 'member-failed', seat.slot, info.filter((text) => text !== null).join('; '));
@@ -175,6 +182,11 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
     if (mayResume(pass, membership, seat))
       order(pass, seat, resumptionOf(pass, seat), 'start etcd with its existing data');
   } else if (status.phase === 'prepared') startFounder(pass, seat);
+}
+
+/** The supervisor of such a member rejects `start-draft` and then reports the data as missing. */
+function hasLostDraft(seat: DraftSeat, status: MemberStatus): boolean {
+  return showsEarlierEpoch(seat, status) && status.dataProblem === null && status.recovery !== undefined;
 }
 
 /** Keeps etcd stopped on a paused member. The supervisor continues to run. */

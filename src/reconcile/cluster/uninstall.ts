@@ -3,6 +3,8 @@ import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { unknownTasks } from '../members/unknown-tasks.ts';
 import { block, type DraftSeat, evidenceOf, type Pass, retire, wakeWithin } from '../pass.ts';
+import { cancelRecovery } from '../recovery/lifecycle.ts';
+import { releaseOldDisk } from '../recovery/old-disks.ts';
 import { releaseLeavingSeats } from './running-members.ts';
 
 /*
@@ -70,12 +72,15 @@ function describeArchive({ seen, record }: Pass, membership: Membership | null):
  */
 export function continueUninstall(pass: Pass): boolean {
   pass.record.disruption = null;
+  const { recovery } = pass.record;
+  if (recovery !== null && recovery.kind !== 'initial-snapshot') cancelRecovery(pass, recovery, REASON);
   if (!isDestroying(pass.record) && !canDestroy(pass)) {
     stopMembers(pass);
     return false;
   }
   const { mesos } = pass.seen;
   for (const seat of [...pass.record.seats]) retire(pass, seat, REASON);
+  for (const disk of [...pass.record.oldDisks]) releaseOldDisk(pass, disk, REASON);
   pass.record.intent = null;
   for (const { seat } of [...pass.record.leaving]) skipIfOutOfReach(pass, seat);
   releaseLeavingSeats(pass, null);

@@ -1,5 +1,29 @@
-import type { SourceChoice } from '../../protocol/record/recovery.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Outage, SourceChoice } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
+import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
+import {
+  type AppliedCommand,
+  already,
+  answerCommand,
+  type CommandAnswer,
+  type CommandContext,
+  done,
+  refused,
+  WAIT_HINT,
+} from '../command-answers.ts';
+import { isDisabled } from '../members/failing-launches.ts';
+import type { Membership } from '../members/membership.ts';
+import { evidenceOf, type Pass } from '../pass.ts';
+import { isPaused } from '../paused-plans.ts';
+import { fatesOf, type MemberFate, nameOf } from '../recovery/fates.ts';
+import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/lifecycle.ts';
+import { contradictionOf, hasFailedToElect, isQuorumLost } from '../recovery/lost-quorum.ts';
+import { releaseOldDisk } from '../recovery/old-disks.ts';
+import { hasConfirmedQuorum, newOutage, vouchFor } from '../recovery/outage.ts';
+import { PAUSED } from '../recovery/policy.ts';
+import { archiveProblemOf, isArchiveUnread } from '../recovery/sources.ts';
+import { choicesOf } from '../recovery/write-loss.ts';
 
 interface Approval {
   readonly by: string;
@@ -31,3 +55,149 @@ export type RecoveryCommand =
   | RestoreCommand
   /** Destroys a volume of an earlier epoch that was kept for the operator. */
   | { readonly kind: 'discard-disk'; readonly seat: string; readonly by: string };
+
+export function applyRecoveryCommand(
+  record: ClusterRecord,
+  command: RecoveryCommand,
+  context: CommandContext,
+): AppliedCommand {
+  return answerCommand(record, context, (pass, membership) => {
+    if (command.kind === 'discard-disk') return discardDisk(pass, command.seat, command.by);
+    if (record.epoch.phase !== 'formed') return refused('the cluster has not formed yet', WAIT_HINT);
+    if (isPaused(record, 'recovery')) return refused(PAUSED, 'Run etcd-mesos plan resume recovery first.');
+    const contradiction = contradictionOf(pass);
+    if (contradiction !== null) return refused(contradiction);
+    return command.kind === 'restore' ? restore(pass, command) : approveRecovery(pass, membership, command);
+  });
+}
+
+function approveRecovery(pass: Pass, membership: Membership | null, command: RecoverCommand): CommandAnswer {
+  const { outage, recovery } = pass.record;
+  if (recovery?.kind === 'restore') return refused('a restore is in progress', WAIT_HINT);
+  if (outage === null || hasConfirmedQuorum(pass, membership))
+    return refused('the cluster has not lost its quorum');
+  if (command.outage !== null && command.outage !== outage.id) {
+    return refused(
+      'the state of the cluster has changed since the choices were shown',
+      'Run etcd-mesos recover again.',
+    );
+  }
+  const refusal = vouchForHosts(pass, outage, command);
+  if (refusal !== null) return refusal;
+  const fates = fatesOf(pass);
+  const isDown = ({ fate, status }: MemberFate): boolean =>
+    status === null ? fate !== 'silent' : fate !== 'present' || isDisabled(status);
+  if (recovery === null && !isQuorumLost(pass, fates, isDown) && !hasFailedToElect(pass)) {
+    return refused(
+      'enough members for a quorum may still be running',
+      'Run etcd-mesos status to see what they are waiting for.',
+    );
+  }
+  if (command.source !== 'disks' && isArchiveUnread(pass)) {
+    const hint = 'Try again, or recover without the archive by passing --source disks.';
+    return refused(archiveProblemOf(pass) ?? 'the archive has not been read yet', hint);
+  }
+  const choices = choicesOf(pass, fates);
+  const choice = choices.find(
+    ({ source }) => command.source === null || command.source === 'all' || command.source === source,
+  );
+  if (choice === undefined) {
+    const hint = `Available sources: ${choices.map(({ source }) => source).join(', ') || 'none'}.`;
+    return refused(`there is no data to recover from the source "${command.source ?? 'all'}"`, hint);
+  }
+  const { by, mayDropAuthentication } = command;
+  const approval = {
+    by,
+    mayDropAuthentication,
+    choice: choice.source,
+    maxLossMs: acceptedLossMs(pass, choice),
+  };
+  if (recovery !== null && recovery.choice !== choice.source && recovery.step !== 'read-logs')
+    startNextAttempt(pass, recovery);
+  const { id } =
+    recovery === null
+      ? openRecovery(pass, fates, { kind: 'quorum-loss', ...approval })
+      : Object.assign(recovery, approval);
+  return { ...done(`recovering from ${choice.keeps}`), recovery: id };
+}
+
+/** The operator has accepted the loss that was shown. The scheduler asks again if the actual loss is clearly larger. */
+function acceptedLossMs({ spec }: Pass, { loss }: RecoveryChoice): number | null {
+  const shownMs = loss.kind === 'possible' ? loss.boundMs : 0;
+  return shownMs === null ? null : shownMs + Math.max(1, spec.recovery.maxLossMs);
+}
+
+function restore(pass: Pass, command: RestoreCommand): CommandAnswer {
+  const { record } = pass;
+  const { by, point, mayDropAuthentication, replaces } = command;
+  const { recovery } = record;
+  const message = `restoring the cluster to ${point.target} of epoch ${point.epoch}`;
+  if (replaces !== record.epoch.number) {
+    return refused(
+      `the request is for epoch ${replaces}, but the cluster is in epoch ${record.epoch.number}`,
+      'Run etcd-mesos recovery list to see what has happened.',
+    );
+  }
+  if (pass.seen.archive === null)
+    return refused('the scheduler has no archive', 'Start the scheduler with --archive.');
+  if (recovery?.kind === 'restore') {
+    const isSame = recovery.point?.epoch === point.epoch && recovery.point.target === point.target;
+    return isSame
+      ? { ...already(message), recovery: recovery.id }
+      : refused('another restore is in progress', WAIT_HINT);
+  }
+  if (recovery !== null) cancelRecovery(pass, recovery, `${by} requested a restore instead`);
+  record.outage ??= newOutage(pass);
+  const refusal = vouchForHosts(pass, record.outage, command);
+  if (refusal !== null) return refusal;
+  const { id } = openRecovery(pass, fatesOf(pass), {
+    kind: 'restore',
+    by,
+    choice: 'archive',
+    point,
+    mayDropAuthentication,
+  });
+  return { ...done(message), recovery: id };
+}
+
+/** Records the hosts that the operator declares to be off. Refuses if an unreachable member remains unaccounted for. */
+function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): CommandAnswer | null {
+  const fates = fatesOf(pass);
+  for (const host of hostsOff) {
+    const members = fates.filter(({ seat }) => seat.hostname === host);
+    if (members.length === 0) {
+      const hosts = [...new Set(fates.map(({ seat }) => seat.hostname))].join(', ');
+      return refused(`no member is on host ${JSON.stringify(host)}`, `The members are on: ${hosts}.`);
+    }
+    const off = members.filter(
+      ({ seat, status }) => status === null && evidenceOf(pass, seat.task)?.kind !== 'alive',
+    );
+    if (off.length === 0) {
+      return refused(
+        `the member on ${host} is still reported as running`,
+        'If the host has just failed, wait until Mesos reports it as unreachable.',
+      );
+    }
+    for (const { seat } of off) vouchFor(pass, outage, seat, by);
+  }
+  const unreachable = fatesOf(pass)
+    .filter(({ fate }) => fate === 'unreachable')
+    .map(({ seat }) => seat);
+  if (unreachable.length === 0) return null;
+  return refused(
+    `${unreachable.map(nameOf).join(' and ')} may still be running`,
+    'Make sure that each of these hosts is switched off. Then name it with --host-off, or mark its agent gone in Mesos.',
+  );
+}
+
+function discardDisk(pass: Pass, seat: string, by: string): CommandAnswer {
+  const { oldDisks, leaving } = pass.record;
+  const disk = oldDisks.find((one) => one.seat.id === seat);
+  if (disk === undefined) {
+    if (leaving.some((one) => one.seat.id === seat)) return already('the volume is being destroyed');
+    const known = oldDisks.map((one) => one.seat.id).join(', ') || 'none';
+    return refused(`${JSON.stringify(seat)} is not an old volume`, `Old volumes: ${known}.`);
+  }
+  releaseOldDisk(pass, disk, `discarded by ${by}`);
+  return done(`the old volume on ${disk.seat.hostname} will be destroyed`);
+}

@@ -3,6 +3,7 @@ import type { LogPosition, MemberStatus } from '../../protocol/member-status.ts'
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
+import { showsEarlierEpoch } from '../recovery/drafts.ts';
 import { isDisabled, needsDownload, QUICK_END_MS } from './failing-launches.ts';
 import { findLoss } from './find-loss.ts';
 import { dataProblemOf, type Membership, memberOf, membershipOf } from './membership.ts';
@@ -30,6 +31,12 @@ export function recordEvidence(pass: Pass): void {
     abandonIfLost(pass, mayAbandon, seat);
   }
   for (const leaving of pass.record.leaving) recordTaskState(pass, membership, leaving.seat);
+  for (const { seat } of pass.record.oldDisks) {
+    // An old disk may stay away forever. Counting that time would rewrite the cluster record every second.
+    const { absentMs } = seat;
+    recordTaskState(pass, membership, seat);
+    seat.absentMs = Math.min(seat.absentMs, absentMs);
+  }
 }
 
 function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
@@ -153,9 +160,11 @@ function recordStatus(pass: Pass, seat: DraftSeat): void {
 
 /** Stores the member's raft log position if it has advanced by more than `lag` entries (invariant S4). */
 function raiseFloor(pass: Pass, seat: DraftSeat, lag: bigint): void {
-  const reported = viewOf(pass, seat)?.status?.floor ?? null;
+  const status = viewOf(pass, seat)?.status;
+  const reported = status?.floor ?? null;
   const { data } = seat;
-  if (reported === null || data === null || viewOf(pass, seat)?.status?.task !== seat.task) return;
+  if (reported === null || data === null || status?.task !== seat.task || showsEarlierEpoch(seat, status))
+    return;
   if (data.floor === null || isAhead(reported, data.floor, lag)) data.floor = reported;
 }
 

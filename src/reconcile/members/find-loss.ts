@@ -2,6 +2,7 @@ import { excerpt } from '../../base/printable-text.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { type Loss, PROVEN } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from '../recovery/drafts.ts';
 import { whyHostFails } from './failing-launches.ts';
 import { dataProblemOf } from './membership.ts';
 import { hasTimedOut } from './timeouts.ts';
@@ -40,6 +41,8 @@ function provenLoss(pass: Pass, seat: DraftSeat): Loss | null {
 function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
   const status = freshStatus(pass, seat);
   if (status === null || seat.data === null) return null;
+  // Problems with the data of an earlier epoch do not matter if the volume is about to get new data.
+  if (hasUnstartedDraft(pass, status) || (!seat.data.started && showsEarlierEpoch(seat, status))) return null;
   const problem = dataProblemOf(status);
   if (problem !== null) {
     const cause = problem === 'data-foreign' ? 'foreign-data' : 'data';

@@ -200,6 +200,7 @@ export function healthOf(
   const known = pass.record.seats.filter((seat) => seat.data?.started === true).length;
   const base = { voters: known, healthyVoters, leader };
   if (pass.record.epoch.phase !== 'formed') return { state: 'forming', ...base };
+  if (pass.outlook !== null && pass.outlook.state !== 'waiting') return { state: 'quorum-lost', ...base };
   if (silent.length > 0) return { state: 'needs-user', ...base };
   if (witnesses.length === 0) return { state: 'unknown', ...base };
   return { state: leader === null ? 'quorum-lost' : 'degraded', ...base };

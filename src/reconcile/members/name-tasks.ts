@@ -11,8 +11,9 @@ import { type Membership, memberOf } from './membership.ts';
  * Starting or stopping a name task never interrupts the member.
  */
 export function updateNameTasks(pass: Pass, membership: Membership | null): void {
-  const { seats, leaving } = pass.record;
+  const { seats, leaving, oldDisks } = pass.record;
   for (const { seat, reason } of leaving) stopNameTask(pass, seat, reason);
+  for (const { seat } of oldDisks) stopNameTask(pass, seat, 'the member belongs to an earlier epoch');
   for (const seat of seats) {
     forgetEnded(pass, seat);
     const stopReason = reasonToStop(pass, membership, seat);

@@ -13,7 +13,7 @@ export function correctOlderCopy(pass: Pass): void {
   correctTasks(pass);
   const statuses = pass.record.seats.flatMap((seat) => freshStatus(pass, seat) ?? []);
   raiseGeneration(pass, statuses);
-  if (statuses.some((status) => isStartedSince(pass, status))) adoptAgain(pass);
+  if (statuses.some((status) => isStartedSince(pass, status))) adoptAgain(pass, statuses);
 }
 
 /**
@@ -46,16 +46,19 @@ function raiseGeneration({ record }: Pass, statuses: readonly MemberStatus[]): v
  */
 function isStartedSince({ record }: Pass, { identity }: MemberStatus): boolean {
   const { phase, number, attempt } = record.epoch;
-  if (identity === null || !identity.started || identity.epoch !== number) return false;
+  if (identity === null || !identity.started || identity.epoch < number) return false;
+  if (identity.epoch > number) return phase !== 'adopting';
   return phase === 'preparing' ? identity.attempt >= attempt : phase === 'go' && identity.attempt > attempt;
 }
 
 /** Starts to rebuild the cluster record from the members' volumes, as if the record had been lost. */
-function adoptAgain({ record }: Pass): void {
-  const { number, openedAtMs } = record.epoch;
+function adoptAgain({ record }: Pass, statuses: readonly MemberStatus[]): void {
+  const { openedAtMs } = record.epoch;
+  const number = Math.max(record.epoch.number, ...statuses.map(({ identity }) => identity?.epoch ?? 0));
   Object.assign(record.epoch, newEpoch({ number, attempt: 1, token: 'not-read-yet', openedAtMs }), {
     source: { kind: 'adopted' },
     phase: 'adopting',
   });
   for (const seat of record.seats) seat.data = null;
+  Object.assign(record, { intent: null, outage: null, recovery: null });
 }

@@ -1,4 +1,5 @@
 import { isNameTaskId } from '../../protocol/identifiers.ts';
+import { seatsOf as allSeatsOf } from '../../protocol/record/cluster-record.ts';
 import { block, evidenceOf, type Pass, seatsOf, slotsOf, wakeWithin } from '../pass.ts';
 import { isEveryVoterHealthy } from '../quorum.ts';
 import type { Membership } from './membership.ts';
@@ -50,9 +51,8 @@ export function unknownMembers(pass: Pass): readonly UnknownTask[] {
 
 /** Returns this framework's running tasks that are missing from the cluster record. */
 export function unknownTasks(pass: Pass): readonly UnknownTask[] {
-  const { seats, leaving } = pass.record;
   const known = new Set(
-    [...seats, ...leaving.map(({ seat }) => seat)].flatMap(({ task, nameTask }) =>
+    allSeatsOf(pass.record).flatMap(({ task, nameTask }) =>
       nameTask === null ? [task] : [task, nameTask.task],
     ),
   );

@@ -71,12 +71,15 @@ function snapshot(
       ]),
       offered: new Map(),
       agentsGone: new Set(),
+      markedGone: new Set(),
       maintenance: new Map(),
       strays: [],
     },
     members: new Map(Object.entries(views)),
     archive: null,
     expiredRevision: null,
+    revisions: [],
+    upToDateAgesMs: new Map(),
     recovery: NO_RESULTS,
   };
   return {

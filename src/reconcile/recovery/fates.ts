@@ -1,0 +1,134 @@
+import { formatAge } from '../../base/duration.ts';
+import type { MemberStatus } from '../../protocol/member-status.ts';
+import type { Fate } from '../../protocol/recovery/outlook.ts';
+import { consequencesOf } from '../losses.ts';
+import { isDisabled } from '../members/failing-launches.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf } from '../pass.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from './drafts.ts';
+
+/*
+ * Works out what has become of each member of a cluster that has no quorum. Three questions are kept apart: whether
+ * Mesos says that the member has stopped, whether it has really stopped, and whether its disk can still return.
+ */
+
+export interface MemberFate extends Verdict {
+  readonly seat: DraftSeat;
+  /** `null` if the supervisor does not respond. */
+  readonly status: MemberStatus | null;
+  /** Whether the supervisor responds and has data of the current epoch. */
+  readonly hasDisk: boolean;
+}
+
+interface Verdict {
+  readonly fate: Fate;
+  readonly evidence: string;
+}
+
+/** Returns the fate of every seat on which etcd has run in the current epoch. */
+export function fatesOf(pass: Pass): readonly MemberFate[] {
+  return pass.record.seats
+    .filter(({ data }) => data?.started === true)
+    .map((seat) => {
+      const status = liveStatus(pass, seat);
+      const hasDisk = status?.identity?.started === true && status.identity.token === pass.record.epoch.token;
+      const verdict = status === null ? fateWithoutStatus(pass, seat) : fateByStatus(pass, seat, status);
+      return { seat, status, hasDisk, ...verdict };
+    });
+}
+
+/** Like `freshStatus`, but ignores the last status of a task that has just exited. */
+export function liveStatus(pass: Pass, seat: DraftSeat): MemberStatus | null {
+  return seat.taskEnd?.standing === 'ended' ? null : freshStatus(pass, seat);
+}
+
+function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdict {
+  const { phase, dataProblem, identity } = status;
+  if (hasUnstartedDraft(pass, status)) return { fate: 'present', evidence: 'etcd is about to start' };
+  if (phase === 'removed') return { fate: 'broken', evidence: 'the member was removed from the cluster' };
+  const { volumeTimeoutMs, recovery } = pass.spec;
+  const problem = status.problem ?? `etcd cannot run (${phase})`;
+  // A crash-looping etcd is briefly `running` after each start, but `absentMs` keeps counting.
+  const isFailing = isDisabled(status) || (phase === 'running' && status.problem !== null);
+  if (isFailing && seat.taskEnd === null && seat.absentMs >= volumeTimeoutMs)
+    return { fate: 'broken', evidence: problem };
+  if (phase === 'running') return { fate: 'present', evidence: 'etcd is running' };
+  if (seat.lost !== null && isDataGone(seat)) return { fate: 'broken', evidence: seat.lost.message };
+  if (identity !== null && (dataProblem === 'data-missing' || dataProblem === 'data-rolled-back')) {
+    return { fate: 'broken', evidence: problem };
+  }
+  if (identity === null || dataProblem !== null || showsEarlierEpoch(seat, status)) {
+    // Wait for a while, because the right disk may not have been mounted yet.
+    const isAwaited =
+      (pass.record.outage?.waitedMs ?? 0) < Math.min(volumeTimeoutMs, recovery.reseedTimeoutMs);
+    return {
+      fate: isAwaited ? 'ended' : 'broken',
+      evidence: status.problem ?? 'the member’s data is not on its volume',
+    };
+  }
+  if (seat.paused !== null) return { fate: 'present', evidence: `paused by ${seat.paused.by}` };
+  return { fate: 'present', evidence: isDisabled(status) ? problem : 'etcd is stopped' };
+}
+
+function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
+  const { taskEnd, lost, absentMs } = seat;
+  const voucher = voucherOf(pass, seat);
+  if (voucher !== null) return { fate: 'gone', evidence: voucher };
+  if (hasEnded(pass, seat)) {
+    if (lost !== null && isDataGone(seat)) return { fate: 'gone', evidence: lost.message };
+    const evidence = `the task has terminated, and Mesos has not offered its volume for ${formatAge(absentMs)}`;
+    if (absentMs >= pass.spec.volumeTimeoutMs) return { fate: 'gone', evidence };
+    return { fate: 'ended', evidence: 'the task has terminated, and its volume may return' };
+  }
+  const reported = evidenceOf(pass, seat.task);
+  const state = reported?.kind === 'unreachable' ? reported.state : taskEnd?.state;
+  if (state === undefined) return { fate: 'silent', evidence: 'the supervisor is not responding' };
+  return { fate: 'unreachable', evidence: `Mesos reports ${state}, but the member may still be running` };
+}
+
+function isDataGone(seat: DraftSeat): boolean {
+  return consequencesOf(seat)?.mayStartAgain === false;
+}
+
+/** Describes who has vouched that the seat's host is off, or returns `null` if nobody has. */
+function voucherOf({ seen, record }: Pass, seat: DraftSeat): string | null {
+  const isMarked =
+    seen.mesos.markedGone.has(seat.agentId) ||
+    (seat.lost !== null && seat.taskEnd?.state === 'TASK_GONE_BY_OPERATOR');
+  if (isMarked) return 'the agent was marked gone in Mesos';
+  const vouched = record.outage?.vouched.find(({ task }) => task === seat.task);
+  return vouched === undefined ? null : `${vouched.by} has confirmed that the host is off`;
+}
+
+/**
+ * Whether the member has certainly stopped. Either its executor saw it exit, or its host is back in Mesos and the
+ * member's ports are closed. Closed ports alone prove nothing, because a firewall can refuse connections too.
+ */
+function hasEnded({ seen }: Pass, { id, taskEnd, lost }: DraftSeat): boolean {
+  if (taskEnd?.standing === 'ended') return true;
+  const isHostBack =
+    lost?.cause === 'agent-gone' ||
+    lost?.cause === 'volume-gone' ||
+    taskEnd?.standing === 'never-ran' ||
+    taskEnd?.source === 'SOURCE_AGENT';
+  return isHostBack && seen.recovery.addresses.get(id) === 'closed';
+}
+
+/** Whether the member could be running without the scheduler being able to stop it. */
+export function mayRunUnseen({ fate }: MemberFate): boolean {
+  return fate === 'silent' || fate === 'unreachable';
+}
+
+/** Whether the seat's member is certainly a voter, because no membership change can have affected it. */
+export function isCertainVoter(pass: Pass, seat: DraftSeat): boolean {
+  const { intent } = pass.record;
+  if (intent?.add?.seat === seat.id || (intent?.committed === true && intent.remove?.seat === seat.id))
+    return false;
+  if (seat.lost !== null || freshStatus(pass, seat)?.probe?.isLearner === true) return false;
+  const mayBeLearner = (other: DraftSeat): boolean =>
+    other !== seat && other.data?.started === true && other.id !== intent?.add?.seat;
+  return !seatsOf(pass, seat.slot).some(mayBeLearner);
+}
+
+export function nameOf({ slot, hostname }: Pick<DraftSeat, 'slot' | 'hostname'>): string {
+  return `${slot} on ${hostname}`;
+}

@@ -1,0 +1,66 @@
+import type { Outage } from '../../protocol/record/recovery.ts';
+import { abandonSeat } from '../losses.ts';
+import { type DraftSeat, evidenceOf, type Pass, viewOf } from '../pass.ts';
+import { liveStatus, type MemberFate } from './fates.ts';
+
+/* Stops members that do not respond, so that it becomes certain that they are not running. */
+
+export function isDueForFencing(pass: Pass, outage: Outage, { seat, fate }: MemberFate): boolean {
+  const { hasFenceCommand, reseedTimeoutMs } = pass.spec.recovery;
+  const address = pass.seen.recovery.addresses.get(seat.id);
+  if (!hasFenceCommand || fate !== 'unreachable' || address === undefined || address === 'answers')
+    return false;
+  return Math.min(seat.absentMs, outage.waitedMs) >= reseedTimeoutMs;
+}
+
+/** Runs `--fence-command` for the members' hosts. Returns a message for operators. */
+export function fenceHosts(pass: Pass, due: readonly MemberFate[]): string {
+  for (const { seat, evidence } of due) {
+    if (seat.lost === null) abandonSeat(seat, { cause: 'unreachable', message: evidence });
+  }
+  // If no supervisor responds, the scheduler and the master may be the ones that are cut off.
+  if (pass.record.seats.every((seat) => liveStatus(pass, seat) === null)) {
+    return 'the unreachable hosts will be fenced once a replacement member is running';
+  }
+  pass.requests = { ...pass.requests, fence: due.map(({ seat }) => seat) };
+  const messages = due.map(({ seat: { id, hostname } }) => {
+    const problem = pass.seen.recovery.fenced.get(id)?.problem ?? null;
+    return problem === null ? `fencing ${hostname}` : `cannot fence ${hostname}: ${problem}`;
+  });
+  return messages.join('; ');
+}
+
+/** How long a supervisor may be silent before it is killed. One that has never responded may still be starting. */
+const SILENT_MS_MAX = 10_000;
+const STARTING_MS_MAX = 60_000;
+
+/** Kills the tasks whose supervisors do not respond. Call this only if they cannot be part of a quorum. */
+export function killSilent(pass: Pass, fates: readonly MemberFate[]): void {
+  for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) {
+    const view = viewOf(pass, seat);
+    const limitMs = view?.status?.task === seat.task ? SILENT_MS_MAX : STARTING_MS_MAX;
+    if ((view?.failingMs ?? 0) >= limitMs) killTask(pass, seat, 'the supervisor is not responding');
+  }
+}
+
+/** Restarts members whose etcd has been frozen for `--reseed-timeout`. That may be enough to restore the quorum. */
+export function killFrozen(pass: Pass, outage: Outage, fates: readonly MemberFate[]): void {
+  for (const { seat, status } of fates) {
+    const view = viewOf(pass, seat);
+    if (view === undefined || pass.seen.recovery.addresses.get(seat.id) !== 'frozen') continue;
+    // etcd also ignores connections while it is loading a large database.
+    if (status !== null && status.etcd?.servesPeers !== true) continue;
+    const frozenMs = Math.min(outage.waitedMs, Math.max(view.failingMs, view.notServingMs));
+    if (frozenMs >= pass.spec.recovery.reseedTimeoutMs)
+      killTask(pass, seat, 'etcd accepts connections but does not respond');
+  }
+}
+
+/** Without a quorum, etcd has nothing to finish before it exits. */
+const KILL_GRACE_MS = 1_000;
+
+export function killTask(pass: Pass, { task, agentId }: DraftSeat, reason: string): void {
+  const evidence = evidenceOf(pass, task);
+  if (evidence?.kind !== 'alive' || evidence.state === 'TASK_STAGING') return;
+  pass.actions.push({ kind: 'kill', task, agentId, graceMs: KILL_GRACE_MS, reason });
+}

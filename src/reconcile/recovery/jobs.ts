@@ -1,0 +1,56 @@
+import type { Job, JobResult } from '../../protocol/recovery/jobs.ts';
+import { type DraftSeat, order, type Pass } from '../pass.ts';
+import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
+import { liveStatus, nameOf } from './fates.ts';
+import { killTask } from './fencing.ts';
+
+export type JobOutcome<J extends Job> =
+  | { readonly state: 'done'; readonly result: Extract<JobResult, { kind: J['kind'] }> }
+  | { readonly state: 'running' }
+  /** `absent`: the supervisor does not respond. `stalled`: the job has not started, or has failed and is retried. */
+  | { readonly state: 'absent' | 'stalled' | 'unusable'; readonly problem: string };
+
+/** Returns the state of a job on a seat, and orders the job unless the supervisor already has it. */
+export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, job: J): JobOutcome<J> {
+  const status = liveStatus(pass, seat);
+  if (status === null) return { state: 'absent', problem: `${nameOf(seat)} is not responding` };
+  if (status.recovery === undefined) return { state: 'stalled', problem: replaceSupervisor(pass, seat) };
+  const known = status.recovery.job?.id === id ? status.recovery.job : null;
+  if (known?.state === 'done' && known.result?.kind === job.kind) {
+    return { state: 'done', result: known.result as Extract<JobResult, { kind: J['kind'] }> };
+  }
+  if (known?.state === 'running' && known.problem === null) return { state: 'running' };
+  const problem = `${nameOf(seat)}: ${known?.problem ?? 'the job has not started yet'}`.slice(
+    0,
+    PROBLEM_LENGTH_MAX,
+  );
+  if (known?.state === 'unusable') return { state: 'unusable', problem };
+  if (known?.state === 'running')
+    return known.progress === null ? { state: 'stalled', problem } : { state: 'running' };
+  order(pass, seat, { kind: 'run-job', args: { id, job } }, REASONS[job.kind]);
+  return { state: 'stalled', problem };
+}
+
+/** Problems end up in reports, which must fit into the cluster record. */
+export const PROBLEM_LENGTH_MAX = 500;
+
+const REASONS: Readonly<Record<Job['kind'], string>> = {
+  'read-log': 'find out how far the member’s log reaches',
+  build: 'build the data file for a recovery',
+  fetch: 'all members of the new epoch need the same data file',
+  'write-draft': 'prepare the data directory of the new epoch',
+  examine: 'find out whether the disk holds writes that were not recovered',
+};
+
+/** Relaunches a supervisor that is too old for recovery jobs. Returns a message for operators. */
+function replaceSupervisor(pass: Pass, seat: DraftSeat): string {
+  const reason = `the supervisor of ${nameOf(seat)} is too old to take part in a recovery`;
+  const next = withCurrentSupervisor(pass, seat);
+  if ('objection' in next) return `${reason}: ${next.objection}`;
+  if (seat.storage === 'sandbox' && seat.data?.started === true) {
+    return `${reason}, and relaunching it would destroy the data in its sandbox`;
+  }
+  seat.pinned.artifact = next.artifact;
+  killTask(pass, seat, reason);
+  return `${reason} and is being relaunched`;
+}

@@ -1,0 +1,115 @@
+import {
+  REPORTS_MAX,
+  type Recovery,
+  type RecoveryReport,
+  type RecoveryStep,
+} from '../../protocol/record/recovery.ts';
+import { tokenOf } from '../cluster/formation.ts';
+import type { Pass } from '../pass.ts';
+import type { MemberFate } from './fates.ts';
+import { PROBLEM_LENGTH_MAX } from './jobs.ts';
+import { newRecovery } from './new-recovery.ts';
+
+/* Opens, advances and closes `record.recovery`. */
+
+type Request = Pick<Recovery, 'kind' | 'by'> &
+  Partial<Pick<Recovery, 'choice' | 'point' | 'maxLossMs' | 'mayDropAuthentication'>>;
+
+export function openRecovery(pass: Pass, fates: readonly MemberFate[], request: Request): Recovery {
+  const { record } = pass;
+  const { freshId, wallMs } = pass.seen;
+  const detectMs = Math.max(0, wallMs - (record.outage?.openedAtMs ?? wallMs));
+  record.recovery = {
+    ...newRecovery({ ...request, cluster: record.cluster, epoch: nextEpochOf(pass), freshId, wallMs }),
+    ...request,
+    times: request.kind === 'quorum-loss' ? [{ step: 'detect', tookMs: detectMs }] : [],
+    members: fates.map(({ seat: { id, slot, hostname }, hasDisk, fate, evidence }) => ({
+      slot,
+      seat: id,
+      hostname,
+      missing: !hasDisk && fate !== 'silent',
+      evidence: evidence.slice(0, PROBLEM_LENGTH_MAX),
+      log: null,
+    })),
+  };
+  return record.recovery;
+}
+
+/** A cluster that starts from `--initial-snapshot` has not used its first epoch yet. */
+export function nextEpochOf({ record: { epoch } }: Pass): number {
+  return epoch.phase === 'formed' ? epoch.number + 1 : epoch.number;
+}
+
+export function enterStep({ seen }: Pass, recovery: Recovery, step: RecoveryStep): void {
+  recovery.times = timesOf(recovery, seen.wallMs);
+  recovery.step = step;
+  recovery.stepStartedAtMs = seen.wallMs;
+  recovery.waitedMs = 0;
+}
+
+/** Returns the time spent in each step over all attempts, including the current step. */
+function timesOf({ times, step, stepStartedAtMs }: Recovery, wallMs: number): Recovery['times'] {
+  const tookMs = Math.max(0, wallMs - stepStartedAtMs);
+  if (times.every((one) => one.step !== step)) return [...times, { step, tookMs }];
+  return times.map((one) => (one.step === step ? { step, tookMs: one.tookMs + tookMs } : one));
+}
+
+/** Drops the data file and the drafts. The new token ensures that no old draft is ever started (invariant S5). */
+export function startNextAttempt(pass: Pass, recovery: Recovery): void {
+  recovery.attempt += 1;
+  recovery.token = tokenOf(pass.record.cluster, nextEpochOf(pass), recovery.attempt, pass.seen.freshId);
+  recovery.builder = null;
+  recovery.file = null;
+  recovery.founders = [];
+  enterStep(pass, recovery, 'build');
+}
+
+/** Cancels a recovery. The members that it has stopped are then restarted on their unchanged data. */
+export function cancelRecovery(pass: Pass, recovery: Recovery, reason: string): void {
+  closeRecovery(pass, recovery, { reason, result: null });
+  if (recovery.kind === 'restore') pass.record.outage = null;
+}
+
+/** Replaces the recovery with its report. Call this while the record still has the old epoch. */
+export function closeRecovery(
+  { record, seen }: Pass,
+  recovery: Recovery,
+  { reason, result }: Pick<RecoveryReport, 'reason' | 'result'>,
+): void {
+  const { id, kind, by, openedAtMs, members } = recovery;
+  const { number, clusterId } = record.epoch;
+  if (record.recoveries.length >= REPORTS_MAX) {
+    // Drop a cancelled recovery first. The other reports are needed to examine disks that return.
+    const cancelled = record.recoveries.findIndex(({ state }) => state === 'cancelled');
+    record.recoveries.splice(Math.max(0, cancelled), 1);
+  }
+  record.recoveries.push({
+    id,
+    kind,
+    by,
+    state: result === null ? 'cancelled' : 'starting',
+    openedAtMs,
+    decidedAtMs: seen.wallMs,
+    reason,
+    oldEpoch: clusterId === null ? null : { number, clusterId },
+    members,
+    times: timesOf(recovery, seen.wallMs),
+    result,
+    lateDisks: [],
+  });
+  record.recovery = null;
+}
+
+/** Long enough for a killed supervisor to be relaunched. */
+const STALL_MS_MIN = 60_000;
+
+/** Counts this pass as time without progress, and returns whether the current step has stalled for too long. */
+export function countStall({ spec, seen }: Pass, recovery: Recovery): boolean {
+  if (seen.mesos.subscribed) recovery.waitedMs += seen.elapsedMs;
+  return recovery.waitedMs >= Math.max(STALL_MS_MIN, spec.recovery.prepareTimeoutMs);
+}
+
+/** A job's ID depends on the attempt, so that the result of an earlier attempt is never used. */
+export function jobIdOf({ id, attempt }: Recovery, step: RecoveryStep): string {
+  return `${id}/${attempt}/${step}`;
+}

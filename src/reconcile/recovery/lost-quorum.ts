@@ -1,0 +1,89 @@
+import { isNameTaskId } from '../../protocol/identifiers.ts';
+import { seatsOf } from '../../protocol/record/cluster-record.ts';
+import { freshStatus, type Pass } from '../pass.ts';
+import { type Objection, quorumOf } from '../quorum.ts';
+import { isCertainVoter, type MemberFate, mayRunUnseen, nameOf } from './fates.ts';
+import { archiveEndOf } from './sources.ts';
+
+/* Decides whether the quorum is lost for good, and whether it is certain that the old cluster has stopped. */
+
+/** Whether the scheduler has stopped waiting for this member to run again. */
+export function isBeyondRepair({ fate }: MemberFate): boolean {
+  return fate === 'gone' || fate === 'broken';
+}
+
+/** Whether the cluster cannot regain its quorum without the members that `isLost` selects. */
+export function isQuorumLost(
+  pass: Pass,
+  fates: readonly MemberFate[],
+  isLost: (member: MemberFate) => boolean,
+): boolean {
+  const lost = fates.filter(isLost);
+  const others = fates.filter((member) => !isLost(member));
+  if (others.length === 0) return true;
+  if (lost.length === 0 || others.some(({ status }) => status?.probe?.leaderId != null)) return false;
+  if (others.filter(({ seat }) => isCertainVoter(pass, seat)).length >= quorumOf(fates.length)) return false;
+  const { size, scaling } = pass.record;
+  if (others.length === 1 && lost.length > 1 && size > 1 && scaling === null) return true;
+  // Some of the lost members may have been removed earlier, so the record alone cannot tell the size of the quorum.
+  const lostIds = new Set(lost.map(({ seat }) => seat.data?.memberId));
+  const lists = others.flatMap(({ status }) => (status?.probe == null ? [] : [status.probe.localMembers]));
+  const isTooShort = (list: (typeof lists)[number]): boolean => {
+    const voters = list.filter(({ isLearner }) => !isLearner);
+    return voters.length > 0 && voters.filter(({ id }) => !lostIds.has(id)).length < quorumOf(voters.length);
+  };
+  if (lists.length > 0 && lists.every(isTooShort)) return true;
+  return others.every(({ fate }) => fate === 'present') && hasFailedToElect(pass);
+}
+
+const ELECTIONS_MAX = 10;
+const LEADERLESS_MS_MIN = 10_000;
+
+/** Whether all members that can run have had ample time to elect a leader. */
+export function hasFailedToElect({ record }: Pass): boolean {
+  const timeoutsMs = record.seats.map(({ pinned }) => ELECTIONS_MAX * pinned.etcd.electionTimeoutMs);
+  return (record.outage?.leaderlessMs ?? 0) >= Math.max(LEADERLESS_MS_MIN, ...timeoutsMs);
+}
+
+/** Returns why one of these members could still be running out of the scheduler's reach, or `null` if none can. */
+export function whoMayStillRun(pass: Pass, fates: readonly MemberFate[]): Objection {
+  const unseen = fates.filter(mayRunUnseen).map(({ seat }) => nameOf(seat));
+  if (unseen.length > 0) return `${unseen.join(' and ')} may still be running`;
+  for (const { seat } of fates.filter(({ status }) => status === null)) {
+    const address = pass.seen.recovery.addresses.get(seat.id);
+    if (address === undefined) return `checking that ${nameOf(seat)} has stopped`;
+    if (address === 'answers')
+      return `etcd still responds at the address of ${nameOf(seat)}; stop that process`;
+  }
+  return null;
+}
+
+/** Returns evidence that the cluster has moved on without this cluster record, or `null` if there is none. */
+export function contradictionOf(pass: Pass): Objection {
+  const found = signOfNewerCluster(pass);
+  if (found === null) return null;
+  const remedy =
+    'Start the scheduler with the current state, or move this state aside and use --bootstrap=adopt';
+  return `the cluster record is out of date: ${found}. ${remedy}`;
+}
+
+function signOfNewerCluster(pass: Pass): string | null {
+  const { epoch, seats } = pass.record;
+  const archived = archiveEndOf(pass)?.newestEpoch ?? 0;
+  if (archived > epoch.number) return `it has epoch ${epoch.number}, but the archive has epoch ${archived}`;
+  const ahead = seats.find((seat) => (freshStatus(pass, seat)?.fence.epoch ?? 0) > epoch.number);
+  if (ahead !== undefined) return `${nameOf(ahead)} belongs to a later epoch`;
+  const [task] = unrecordedTasks(pass, 'alive');
+  return task === undefined ? null : `it lacks the running task ${task}`;
+}
+
+/** Returns the IDs of the member tasks in this state that are missing from the cluster record. */
+export function unrecordedTasks({ record, seen }: Pass, kind: 'alive' | 'unreachable'): readonly string[] {
+  const known = new Set(seatsOf(record).map(({ task }) => task));
+  const isUnknown = (task: string): boolean => !known.has(task) && !isNameTaskId(task);
+  return [...seen.mesos.tasks].flatMap(([task, evidence]) =>
+    evidence.kind === kind && isUnknown(task) && !seen.mesos.agentsGone.has(evidence.agentId ?? '')
+      ? [task]
+      : [],
+  );
+}

@@ -1,0 +1,193 @@
+import { assert } from '../../base/assert.ts';
+import { compareUint64 } from '../../protocol/identifiers.ts';
+import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
+import type { Recovery } from '../../protocol/record/recovery.ts';
+import type { BuildSource, DataFile } from '../../protocol/recovery/jobs.ts';
+import { consequencesOf } from '../losses.ts';
+import { type DraftSeat, type Pass, seatById } from '../pass.ts';
+import type { Objection } from '../quorum.ts';
+import { liveStatus, type MemberFate, nameOf } from './fates.ts';
+import { runJob } from './jobs.ts';
+import { countStall, enterStep, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
+import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
+import { candidatesOf } from './new-seats.ts';
+import { cancelled, recovering, type StepResult } from './situation.ts';
+import { archiveEndOf, isRejected, rankedDisks } from './sources.ts';
+import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
+
+/* The later steps of a recovery: one member builds the data file, the others fetch it, and all write their drafts. */
+
+export function buildFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+  const disk = bestDiskOf(recovery);
+  const addArchive = recovery.choice === 'all' && pass.seen.archive !== null;
+  const source = disk === undefined ? otherSourceOf(pass, recovery) : ({ kind: 'disk', addArchive } as const);
+  if (source === null) {
+    const problems = recovery.rejected.map(({ problem }) => problem);
+    const damage = recovery.members.flatMap((one) =>
+      one.log?.damage == null ? [] : `${nameOf(one)}: ${one.log.damage}`,
+    );
+    return {
+      state: 'stuck',
+      message: ['there is no usable data to recover from', ...problems, ...damage].join('; '),
+    };
+  }
+  const candidates = candidatesOf(pass);
+  // Each attempt uses another member, in case the previous one was the problem.
+  const chosen = recovery.builder?.seat ?? disk ?? candidates[(recovery.attempt - 1) % candidates.length]?.id;
+  if (chosen === undefined) return stalled(pass, recovery, 'waiting for a member to be launched');
+  recovery.builder = { seat: chosen, fromDisk: disk !== undefined };
+  const seat = seatById(pass, chosen);
+  if (seat === undefined || liveStatus(pass, seat) === null) return awaitBuilder(pass, recovery, fates);
+  const raiseAbove = lossOfRecovery(pass, recovery).kind === 'complete' ? null : knownRevisionOf(pass);
+  const outcome = runJob(pass, seat, jobIdOf(recovery, 'build'), { kind: 'build', source, raiseAbove });
+  if (outcome.state === 'running') return recovering(`${nameOf(seat)} is building the data file`);
+  if (outcome.state === 'done') {
+    recovery.file = outcome.result.file;
+    enterStep(pass, recovery, 'fetch');
+    return 'next';
+  }
+  if (outcome.state === 'unusable')
+    recovery.rejected.push({ source: disk ?? source.kind, problem: outcome.problem });
+  else {
+    const message = `building the data file on ${outcome.problem}`;
+    if (!countStall(pass, recovery)) return recovering(message);
+    if (disk !== undefined || recovery.kind === 'restore') return { state: 'asking', message };
+  }
+  startNextAttempt(pass, recovery);
+  return 'next';
+}
+
+function bestDiskOf(recovery: Recovery): string | undefined {
+  if (recovery.kind !== 'quorum-loss' || recovery.choice === 'archive') return undefined;
+  return rankedDisks(recovery.members).find(({ seat }) => !isRejected(recovery, seat))?.seat;
+}
+
+function otherSourceOf(pass: Pass, recovery: Recovery): BuildSource | null {
+  const { kind, choice, point } = recovery;
+  if (kind === 'initial-snapshot') return isRejected(recovery, kind) ? null : { kind };
+  if (choice === 'disks' || isRejected(recovery, 'archive')) return null;
+  if (point !== null) return { kind: 'archive', ...point };
+  const end = archiveEndOf(pass);
+  return end?.restorable == null ? null : { kind: 'archive', epoch: end.newestEpoch, target: 'head' };
+}
+
+/** Waits without a limit, unless this is a restore. A restore must not keep a healthy cluster stopped. */
+export function stalled(pass: Pass, recovery: Recovery, message: string): StepResult {
+  return countStall(pass, recovery) && recovery.kind === 'restore' ? cancelled(message) : recovering(message);
+}
+
+function awaitBuilder(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+  const seat = seatById(pass, recovery.builder?.seat ?? '');
+  const fromDisk = recovery.builder?.fromDisk === true;
+  const isGone = fromDisk
+    ? fates.some((one) => one.seat === seat && one.fate === 'gone')
+    : seat?.taskEnd !== null;
+  const message = `${seat === undefined ? 'the member with the data file' : nameOf(seat)} is not responding`;
+  if (!isGone && !countStall(pass, recovery)) return recovering(message);
+  if (fromDisk) return cancelled(message);
+  startNextAttempt(pass, recovery);
+  return 'next';
+}
+
+export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+  const { file } = recovery;
+  assert(file !== null, 'the data file is built before it is fetched');
+  const objection = objectionToFile(pass, recovery, file);
+  if (objection !== null) return { state: 'asking', message: objection };
+  const builder = seatById(pass, recovery.builder?.seat ?? '');
+  const status = builder === undefined ? null : liveStatus(pass, builder);
+  if (builder === undefined || status === null) return awaitBuilder(pass, recovery, fates);
+  if (status.recovery?.job?.id !== jobIdOf(recovery, 'build')) {
+    startNextAttempt(pass, recovery);
+    return 'next';
+  }
+  const job = {
+    kind: 'fetch',
+    from: supervisorUrlOf(builder),
+    sha256: file.sha256,
+    sizeBytes: file.sizeBytes,
+  } as const;
+  const ready: DraftSeat[] = [];
+  let isDownloading = false;
+  for (const seat of candidatesOf(pass)) {
+    const outcome = seat === builder ? null : runJob(pass, seat, jobIdOf(recovery, 'fetch'), job);
+    if (outcome === null || (outcome.state === 'done' && outcome.result.sha256 === file.sha256))
+      ready.push(seat);
+    else if (outcome.state === 'running')
+      isDownloading ||= liveStatus(pass, seat)?.recovery?.job?.problem === null;
+  }
+  const { size } = pass.record;
+  const message = `${ready.length} of ${size} members have the data file`;
+  if (ready.length === 0 && !isDownloading) return stalled(pass, recovery, message);
+  countStall(pass, recovery);
+  const isWorthWaiting = isDownloading || recovery.waitedMs < pass.spec.recovery.prepareTimeoutMs;
+  if (ready.length < size && isWorthWaiting) return recovering(message);
+  recovery.founders = ready.map(({ id }) => id);
+  enterStep(pass, recovery, 'write-drafts');
+  return 'next';
+}
+
+/** Returns why the file needs an operator's approval, now that its contents are known. */
+function objectionToFile(pass: Pass, recovery: Recovery, file: DataFile): Objection {
+  if (pass.record.authentication && !file.authentication && !recovery.mayDropAuthentication) {
+    return 'etcd authentication is disabled in the recovered data, which would open the cluster to everyone (see --allow-no-authentication)';
+  }
+  return excessOf(lossOfRecovery(pass, recovery), recovery.maxLossMs);
+}
+
+export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+  const { file, attempt, token } = recovery;
+  assert(file !== null, 'the data file is built before the drafts are written');
+  const seats = recovery.founders.flatMap((id) => seatById(pass, id) ?? []);
+  const members = seats.map((seat) => ({ name: seat.slot, peerUrl: peerUrlOf(seat) }));
+  const job = {
+    kind: 'write-draft',
+    sha256: file.sha256,
+    epoch: nextEpochOf(pass),
+    attempt,
+    token,
+    members,
+  } as const;
+  const founders: Founder[] = [];
+  let isSpoiled = seats.length < recovery.founders.length || !isRaisedEnough(pass, recovery, file);
+  let problem: string | null = null;
+  for (const seat of isSpoiled ? [] : seats) {
+    const draft = liveStatus(pass, seat)?.recovery?.draft;
+    if (consequencesOf(seat)?.mayServe === false) isSpoiled = true;
+    else if (draft?.token === token) founders.push({ seat, draft });
+    else {
+      const outcome = runJob(pass, seat, jobIdOf(recovery, 'write-drafts'), job);
+      if (outcome.state === 'unusable') isSpoiled = true;
+      else if (outcome.state !== 'running')
+        problem = 'problem' in outcome ? outcome.problem : `${nameOf(seat)} has no draft`;
+    }
+  }
+  const areEqual = founders.every(
+    ({ draft }) => draft.sha256 === file.sha256 && draft.clusterId === founders[0]?.draft.clusterId,
+  );
+  if (isSpoiled || !areEqual || (problem !== null && countStall(pass, recovery))) {
+    startNextAttempt(pass, recovery);
+    return 'next';
+  }
+  const message = `${founders.length} of ${seats.length} members have written their data directory`;
+  if (founders.length < seats.length)
+    return recovering(problem === null ? message : `${message}; ${problem}`);
+  const objection = objectionToNewEpoch(pass, recovery, fates);
+  if (objection !== null)
+    return countStall(pass, recovery) && recovery.members.length > 0
+      ? cancelled(objection)
+      : recovering(objection);
+  startEpoch(pass, recovery, file, founders);
+  return recovering('starting the new epoch');
+}
+
+/** A file keeps its revision only if it is proven to be complete. Later evidence can disprove that (invariant S7). */
+function isRaisedEnough(pass: Pass, recovery: Recovery, file: DataFile): boolean {
+  if (compareUint64(file.headRevision, knownRevisionOf(pass)) < 0) {
+    for (const { log } of recovery.members) {
+      if (log !== null) log.damage ??= 'the log lacks revisions that the cluster had reached';
+    }
+    return false;
+  }
+  return file.headRevision !== file.revision || lossOfRecovery(pass, recovery).kind === 'complete';
+}

@@ -1,0 +1,103 @@
+import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
+import type { MemberEvidence, Recovery } from '../../protocol/record/recovery.ts';
+import type { LogReading } from '../../protocol/recovery/jobs.ts';
+import { isDown } from '../cluster/disruption.ts';
+import { type DraftSeat, type Pass, seatById } from '../pass.ts';
+import { quorumOf } from '../quorum.ts';
+import { isCertainVoter, type MemberFate, nameOf } from './fates.ts';
+import { killSilent, killTask } from './fencing.ts';
+import { PROBLEM_LENGTH_MAX, runJob } from './jobs.ts';
+import { countStall, enterStep, jobIdOf } from './lifecycle.ts';
+import { votersAtMost } from './outage.ts';
+import { cancelled, recovering, type StepResult } from './situation.ts';
+import { type ReadDisk, rankedDisks } from './sources.ts';
+
+/* The first steps of a recovery: stop the old members, read their logs and, for a restore, archive their data. */
+
+export function readLogs(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+  const unread = recovery.members.flatMap((member) => {
+    const fate = fates.find(({ seat }) => seat.id === member.seat);
+    if (member.missing || member.log !== null || fate === undefined) return [];
+    const outcome = runJob(pass, fate.seat, jobIdOf(recovery, 'read-logs'), { kind: 'read-log' });
+    if (outcome.state === 'done') member.log = checkedAgainstFloor(outcome.result.log, fate);
+    else if (outcome.state === 'unusable') member.log = { last: null, damage: outcome.problem };
+    else return [{ member, fate, problem: outcome.state === 'running' ? null : outcome.problem }];
+    return [];
+  });
+  if (unread.length === 0) {
+    enterStep(pass, recovery, recovery.kind === 'restore' ? 'archive-disks' : 'build');
+    return 'next';
+  }
+  killSilent(
+    pass,
+    unread.map(({ fate }) => fate),
+  );
+  const stalled = unread.find(({ problem }) => problem !== null);
+  if (stalled?.problem == null) return recovering('stopping the members and reading their logs');
+  const { member, fate, problem } = stalled;
+  if (fate.fate === 'gone') return cancelled(`${nameOf(member)} was lost too`);
+  if (!countStall(pass, recovery)) return recovering(`reading the members’ logs; ${problem}`);
+  if (fate.status === null || recovery.kind === 'restore') return cancelled(problem);
+  // The disk may hold the latest writes, so only an operator can decide to do without it.
+  if (recovery.by === null) return { state: 'asking', message: `cannot read the log of ${problem}` };
+  skipDisk(pass, member, fate.seat, problem);
+  return recovering(`continuing without the disk of ${problem}`);
+}
+
+function skipDisk(pass: Pass, member: MemberEvidence, seat: DraftSeat, problem: string): void {
+  if (isDown(pass, seat)) member.log = { last: null, damage: problem };
+  else killTask(pass, seat, 'the supervisor does not stop etcd');
+}
+
+/** A log that ends before a position that its member once reported has lost entries (invariant S4). */
+function checkedAgainstFloor({ last, damage }: LogReading, { seat, status }: MemberFate): LogReading {
+  const floor = highestUint64([seat.data?.floor?.index ?? '0', status?.floor?.index ?? '0']);
+  if (last === null || damage !== null || compareUint64(last.index, floor) >= 0) {
+    return { last, damage: damage?.slice(0, PROBLEM_LENGTH_MAX) ?? null };
+  }
+  return { last, damage: `the log ends at index ${last.index}, but the member had reached index ${floor}` };
+}
+
+/** Archives what the stopped members hold, so that a restore can be undone. Any failure cancels the restore. */
+export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
+  const failed = (problem: string) => cancelled(`the members’ data could not be archived: ${problem}`);
+  const seat = seatById(pass, diskToArchive(pass, recovery)?.seat ?? '');
+  if (seat !== undefined) {
+    const id = jobIdOf(recovery, 'archive-disks');
+    const source = { kind: 'disk', addArchive: false } as const;
+    const outcome = runJob(pass, seat, id, { kind: 'build', source, raiseAbove: null });
+    const message = `archiving the data of ${nameOf(seat)}`;
+    if (outcome.state === 'running') return recovering(message);
+    if (outcome.state !== 'done') {
+      const isFinal = outcome.state === 'unusable' || countStall(pass, recovery);
+      return isFinal ? failed(outcome.problem) : recovering(message);
+    }
+    const { file } = outcome.result;
+    const request = { id: `${id}/${seat.task}`, seat, file };
+    const { archivedFile } = pass.seen.recovery;
+    if (archivedFile?.id !== request.id) {
+      pass.requests = { ...pass.requests, archiveFile: request };
+      return recovering(message);
+    }
+    if (archivedFile.problem !== null) return failed(archivedFile.problem);
+    const { outage } = pass.record;
+    if (outage !== null) outage.knownRevision = highestUint64([outage.knownRevision, file.revision]);
+  }
+  enterStep(pass, recovery, 'build');
+  return 'next';
+}
+
+/**
+ * If all logs were read, chooses the longest log that a quorum shares. It has every acknowledged write, and no entry
+ * that the cluster could still discard if the restore is cancelled.
+ */
+function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
+  const disks = rankedDisks(members);
+  const voters = disks.filter(({ seat: id, log }) => {
+    const seat = seatById(pass, id);
+    return log?.damage === null && seat !== undefined && isCertainVoter(pass, seat);
+  });
+  return voters.length === votersAtMost(pass, members.length)
+    ? voters[quorumOf(voters.length) - 1]
+    : disks[0];
+}

@@ -1,0 +1,179 @@
+import { taskIdOf } from '../../protocol/identifiers.ts';
+import type { MemberStatus } from '../../protocol/member-status.ts';
+import { OLD_DISKS_MAX, type OldDisk, type RecoveryReport } from '../../protocol/record/recovery.ts';
+import type { Examination } from '../../protocol/recovery/jobs.ts';
+import { reinstateSeat } from '../losses.ts';
+import { relaunchWaitMs } from '../members/timeouts.ts';
+import { block, type Draft, type DraftSeat, isSurplus, type Pass, retire } from '../pass.ts';
+import { launchable } from '../versions/artifacts.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from './drafts.ts';
+import { liveStatus, nameOf } from './fates.ts';
+import { killTask } from './fencing.ts';
+import { runJob } from './jobs.ts';
+import { compareLogs, rankedDisks } from './sources.ts';
+
+/*
+ * Looks after the seats that a recovery has left behind. A disk that returns is read but never started. It is kept if
+ * it holds anything that the recovery did not restore (invariant S8).
+ */
+
+/** Moves a seat to `record.oldDisks`. If that list is full, forgets the disk that has been missing the longest. */
+export function setAside(
+  { record, seen }: Pass,
+  seat: DraftSeat,
+  entry: Pick<OldDisk, 'recovery' | 'state'>,
+): void {
+  record.seats = record.seats.filter(({ id }) => id !== seat.id);
+  if (record.oldDisks.length >= OLD_DISKS_MAX) {
+    record.oldDisks.splice(
+      Math.max(
+        0,
+        record.oldDisks.findIndex(({ state }) => state !== 'kept'),
+      ),
+      1,
+    );
+  }
+  record.oldDisks.push({ seat, sinceMs: seen.wallMs, ...entry });
+}
+
+/** Queues the disk's volume for destruction. Nothing can be released on an agent that is gone. */
+export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string): void {
+  pass.record.oldDisks = pass.record.oldDisks.filter((other) => other !== disk);
+  if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);
+}
+
+export function tendOldDisks(pass: Pass): void {
+  if (pass.record.epoch.source.kind === 'adopted') setAsideEarlierEpochs(pass);
+  for (const disk of [...pass.record.oldDisks]) {
+    const { seat } = disk;
+    const report = pass.record.recoveries.find(({ id }) => id === disk.recovery);
+    if (pass.seen.mesos.offered.get(seat.id)?.volume === false)
+      releaseOldDisk(pass, disk, 'the volume is gone');
+    else if (disk.state === 'unread') examine(pass, disk, report);
+    else if (disk.state === 'kept') {
+      killTask(pass, seat, 'the member belongs to an earlier epoch');
+      const what = `the old volume on ${seat.hostname} may hold writes that were not recovered`;
+      block(
+        pass,
+        'old-disk-kept',
+        seat.slot,
+        `${what}; to destroy it, run etcd-mesos recovery discard ${seat.id}`,
+      );
+    } else if (report === undefined || report.state === 'finished') {
+      releaseOldDisk(pass, disk, 'everything on the volume was recovered');
+    } else if (seat.id !== report.result?.sourceSeat) reuseSeat(pass, disk);
+  }
+}
+
+/** An adopted cluster has no reports, so it is unknown whether the data of an earlier epoch was recovered. */
+function setAsideEarlierEpochs(pass: Pass): void {
+  for (const seat of [...pass.record.seats]) {
+    const status = liveStatus(pass, seat);
+    if (status?.identity?.started !== true || seat.data?.started !== true || seat.data.memberId !== null)
+      continue;
+    if (showsEarlierEpoch(seat, status) && !hasUnstartedDraft(pass, status))
+      setAside(pass, seat, { recovery: null, state: 'kept' });
+  }
+}
+
+/** Gives the seat back to its slot if the slot has no other seat, because the agent may lack room for a second one. */
+function reuseSeat(pass: Pass, disk: Draft<OldDisk>): void {
+  const { record } = pass;
+  const { seat } = disk;
+  const isTaken = record.seats.some(({ slot, agentId }) => slot === seat.slot || agentId === seat.agentId);
+  if (isTaken || isSurplus(pass, seat.slot) || seat.taskEnd !== null || liveStatus(pass, seat) === null)
+    return;
+  record.oldDisks = record.oldDisks.filter((other) => other !== disk);
+  reinstateSeat(seat);
+  seat.data = null;
+  record.seats.push(seat);
+}
+
+function examine(pass: Pass, disk: Draft<OldDisk>, report: RecoveryReport | undefined): void {
+  const { seat } = disk;
+  const status = liveStatus(pass, seat);
+  if (status === null) launchSupervisor(pass, seat);
+  else if (report?.result == null) disk.state = 'kept';
+  else {
+    const verdict = verdictOf(pass, seat, status, { ...report, result: report.result });
+    if (verdict === null) return;
+    disk.state = verdict.kept ? 'kept' : 'recovered';
+    const { id, slot, hostname, volumeId } = seat;
+    report.lateDisks.push({
+      slot,
+      seat: id,
+      hostname,
+      volumeId,
+      atMs: pass.seen.wallMs,
+      found: null,
+      ...verdict,
+    });
+  }
+}
+
+function launchSupervisor(pass: Pass, seat: DraftSeat): void {
+  const isOffered = pass.seen.mesos.offered.get(seat.id)?.complete === true;
+  if (!isOffered || seat.taskEnd === null || relaunchWaitMs(pass, seat, true) > 0) return;
+  const next = launchable(pass, seat.pinned);
+  if ('objection' in next) block(pass, 'artifact-missing', seat.slot, next.objection);
+  else {
+    const at = pass.record.oldDisks.findIndex((disk) => disk.seat === seat);
+    const task = taskIdOf(seat.slot, `${pass.seen.freshId}-old-${at}`);
+    const reason = 'a volume from before a recovery has returned and must be examined';
+    pass.wants.push({ kind: 'relaunch', seat: seat.id, task, run: next.run, reason });
+  }
+}
+
+interface Verdict {
+  readonly kept: boolean;
+  readonly message: string;
+  readonly found?: Examination;
+}
+
+type Report = RecoveryReport & { readonly result: NonNullable<RecoveryReport['result']> };
+
+const EXAMINE_PREFIX = 'examine-after-';
+
+/** Reads the disk's log, and salvages the disk if the log is ahead of the recovery's. Returns `null` until done. */
+function verdictOf(pass: Pass, seat: DraftSeat, status: MemberStatus, report: Report): Verdict | null {
+  if (status.phase === 'idle' || status.dataProblem === 'data-missing')
+    return { kept: false, message: 'the volume holds no data' };
+  const jobId = status.recovery?.job?.id ?? '';
+  if (jobId.startsWith(EXAMINE_PREFIX)) return compareData(pass, seat, jobId.slice(EXAMINE_PREFIX.length));
+  const outcome = runJob(pass, seat, 'read-old-log', { kind: 'read-log' });
+  if (outcome.state !== 'done') return unfinished(pass, seat, outcome);
+  const { last, damage } = outcome.result.log;
+  if (last === null || damage !== null) return { kept: true, message: `the log is damaged: ${damage}` };
+  const { file, sourceSeat, knownRevision } = report.result;
+  const source = rankedDisks(report.members).find((disk) => disk.seat === sourceSeat)?.last;
+  if (source !== undefined && compareLogs(last, source) <= 0) {
+    return { kept: false, message: 'the log is not ahead of the one that was recovered' };
+  }
+  if (report.kind === 'restore') return compareData(pass, seat, knownRevision);
+  // A log from a later term can differ from the recovered one wherever that was not known to be committed.
+  return compareData(pass, seat, last.term === source?.term ? file.revision : file.committedRevision);
+}
+
+function compareData(pass: Pass, seat: DraftSeat, afterRevision: string): Verdict | null {
+  const outcome = runJob(pass, seat, `${EXAMINE_PREFIX}${afterRevision}`, { kind: 'examine', afterRevision });
+  if (outcome.state !== 'done') return unfinished(pass, seat, outcome);
+  const { found } = outcome.result;
+  const first = BigInt(afterRevision) + 1n;
+  if (BigInt(found.revision) < first)
+    return { kept: false, message: 'all revisions on the disk were recovered', found };
+  return {
+    kept: true,
+    message: `revisions ${first} to ${found.revision} are on this disk, but were not recovered`,
+    found,
+  };
+}
+
+function unfinished(
+  pass: Pass,
+  seat: DraftSeat,
+  { state, problem }: { state: string; problem?: string },
+): Verdict | null {
+  if (state === 'unusable') return { kept: true, message: `cannot read the disk of ${problem}` };
+  block(pass, 'old-disk-unread', seat.slot, `examining the old volume of ${problem ?? nameOf(seat)}`);
+  return null;
+}

@@ -1,0 +1,162 @@
+import { highestUint64 } from '../../protocol/identifiers.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Outage } from '../../protocol/record/recovery.ts';
+import { authenticationObstacle } from '../members/etcd-authentication.ts';
+import type { Membership } from '../members/membership.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
+import { quorumOf } from '../quorum.ts';
+import { fatesOf, isCertainVoter, liveStatus, type MemberFate } from './fates.ts';
+
+/*
+ * Keeps `record.outage` up to date. The evidence is stored as soon as the quorum disappears, because a scheduler that
+ * takes over later cannot find out when the cluster stopped accepting writes.
+ */
+
+/** Whether a member has just completed a linearizable read, or a quorum has rejected the read for lack of a user. */
+export function hasConfirmedQuorum(pass: Pass, membership: Membership | null): boolean {
+  return (
+    membership !== null ||
+    pass.record.seats.some((seat) => liveStatus(pass, seat)?.needsUser?.quorum === true)
+  );
+}
+
+export function trackOutage(pass: Pass, membership: Membership | null): void {
+  const { record } = pass;
+  if (authenticationObstacle(pass) !== null) record.authentication = true;
+  else if (membership !== null) record.authentication = false;
+  if (record.recovery === null && hasConfirmedQuorum(pass, membership)) {
+    record.outage = null;
+    return;
+  }
+  const fates = fatesOf(pass);
+  if (record.outage === null && record.recovery === null && !isMajorityDown(pass, fates)) return;
+  record.outage ??= newOutage(pass);
+  const { outage } = record;
+  if (pass.seen.mesos.subscribed) outage.waitedMs += pass.seen.elapsedMs;
+  outage.leaderlessMs = areAllLeaderless(fates) ? outage.leaderlessMs + pass.seen.elapsedMs : 0;
+  for (const { seat } of fates) noteMember(pass, outage, seat);
+  if (record.recovery === null) noteQuorum(pass, outage, fates);
+  const isQuiet = ({ status }: MemberFate): boolean =>
+    status === null || (status.phase === 'running' && status.probe === null);
+  pass.requests = { ...pass.requests, probe: fates.filter(isQuiet).map(({ seat }) => seat) };
+  wakeWithin(pass, 1000);
+}
+
+/** Whether too few members respond to form a quorum. An election or a scheduler restart is not an outage. */
+function isMajorityDown(pass: Pass, fates: readonly MemberFate[]): boolean {
+  const mayBeUp = ({ seat, status }: MemberFate): boolean => {
+    if (status !== null) return status.probe !== null || status.needsUser !== null;
+    const view = viewOf(pass, seat);
+    const wasAsked = view !== undefined && (view.status !== null || view.failingMs > 0);
+    return !wasAsked && seat.taskEnd === null;
+  };
+  const up = fates.filter((member) => mayBeUp(member) && isCertainVoter(pass, member.seat));
+  return up.length < quorumOf(votersAtMost(pass, fates.length));
+}
+
+/** An upper bound for the number of voters. An adopted cluster may have voters whose seats were never found. */
+export function votersAtMost({ record }: Pass, seats: number): number {
+  return record.epoch.source.kind === 'adopted' ? Math.max(seats, record.size) : seats;
+}
+
+export function newOutage({ record, seen }: Pass): Outage {
+  const { source } = record.epoch;
+  const revisions = seen.revisions.map(({ revision, ageMs }) => ({ revision, atMs: seen.wallMs - ageMs }));
+  return {
+    id: seen.freshId,
+    openedAtMs: seen.wallMs,
+    generation: record.generation,
+    quorum: 'possible',
+    servedUntilMs: seen.wallMs,
+    upToDateAtMs: {},
+    revisions,
+    knownRevision: highestUint64([
+      source.kind === 'restored' ? source.firstRevision : '0',
+      ...revisions.map(({ revision }) => revision),
+    ]),
+    vouched: [],
+    waitedMs: 0,
+    leaderlessMs: 0,
+  };
+}
+
+function areAllLeaderless(fates: readonly MemberFate[]): boolean {
+  const present = fates.filter(({ fate }) => fate === 'present');
+  const isLeaderless = ({ status }: MemberFate): boolean =>
+    status?.phase === 'running' && status.etcd?.servesPeers === true && status.probe?.leaderId == null;
+  return present.every(isLeaderless) && fates.every(({ fate }) => fate !== 'silent');
+}
+
+/** Times that are calculated from ages vary slightly. Smaller changes are ignored to avoid rewriting the record. */
+const JITTER_MS = 2_000;
+
+function noteMember(pass: Pass, outage: Outage, seat: DraftSeat): void {
+  const view = viewOf(pass, seat);
+  const isBack = evidenceOf(pass, seat.task)?.kind === 'alive' || freshStatus(pass, seat) !== null;
+  if (isBack) outage.vouched = outage.vouched.filter(({ task }) => task !== seat.task);
+  else if (pass.seen.recovery.fenced.get(seat.id)?.problem === null)
+    vouchFor(pass, outage, seat, 'the fence command');
+  const revision = view?.status?.probe?.revision ?? '0';
+  outage.knownRevision = highestUint64([outage.knownRevision, revision]);
+  const ageMs = pass.seen.upToDateAgesMs.get(seat.id);
+  if (ageMs === undefined) return;
+  const atMs = pass.seen.wallMs - ageMs;
+  if (atMs < (outage.upToDateAtMs[seat.id] ?? Number.NEGATIVE_INFINITY) + JITTER_MS) return;
+  outage.upToDateAtMs[seat.id] = atMs;
+  // The member has seen a quorum that the scheduler missed. It is unknown how long that quorum lasted.
+  if (atMs > outage.servedUntilMs) outage.servedUntilMs = pass.seen.wallMs;
+}
+
+export function vouchFor({ record }: Pass, outage: Outage, { task }: DraftSeat, by: string): void {
+  if (outage.vouched.some((one) => one.task === task)) return;
+  const current = outage.vouched.filter((one) => record.seats.some((seat) => seat.task === one.task));
+  outage.vouched = [...current, { task, by }];
+}
+
+/**
+ * Moves `servedUntilMs` forward after any period in which the cluster could have served clients unobserved. Hosts that
+ * Mesos loses too are assumed to have failed when they stopped responding. Whoever vouches for them confirms that.
+ */
+function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[]): void {
+  const { record, seen } = pass;
+  if (!seen.mesos.subscribed && outage.generation !== record.generation) return;
+  const isSilent = ({ seat, fate }: MemberFate): boolean => {
+    const address = seen.recovery.addresses.get(seat.id);
+    const isAlive = fate === 'silent' && evidenceOf(pass, seat.task)?.kind === 'alive';
+    // A supervisor that was launched during the outage starts etcd only after it has responded.
+    const mayHaveStarted =
+      seat.launchedAtMs < outage.openedAtMs || viewOf(pass, seat)?.status?.task === seat.task;
+    return isAlive && mayHaveStarted && address !== 'frozen';
+  };
+  const silent = fates.filter(isSilent).length;
+  const present = fates.filter(({ fate }) => fate === 'present').length;
+  const needed = quorumOf(Math.min(record.size, fates.length));
+  const quorum = silent >= needed ? 'unseen' : silent + present >= needed ? 'possible' : 'impossible';
+  const wasUnwatched = outage.generation !== record.generation && outage.quorum !== 'impossible';
+  const lostHosts = fates.filter(
+    ({ seat, status, fate }) => status === null && fate !== 'silent' && seat.taskEnd?.standing !== 'ended',
+  );
+  const wasUnseen = outage.quorum === 'unseen' && quorum !== 'unseen' && silent + lostHosts.length < needed;
+  if (wasUnwatched || wasUnseen) outage.servedUntilMs = seen.wallMs;
+  outage.quorum = quorum;
+  outage.generation = record.generation;
+}
+
+/** Adjusts the times of an outage and a recovery after the wall clock has jumped by `byMs`. */
+export function withShiftedClock(record: ClusterRecord, byMs: number): ClusterRecord {
+  const { outage, recovery } = record;
+  return {
+    ...record,
+    outage: outage && {
+      ...outage,
+      openedAtMs: outage.openedAtMs + byMs,
+      servedUntilMs: outage.servedUntilMs + byMs,
+      upToDateAtMs: Object.fromEntries(
+        Object.entries(outage.upToDateAtMs).map(([seat, atMs]) => [seat, atMs + byMs]),
+      ),
+      revisions: outage.revisions.map(({ revision, atMs }) => ({ revision, atMs: atMs + byMs })),
+    },
+    recovery: recovery && { ...recovery, stepStartedAtMs: recovery.stepStartedAtMs + byMs },
+    automaticAtMs: record.automaticAtMs.map((atMs) => atMs + byMs),
+  };
+}

@@ -1,0 +1,102 @@
+import { formatAge } from '../../base/duration.ts';
+import type { Outage } from '../../protocol/record/recovery.ts';
+import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
+import { type Pass, slotsOf } from '../pass.ts';
+import { isPaused } from '../paused-plans.ts';
+import type { Objection } from '../quorum.ts';
+import { hasUnstartedDraft } from './drafts.ts';
+import { type MemberFate, nameOf } from './fates.ts';
+import { fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
+import { openRecovery } from './lifecycle.ts';
+import {
+  contradictionOf,
+  isBeyondRepair,
+  isQuorumLost,
+  unrecordedTasks,
+  whoMayStillRun,
+} from './lost-quorum.ts';
+import type { Situation } from './situation.ts';
+import { archiveProblemOf, isArchiveUnread, requestSurvey } from './sources.ts';
+import { choicesOf, excessOf } from './write-loss.ts';
+
+export const PAUSED = 'the recovery plan is paused';
+
+/** Starts a recovery if the quorum is lost and no approval is needed. Otherwise, says what the scheduler waits for. */
+export function considerRecovery(pass: Pass, outage: Outage, fates: readonly MemberFate[]): Situation {
+  const waiting = (message: string): Situation => ({ state: 'waiting', message });
+  requestSurvey(pass);
+  if (!pass.seen.mesos.subscribed) return waiting('waiting for a Mesos master');
+  if (isPaused(pass.record, 'recovery'))
+    return waiting(`${PAUSED}; to continue, run etcd-mesos plan resume recovery`);
+  killFrozen(pass, outage, fates);
+  const due = fates.filter((member) => isDueForFencing(pass, outage, member));
+  const isStarting = fates.some(
+    ({ status }) => status !== null && hasUnstartedDraft(pass, status) && status.phase !== 'failed',
+  );
+  if (isStarting || !isQuorumLost(pass, fates, (member) => isBeyondRepair(member) || due.includes(member))) {
+    return waiting(describeWait(fates));
+  }
+  const contradiction = contradictionOf(pass);
+  if (contradiction !== null) return { state: 'stuck', message: contradiction };
+  if (pass.spec.recovery.isAutomatic) killSilent(pass, fates);
+  const running = whoMayStillRun(
+    pass,
+    fates.filter((member) => !due.includes(member)),
+  );
+  if (running !== null) return waiting(running);
+  const ended = fates.find(({ fate }) => fate === 'ended');
+  if (ended !== undefined) return waiting(`waiting for the disk of ${nameOf(ended.seat)}`);
+  const problem = archiveProblemOf(pass);
+  if (isArchiveUnread(pass) && problem === null) return waiting('reading the archive');
+  const [best] = choicesOf(pass, fates);
+  if (best === undefined) {
+    const archive =
+      pass.seen.archive === null ? 'no archive is configured' : 'the archive has no full backup';
+    return { state: 'stuck', message: `no member’s disk can be read, and ${problem ?? archive}` };
+  }
+  const objection = problem ?? objectionToActingAlone(pass, fates, best);
+  if (objection !== null) return { state: 'asking', message: objection };
+  if (due.length > 0) return waiting(fenceHosts(pass, due));
+  const { maxLossMs } = pass.spec.recovery;
+  openRecovery(pass, fates, { kind: 'quorum-loss', by: null, choice: best.source, maxLossMs });
+  return { state: 'recovering', message: 'starting a recovery' };
+}
+
+function describeWait(fates: readonly MemberFate[]): string {
+  const awaited = fates.filter((member) => member.fate !== 'present' && !isBeyondRepair(member));
+  if (awaited.length === 0) return 'waiting for the members to elect a leader';
+  return `the quorum may still return; waiting for ${awaited.map(({ seat }) => nameOf(seat)).join(' and ')}`;
+}
+
+/** Returns why an operator must approve the recovery, or `null` if the scheduler may act alone. */
+function objectionToActingAlone(
+  pass: Pass,
+  fates: readonly MemberFate[],
+  { loss }: RecoveryChoice,
+): Objection {
+  const { isAutomatic, maxLossMs } = pass.spec.recovery;
+  if (!isAutomatic) return 'automatic recovery is disabled (--auto-reseed=false)';
+  return unknownMemberOf(pass, fates) ?? brakeOf(pass) ?? excessOf(loss, maxLossMs);
+}
+
+/** Describes a member that may exist although the cluster record lacks it. */
+export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objection {
+  const { epoch, size } = pass.record;
+  const [stray] = pass.seen.mesos.strays;
+  if (stray !== undefined)
+    return `reservation ${stray.seat} is not in the cluster record and may hold newer data`;
+  const [task] = unrecordedTasks(pass, 'unreachable');
+  if (task !== undefined) return `task ${task} is not in the cluster record and may still be running`;
+  const slot = slotsOf(size).find((one) => fates.every(({ seat }) => seat.slot !== one));
+  if (epoch.source.kind !== 'adopted' || slot === undefined) return null;
+  return `${slot} was not found when the cluster was adopted, and may still be running`;
+}
+
+/** Limits how often the scheduler starts an epoch by itself. An epoch that never had a quorum gets one more try. */
+function brakeOf({ record, spec, seen }: Pass): Objection {
+  const { intervalMs } = spec.recovery;
+  const recent = record.automaticAtMs.filter((atMs) => intervalMs > 0 && seen.wallMs - atMs < intervalMs);
+  const hasNeverServed = record.recoveries.findLast(({ result }) => result !== null)?.state === 'starting';
+  if (recent.length < (hasNeverServed ? 2 : 1)) return null;
+  return `the cluster was already recovered automatically in the last ${formatAge(intervalMs)} (--auto-reseed-interval)`;
+}

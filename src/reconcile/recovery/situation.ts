@@ -1,0 +1,43 @@
+import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import { block, type Pass } from '../pass.ts';
+import type { MemberFate } from './fates.ts';
+import { choicesOf, knownRevisionOf } from './write-loss.ts';
+
+/** What the scheduler is doing about a lost quorum, or why it is doing nothing. */
+export type Situation = Pick<RecoveryOutlook, 'state' | 'message'>;
+
+/** `next` means that the recovery has moved to another step or attempt. */
+export type StepResult = Situation | { readonly state: 'cancelled'; readonly message: string } | 'next';
+
+export const recovering = (message: string): Situation => ({ state: 'recovering', message });
+export const cancelled = (message: string): StepResult => ({ state: 'cancelled', message });
+
+/** Shows the situation to operators. */
+export function publishSituation(
+  pass: Pass,
+  fates: readonly MemberFate[],
+  { state, message }: Situation,
+): void {
+  const { outage, authentication } = pass.record;
+  if (state === 'asking') {
+    block(pass, 'recovery-needs-approval', null, `${message}. To see the choices, run etcd-mesos recover`);
+  } else if (state === 'stuck') block(pass, 'recovery-impossible', null, message);
+  else if (state === 'recovering') block(pass, 'recovering', null, message);
+  else if (outage?.quorum === 'impossible') block(pass, 'recovery-waits', null, message);
+  if (outage === null) return;
+  pass.outlook = {
+    outage: outage.id,
+    state,
+    message,
+    knownRevision: knownRevisionOf(pass),
+    authentication,
+    members: fates.map(({ seat: { slot, hostname, agentId }, fate, evidence }) => ({
+      slot,
+      hostname,
+      agentId,
+      fate,
+      evidence,
+    })),
+    choices: choicesOf(pass, fates),
+  };
+}

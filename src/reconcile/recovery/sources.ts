@@ -1,0 +1,65 @@
+import { compareUint64 } from '../../protocol/identifiers.ts';
+import type { LogPosition } from '../../protocol/member-status.ts';
+import type { MemberEvidence, Recovery } from '../../protocol/record/recovery.ts';
+import type { Pass } from '../pass.ts';
+import type { ArchiveEnd } from './requests.ts';
+
+/* The data that a recovery can start from: the members' disks and the archive (invariant S6). */
+
+/** Each outage and each recovery has its own survey, because an operator may approve a recovery hours later. */
+function surveyIdOf({ record }: Pass): string | null {
+  return record.recovery?.id ?? record.outage?.id ?? null;
+}
+
+export function requestSurvey(pass: Pass): void {
+  if (pass.seen.archive !== null) pass.requests = { ...pass.requests, survey: surveyIdOf(pass) };
+}
+
+/** Returns `null` if there is no archive or it has not been read. */
+export function archiveEndOf(pass: Pass): ArchiveEnd | null {
+  const { survey } = pass.seen.recovery;
+  return survey === null || survey.id !== surveyIdOf(pass) || 'problem' in survey ? null : survey;
+}
+
+/** Returns why the configured archive cannot be read, or `null` if no attempt to read it has failed. */
+export function archiveProblemOf(pass: Pass): string | null {
+  const { survey } = pass.seen.recovery;
+  const hasFailed = survey !== null && survey.id === surveyIdOf(pass) && 'problem' in survey;
+  return hasFailed ? `the archive cannot be read: ${survey.problem}` : null;
+}
+
+export function isArchiveUnread(pass: Pass): boolean {
+  return pass.seen.archive !== null && archiveEndOf(pass) === null;
+}
+
+/** Compares two logs as Raft does in an election: by the term of the last entry, then by its index. */
+export function compareLogs(left: LogPosition, right: LogPosition): number {
+  return compareUint64(left.term, right.term) || compareUint64(left.index, right.index);
+}
+
+export interface ReadDisk extends MemberEvidence {
+  readonly last: LogPosition;
+}
+
+/** Returns the members whose logs were read, the most advanced one first. */
+export function rankedDisks(members: readonly MemberEvidence[]): readonly ReadDisk[] {
+  return members
+    .flatMap((member) => (member.log?.last == null ? [] : [{ ...member, last: member.log.last }]))
+    .toSorted((left, right) => compareLogs(right.last, left.last));
+}
+
+/** Returns the given disk and all disks whose committed entries it contains. */
+export function disksCoveredBy(members: readonly MemberEvidence[], seat: string | null): readonly ReadDisk[] {
+  const disks = rankedDisks(members);
+  const source = disks.find((disk) => disk.seat === seat);
+  return source === undefined ? [] : disks.filter(({ last }) => compareLogs(last, source.last) <= 0);
+}
+
+export function isRejected(recovery: Recovery | null, source: string): boolean {
+  return recovery?.rejected.some((one) => one.source === source) ?? false;
+}
+
+/** Returns the seat whose disk the data file is built from, or `null` if no disk is used. */
+export function sourceSeatOf({ builder }: Recovery): string | null {
+  return builder?.fromDisk === true ? builder.seat : null;
+}
