@@ -15,6 +15,9 @@ const NEGATIVE = 0x80;
 
 export const REVISION_MAX = 2n ** 63n - 1n;
 
+export const laterOf = (left: bigint, right: bigint): bigint => (left > right ? left : right);
+export const earlierOf = (left: bigint, right: bigint): bigint => (left < right ? left : right);
+
 export function revisionKey(revision: bigint, subRevision: number, isDelete: boolean): Buffer {
   const key = Buffer.allocUnsafe(isDelete ? TOMBSTONE_KEY_BYTES : KEY_BYTES);
   key.writeBigUInt64BE(revision, 0);

@@ -1,3 +1,4 @@
+import { laterOf } from '../backend/revision-key.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
 import { byRevision, type DamagedFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
@@ -60,9 +61,23 @@ export async function findAncestry(
     damaged.push(...found.damaged);
   }
   fulls.sort(byRevision);
+  return { epoch, branches, runs, fulls, damaged, head: headOf(runs, fulls) };
+}
+
+/** Returns only the log and the usable full backups that the epoch itself has archived. */
+export function withoutAncestors(ancestry: Ancestry): Ancestry {
+  const { epoch, branches } = ancestry;
+  const fork = branches.at(-2)?.limit ?? 0n;
+  const runs = ancestry.runs
+    .filter(({ last }) => last > fork)
+    .map(({ after, last }) => ({ after: laterOf(after, fork), last }));
+  const fulls = ancestry.fulls.filter(({ document }) => document.epoch === epoch.document.epoch);
+  return { ...ancestry, branches: branches.slice(-1), runs, fulls, head: headOf(runs, fulls) };
+}
+
+function headOf(runs: readonly LogRun[], fulls: readonly Full[]): bigint {
   const newest = fulls.at(-1);
-  const [logHead, fullHead] = [runs.at(-1)?.last ?? 0n, newest === undefined ? 0n : revisionOf(newest)];
-  return { epoch, branches, runs, fulls, damaged, head: logHead > fullHead ? logHead : fullHead };
+  return laterOf(runs.at(-1)?.last ?? 0n, newest === undefined ? 0n : revisionOf(newest));
 }
 
 /**

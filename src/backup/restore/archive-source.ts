@@ -16,7 +16,7 @@ export interface LogNotes {
 
 /** Copies a full backup to a private file, so that the data cannot change between verification and use. */
 export async function copyFull(
-  { archive, onProgress, signal }: RestoreOptions,
+  { archive, onProgress, signal }: Pick<RestoreOptions, 'archive' | 'onProgress' | 'signal'>,
   full: Full,
   to: WritableFile,
 ): Promise<void> {
@@ -35,7 +35,13 @@ export async function copyFull(
  * {@link RestoreError} if the log cannot be read that far.
  */
 export async function* changesAfter(
-  { archive, plan, signal }: RestoreOptions,
+  {
+    archive,
+    plan,
+    signal,
+  }: Pick<RestoreOptions, 'archive' | 'signal'> & {
+    readonly plan: Pick<RestorePlan, 'ancestry' | 'revision'>;
+  },
   revision: bigint,
   notes: LogNotes,
 ): AsyncGenerator<SpliceBatch, void, undefined> {

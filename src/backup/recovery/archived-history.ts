@@ -1,0 +1,147 @@
+import { describeError } from '../../base/errors.ts';
+import { countOf } from '../../base/quantities.ts';
+import { watchDefectsOf } from '../../protocol/etcd-versions.ts';
+import { type EtcdBackend, openBackend } from '../backend/backend.ts';
+import { earlierOf, laterOf } from '../backend/revision-key.ts';
+import { HASH_BYTES } from '../backend/snapshot-file.ts';
+import { type SpliceBatch, UNKNOWN_LEASE_TTL_SECONDS } from '../backend/splice.ts';
+import type { Proof } from '../format/documents.ts';
+import { fullDataKey } from '../format/object-keys.ts';
+import type { Archive } from '../log/archive.ts';
+import { type Full, objectFile, verifyFull } from '../log/full.ts';
+import type { Ancestry } from '../restore/ancestry.ts';
+import { changesAfter } from '../restore/archive-source.ts';
+import { RestoreError } from '../restore/restore-error.ts';
+import {
+  collectProofs,
+  createProofCollection,
+  disagreementText,
+  PROOF_LOOKBACK_REVISIONS,
+} from '../restore/restore-proofs.ts';
+import { ArchiveStoreError } from '../store/store-port.ts';
+import type { AddNote } from './source-data.ts';
+import { isDataError } from './unusable-source.ts';
+import type { WorkingCopy } from './working-copy.ts';
+
+/** The search for a hash widens in steps, because a quiet cluster's log can cost one request per revision. */
+const PROOF_SEARCH_REVISIONS = [0n, 100n, 1000n, PROOF_LOOKBACK_REVISIONS];
+
+/** The result of comparing data with a hash from the live cluster. */
+export interface HashComparison {
+  readonly revision: bigint;
+  /** A description of the mismatch, or `null` if the hashes are equal. */
+  readonly mismatch: string | null;
+}
+
+/** Reads an epoch's archive for a recovery. Damage becomes a note, so that the intact parts can still be used. */
+export class ArchivedHistory {
+  readonly archive: Archive;
+  readonly ancestry: Ancestry;
+  readonly note: AddNote;
+  readonly #signal: AbortSignal;
+  /** The hashes in the parts of the log that have been read. */
+  readonly #proofs = createProofCollection();
+
+  constructor(archive: Archive, ancestry: Ancestry, note: AddNote, signal: AbortSignal) {
+    this.archive = archive;
+    this.ancestry = ancestry;
+    this.note = note;
+    this.#signal = signal;
+  }
+
+  /** Returns the last revision that the log reaches from `revision` without a gap. */
+  reachFrom(revision: bigint): bigint {
+    return (
+      this.ancestry.runs.find(({ after, last }) => after <= revision && revision < last)?.last ?? revision
+    );
+  }
+
+  /** Yields the consecutive revisions after `after`, up to `to`. Stops early if the log is damaged. */
+  async *changes(after: bigint, to: bigint): AsyncGenerator<SpliceBatch, void, undefined> {
+    const source = {
+      archive: this.archive,
+      plan: { ancestry: this.ancestry, revision: to },
+      signal: this.#signal,
+    };
+    let last = after;
+    try {
+      for await (const batch of changesAfter(source, after, { segments: 0, proofs: this.#proofs })) {
+        const revisions = batch.revisions.filter(({ revision }) => revision > after && revision <= to);
+        if (revisions.length === 0) continue;
+        if (revisions[0]?.revision !== last + 1n) break;
+        last += BigInt(revisions.length);
+        yield { revisions, leases: batch.leases };
+      }
+      if (last < to) this.note(`Revision ${last + 1n} is missing from the archive’s log.`);
+    } catch (error) {
+      if (!(error instanceof RestoreError)) throw error;
+      this.note(`The archive is damaged: ${error.message}.`);
+    }
+  }
+
+  /** Appends the logged revisions up to `to`, or as many as can be read. */
+  async extend(copy: WorkingCopy, to: bigint): Promise<void> {
+    if (to <= copy.backend.revision) return;
+    const unknownLeases = await copy.append(this.changes(copy.backend.revision, to));
+    if (unknownLeases === 0) return;
+    this.note(
+      `The archive has no TTL for ${countOf(unknownLeases, 'lease')}, so ${UNKNOWN_LEASE_TTL_SECONDS} seconds was used.`,
+    );
+  }
+
+  /** Compares the data with the newest recorded hash. Returns `null` if no hash is comparable. */
+  async compareHash(copy: WorkingCopy): Promise<HashComparison | null> {
+    const proof = await this.#newestProof(copy.backend);
+    if (proof === null) return null;
+    const hash = await copy.hashFor(proof);
+    const knownDefects = watchDefectsOf(proof.etcdVersion);
+    const mismatch = hash === proof.hash ? null : disagreementText({ proof, hash, knownDefects });
+    return { revision: BigInt(proof.revision), mismatch };
+  }
+
+  /**
+   * Reads a small part of a full backup without a local copy. Returns `null` if the backup is damaged.
+   * @param needsChecksum whether the result would change the data, in which case the entire backup is verified first
+   */
+  async inspect<T>(
+    full: Full,
+    read: (backend: EtcdBackend) => Promise<T>,
+    needsChecksum: (result: T) => boolean,
+  ): Promise<T | null> {
+    const { epoch, sizeBytes } = full.document;
+    const file = objectFile(
+      this.archive.store,
+      fullDataKey(epoch, full.name),
+      sizeBytes - HASH_BYTES,
+      this.#signal,
+    );
+    try {
+      const result = await read(await openBackend(file));
+      if (needsChecksum(result)) await verifyFull(this.archive, full, this.#signal);
+      return result;
+    } catch (error) {
+      const isMissing = error instanceof ArchiveStoreError && error.code === 'not-found';
+      if (!isMissing && !isDataError(error)) throw error;
+      this.noteSkipped(full.name, describeError(error));
+      return null;
+    }
+  }
+
+  noteSkipped(fullName: string, why: string): void {
+    this.note(`Full backup ${fullName} was skipped: ${why}.`);
+  }
+
+  async #newestProof({ revision, compactRevision }: EtcdBackend): Promise<Proof | null> {
+    const [first, to] = [compactRevision + 1n, earlierOf(revision, this.ancestry.head)];
+    if (to < first) return null;
+    for (const distance of PROOF_SEARCH_REVISIONS) {
+      const from = laterOf(first, to - distance);
+      await collectProofs(this.#proofs, this.archive, this.ancestry, { from, to, signal: this.#signal });
+      const found = this.#proofs.within(first, to);
+      if (found.length === 0 && from > first) continue;
+      // A hash from before the data's last compaction covers records that no longer exist.
+      return found.findLast((proof) => BigInt(proof.compactRevision) >= compactRevision) ?? null;
+    }
+    return null;
+  }
+}

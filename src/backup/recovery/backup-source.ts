@@ -1,0 +1,144 @@
+import { describeError, hintOf } from '../../base/errors.ts';
+import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
+import { openArchive } from '../log/archive.ts';
+import { type Full, revisionOf } from '../log/full.ts';
+import { findAncestry } from '../restore/ancestry.ts';
+import { copyFull } from '../restore/archive-source.ts';
+import type { RestoreProgress } from '../restore/restore-options.ts';
+import { planRestore } from '../restore/restore-plan.ts';
+import { parseTarget } from '../restore/restore-target.ts';
+import type { ArchiveStore } from '../store/store-port.ts';
+import { ArchivedHistory } from './archived-history.ts';
+import type { BuildPorts } from './build-ports.ts';
+import { type AddNote, committedData, type SourceData } from './source-data.ts';
+import { checkVersion } from './suitability.ts';
+import { isDataError, UnusableSourceError } from './unusable-source.ts';
+import { WorkingCopy } from './working-copy.ts';
+
+/** The scheduler has already checked the identity of the archive that it serves. */
+const ANY_ARCHIVE = { archiveId: null, owner: null } as const;
+const VERIFY_HINT = 'Run `etcd-mesos backup verify` to see what can be restored.';
+
+/** A full backup, and the revision up to which the log is added to it. */
+interface Candidate {
+  readonly full: Full;
+  readonly to: bigint;
+}
+
+/** @param epoch the epoch number, or `null` for the latest epoch */
+export async function openHistory(
+  store: ArchiveStore,
+  epoch: number | null,
+  ports: BuildPorts,
+  note: AddNote,
+): Promise<ArchivedHistory> {
+  const { onProgress, signal } = ports;
+  onProgress({ step: 'reading the archive', doneBytes: 0, totalBytes: null });
+  const archive = await openArchive(store, ANY_ARCHIVE, signal);
+  return new ArchivedHistory(archive, await findAncestry(archive, epoch, signal), note, signal);
+}
+
+/** Restores a point of the cluster's archive. Only `head` may result in an earlier revision than requested. */
+export async function fromArchive(
+  point: ArchivePoint,
+  ports: BuildPorts,
+  note: AddNote,
+): Promise<SourceData> {
+  const { nowMs, signal } = ports;
+  const target = parseTarget(point.target);
+  if (target.kind === 'head')
+    return await fromHead(await openHistory(ports.archive, point.epoch, ports, note), ports);
+  const archive = await openArchive(ports.archive, ANY_ARCHIVE, signal);
+  const { ancestry, fulls, revision } = await planRestore(archive, target, {
+    epoch: point.epoch,
+    nowMs,
+    signal,
+  });
+  const candidates = fulls.map((full) => ({ full, to: revision }));
+  return await fromBackups(new ArchivedHistory(archive, ancestry, note, signal), candidates, revision, ports);
+}
+
+/** Restores the latest revision that can be restored. */
+export async function fromHead(history: ArchivedHistory, ports: BuildPorts): Promise<SourceData> {
+  const data = await fromBackups(history, candidatesOf(history), 0n, ports);
+  noteShortfall(history, data);
+  return data;
+}
+
+export function noteShortfall({ ancestry, note }: ArchivedHistory, { copy }: SourceData): void {
+  const { revision } = copy.backend;
+  if (revision >= ancestry.head) return;
+  note(
+    `The archive ends at revision ${ancestry.head}, but nothing after revision ${revision} could be restored.`,
+  );
+}
+
+/** Lists each full backup with the last revision that the log can add to it, newest first. */
+export function candidatesOf(history: ArchivedHistory): readonly Candidate[] {
+  return history.ancestry.fulls
+    .map((full) => ({ full, to: history.reachFrom(revisionOf(full)) }))
+    .toReversed();
+}
+
+/** Restores the first candidate that is intact, reaches revision `atLeast` and matches the recorded hash. */
+export async function fromBackups(
+  history: ArchivedHistory,
+  candidates: readonly Candidate[],
+  atLeast: bigint,
+  ports: BuildPorts,
+): Promise<SourceData> {
+  const { damaged, epoch } = history.ancestry;
+  const queue = [...candidates];
+  let firstError: Error | undefined;
+  for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
+    const { full, to } = next;
+    try {
+      const data = await restore(history, next, atLeast, ports);
+      for (const { name, error } of damaged) if (name > full.name) history.noteSkipped(name, error.message);
+      return data;
+    } catch (error) {
+      if (!isDataError(error)) throw error;
+      firstError ??= error;
+      history.note(
+        `Revision ${to} could not be restored from full backup ${full.name}: ${describeError(error)}.`,
+      );
+      // If the log caused the mismatch, the full backup alone is still good.
+      const own = revisionOf(full);
+      if (error.code === 'contradicted' && own >= atLeast && own < to) {
+        queue.splice(queue.findLastIndex((other) => other.to > own) + 1, 0, { full, to: own });
+      }
+    }
+  }
+  const cause = firstError ?? damaged.at(-1)?.error;
+  const why = cause === undefined ? 'there is no full backup' : describeError(cause);
+  throw new UnusableSourceError(
+    'damaged',
+    `epoch ${epoch.document.epoch} of the archive cannot be restored: ${why}`,
+    {
+      hint: cause instanceof UnusableSourceError ? hintOf(cause, VERIFY_HINT) : VERIFY_HINT,
+    },
+  );
+}
+
+async function restore(
+  history: ArchivedHistory,
+  { full, to }: Candidate,
+  atLeast: bigint,
+  ports: BuildPorts,
+): Promise<SourceData> {
+  const file = await ports.emptyFile();
+  const onProgress = ({ step, done, total }: RestoreProgress): void =>
+    ports.onProgress({ step, doneBytes: done, totalBytes: total });
+  await copyFull({ archive: history.archive, onProgress, signal: ports.signal }, full, file);
+  const copy = await WorkingCopy.open(file, ports);
+  await checkVersion(copy.backend, ports.etcdVersion);
+  await history.extend(copy, to);
+  const { revision } = copy.backend;
+  if (revision < atLeast)
+    throw new UnusableSourceError('damaged', `the log cannot be read beyond revision ${revision}`);
+  if (revision > to)
+    throw new UnusableSourceError('unsuitable', `the full backup was taken later, at revision ${revision}`);
+  const hash = await history.compareHash(copy);
+  if (hash !== null && hash.mismatch !== null) throw new UnusableSourceError('contradicted', hash.mismatch);
+  return { ...committedData(copy), archiveRevision: revision, provenRevision: hash?.revision ?? null };
+}

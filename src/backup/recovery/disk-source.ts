@@ -1,0 +1,143 @@
+import { describeError } from '../../base/errors.ts';
+import { earlierOf, laterOf } from '../backend/revision-key.ts';
+import { revisionOf } from '../log/full.ts';
+import { withoutAncestors } from '../restore/ancestry.ts';
+import { ArchivedHistory } from './archived-history.ts';
+import { hasNewerAuth, readAuthState } from './auth-state.ts';
+import { candidatesOf, fromBackups, noteShortfall, openHistory } from './backup-source.ts';
+import type { BuildPorts, SalvageExtent } from './build-ports.ts';
+import { compareOverlap } from './overlap.ts';
+import { type AddNote, committedData, type SourceData } from './source-data.ts';
+import { isDataError, UnusableSourceError } from './unusable-source.ts';
+import { WorkingCopy } from './working-copy.ts';
+
+/** Salvages the member's disk without reading the archive. */
+export async function fromDisk(extent: SalvageExtent, ports: BuildPorts): Promise<SourceData> {
+  const { file, committedRevision } = await ports.salvage(extent);
+  const copy = await WorkingCopy.open(file, ports);
+  const data = { ...committedData(copy), diskRevision: copy.backend.revision };
+  return extent === 'committed' ? data : { ...data, committedRevision };
+}
+
+/** Salvages the member's disk and adds everything newer from the archive (invariant S6). */
+export async function fromDiskAndArchive(ports: BuildPorts, note: AddNote): Promise<SourceData> {
+  // Open the archive first, so that no salvage is wasted while the store is unavailable.
+  const history = await historyOfDisk(ports, note);
+  if (history === null) return await fromDisk('whole-log', ports);
+  const data = await preferLaterBackup(await withLog('whole-log', history, ports), history, ports);
+  await addNewerAuth(data.copy, history);
+  noteShortfall(history, data);
+  return data;
+}
+
+/** Returns `null` if the archive has nothing usable from the cluster that wrote the disk. */
+async function historyOfDisk(ports: BuildPorts, note: AddNote): Promise<ArchivedHistory | null> {
+  const { disk, signal } = ports;
+  if (disk === null) throw new UnusableSourceError('damaged', 'the disk holds no etcd data');
+  try {
+    const { archive, ancestry } = await openHistory(ports.archive, disk.epoch, ports, note);
+    const { clusterId } = ancestry.epoch.document;
+    if (clusterId === disk.clusterId)
+      return new ArchivedHistory(archive, withoutAncestors(ancestry), note, signal);
+    note(
+      `The archive was not used: its epoch ${disk.epoch} belongs to cluster ${clusterId}, not ${disk.clusterId}.`,
+    );
+  } catch (error) {
+    if (!isDataError(error)) throw error;
+    note(`The archive was not used: ${describeError(error)}.`);
+  }
+  return null;
+}
+
+/** Salvages the disk and appends the archive's log. At a fork, starts over without the uncommitted entries. */
+async function withLog(
+  extent: SalvageExtent,
+  history: ArchivedHistory,
+  ports: BuildPorts,
+): Promise<SourceData> {
+  const disk = await fromDisk(extent, ports);
+  const { copy, committedRevision } = disk;
+  const { revision } = copy.backend;
+  const { confirmedRevision, forkRevision } = await compareOverlap(copy.backend, committedRevision, history);
+  if (forkRevision !== null) {
+    if (forkRevision <= committedRevision) throw contradiction(`they differ at revision ${forkRevision}`);
+    return { ...(await withLog('committed', history, ports)), forkRevision };
+  }
+  // Revisions that could not be compared may hide a fork, so nothing is appended to them.
+  const isConfirmed = confirmedRevision >= revision;
+  if (isConfirmed) await history.extend(copy, history.reachFrom(revision));
+  const hash = await history.compareHash(copy);
+  if (hash !== null && hash.mismatch !== null) {
+    if (isConfirmed || hash.revision <= confirmedRevision) throw contradiction(hash.mismatch);
+    // A hash does not show where the fork is, so report the earliest possible revision.
+    return { ...(await withLog('committed', history, ports)), forkRevision: confirmedRevision + 1n };
+  }
+  const committed = isConfirmed ? copy.backend.revision : confirmedRevision;
+  return {
+    ...disk,
+    committedRevision: committed,
+    archiveRevision: earlierOf(committed, history.ancestry.head),
+    provenRevision: hash?.revision ?? null,
+  };
+}
+
+/** Replaces the disk's data if a full backup leads to a later revision, for example after a gap in the log. */
+async function preferLaterBackup(
+  disk: SourceData,
+  history: ArchivedHistory,
+  ports: BuildPorts,
+): Promise<SourceData> {
+  const { backend } = disk.copy;
+  // At the same revision, archived data is better than a tail that may never have been committed.
+  const atLeast = laterOf(backend.revision, disk.committedRevision + 1n);
+  // If the log has already been appended, an older backup would end at the same gap or damage.
+  const hasTail = disk.committedRevision < backend.revision;
+  const candidates = candidatesOf(history).filter(
+    ({ full, to }) => (hasTail ? to : revisionOf(full)) >= atLeast,
+  );
+  if (candidates.length === 0) return disk;
+  const auth = await readAuthState(backend);
+  try {
+    const data = await fromBackups(history, candidates, atLeast, ports);
+    if (hasNewerAuth(auth, data.copy.backend)) await data.copy.replaceAuth(auth);
+    history.note(
+      `A full backup was used instead of the disk, because the archive’s log could not continue the disk’s data ` +
+        `after revision ${disk.committedRevision}.`,
+    );
+    return { ...data, forkRevision: disk.forkRevision };
+  } catch (error) {
+    if (!isDataError(error)) throw error;
+    // The backups have overwritten the work file.
+    return await withLog('whole-log', history, ports);
+  }
+}
+
+/** Takes users and roles from a full backup if they changed while the disk was lagging. */
+async function addNewerAuth(copy: WorkingCopy, history: ArchivedHistory): Promise<void> {
+  const newestFirst = history.ancestry.fulls
+    .map((full) => ({ full, authRevision: BigInt(full.document.authRevision ?? 0) }))
+    .toSorted((left, right) => Number(left.authRevision - right.authRevision))
+    .toReversed();
+  for (const { full, authRevision } of newestFirst) {
+    // `full.json` does not record whether authentication is enabled.
+    if (!hasNewerAuth({ authRevision, isAuthEnabled: true }, copy.backend)) return;
+    const auth = await history.inspect(full, readAuthState, (found) => hasNewerAuth(found, copy.backend));
+    if (auth === null) continue;
+    if (!hasNewerAuth(auth, copy.backend)) return;
+    await copy.replaceAuth(auth);
+    history.note(
+      `Users and roles were taken from full backup ${full.name}, because those on the disk were older.`,
+    );
+    return;
+  }
+}
+
+function contradiction(what: string): UnusableSourceError {
+  return new UnusableSourceError(
+    'contradicted',
+    `the disk’s committed data contradicts the archive: ${what}`,
+    {
+      hint: 'Run `etcd-mesos backup verify`. If the archive is at fault, run `etcd-mesos recover --source disks`.',
+    },
+  );
+}

@@ -1,0 +1,43 @@
+import { printable } from '../../base/printable-text.ts';
+import type { Examination } from '../../protocol/recovery/jobs.ts';
+import { keyOf } from '../backend/key-value.ts';
+import { firstKeyOf } from '../backend/revision-key.ts';
+import type { ExaminePorts } from './build-ports.ts';
+import { classifyErrors } from './unusable-source.ts';
+import { WorkingCopy } from './working-copy.ts';
+
+/** The limits of `Examination.keys`. */
+const KEYS_MAX = 10;
+const KEY_CHARACTERS_MAX = 120;
+
+/**
+ * Salvages an old disk into a snapshot file, and lists the changes after `afterRevision` that compaction has not
+ * removed. Rejects with `UnusableSourceError` if the data is damaged.
+ */
+export async function examineDisk(
+  afterRevision: bigint,
+  ports: ExaminePorts,
+): Promise<Omit<Examination, 'snapshot'>> {
+  return await classifyErrors(async () => {
+    const copy = await WorkingCopy.open((await ports.salvage('whole-log')).file, ports);
+    const keys = new Set<string>();
+    let changes = 0;
+    for await (const leaf of copy.backend.keys.leaves(firstKeyOf(afterRevision + 1n))) {
+      ports.signal.throwIfAborted();
+      for (let index = 0; index < leaf.count; index += 1) {
+        const key = keyOf(leaf.value(index));
+        // A record without a key only marks a raised revision.
+        if (key.length === 0) continue;
+        changes += 1;
+        if (keys.size < KEYS_MAX) keys.add(keyText(key));
+      }
+    }
+    await copy.seal(null);
+    return { revision: String(copy.backend.revision), changes, keys: [...keys] };
+  });
+}
+
+function keyText(key: Buffer): string {
+  const text = key.toString();
+  return printable(text.length <= KEY_CHARACTERS_MAX ? text : `${text.slice(0, KEY_CHARACTERS_MAX - 1)}…`);
+}

@@ -1,0 +1,106 @@
+import type { EtcdBackend } from '../backend/backend.ts';
+import { checkRevisionKey, earlierOf, firstKeyOf, laterOf, revisionOf } from '../backend/revision-key.ts';
+import { recordsOf, type StoredRecord } from '../backend/splice.ts';
+import { revisionOf as revisionOfFull } from '../log/full.ts';
+import type { ArchivedHistory } from './archived-history.ts';
+
+/** How many committed revisions to compare. The HashKV comparison covers the earlier ones. */
+const COMMITTED_REVISIONS_COMPARED = 200n;
+
+export interface Overlap {
+  /** The disk's revisions up to this one are committed, according to the member itself or to the archive. */
+  readonly confirmedRevision: bigint;
+  /** The first revision at which the disk and the archive differ, or `null` if no difference was found. */
+  readonly forkRevision: bigint | null;
+}
+
+interface ArchivedRevision {
+  readonly revision: bigint;
+  readonly records: readonly StoredRecord[];
+}
+
+/** Compares a disk's uncommitted and last committed revisions with the archive, record by record (invariant S6). */
+export async function compareOverlap(
+  disk: EtcdBackend,
+  committedRevision: bigint,
+  history: ArchivedHistory,
+): Promise<Overlap> {
+  const start = earlierOf(committedRevision, history.ancestry.head) - COMMITTED_REVISIONS_COMPARED;
+  // The two ranges are read separately, so that a damaged segment in the first does not hide the second.
+  const before = await compare(disk, committedRevision, logged(history, start, committedRevision));
+  if (before.forkRevision !== null) return before;
+  const tail = await compare(disk, committedRevision, logged(history, committedRevision, disk.revision));
+  const full = history.ancestry.fulls.at(-1);
+  if (tail.forkRevision !== null || full === undefined) return tail;
+  // A full backup may hold revisions that the log lacks.
+  const [after, to] = [tail.confirmedRevision, earlierOf(disk.revision, revisionOfFull(full))];
+  if (to <= after) return tail;
+  const withFull = await history.inspect(
+    full,
+    async (backend) => await compare(disk, after, stored(backend, after, to)),
+    ({ forkRevision }) => forkRevision !== null,
+  );
+  return withFull ?? tail;
+}
+
+async function compare(
+  disk: EtcdBackend,
+  committedRevision: bigint,
+  archived: AsyncIterable<ArchivedRevision>,
+): Promise<Overlap> {
+  let confirmedRevision = committedRevision;
+  for await (const { revision, records } of archived) {
+    const own = await recordsAt(disk, revision);
+    const isComplete = own.length === records.length;
+    // Compaction removes records but never changes one.
+    const agrees = (isComplete || revision <= disk.compactRevision) && containsAll(records, own);
+    if (!agrees) return { confirmedRevision, forkRevision: revision };
+    if (isComplete && revision === confirmedRevision + 1n) confirmedRevision = revision;
+  }
+  return { confirmedRevision, forkRevision: null };
+}
+
+/** Both lists must be in key order. */
+function containsAll(records: readonly StoredRecord[], wanted: readonly StoredRecord[]): boolean {
+  let found = 0;
+  for (const { key, value } of records) {
+    const next = wanted[found];
+    if (next?.key.equals(key) === true && Buffer.compare(next.value, value) === 0) found += 1;
+  }
+  return found === wanted.length;
+}
+
+async function* logged(
+  history: ArchivedHistory,
+  after: bigint,
+  to: bigint,
+): AsyncGenerator<ArchivedRevision, void, undefined> {
+  for (const run of history.ancestry.runs) {
+    for await (const { revisions } of history.changes(laterOf(run.after, after), earlierOf(run.last, to))) {
+      for (const events of revisions) yield { revision: events.revision, records: recordsOf(events) };
+    }
+  }
+}
+
+async function* stored(
+  backend: EtcdBackend,
+  after: bigint,
+  to: bigint,
+): AsyncGenerator<ArchivedRevision, void, undefined> {
+  for (let revision = laterOf(after, backend.compactRevision) + 1n; revision <= to; revision += 1n) {
+    yield { revision, records: await recordsAt(backend, revision) };
+  }
+}
+
+async function recordsAt({ keys }: EtcdBackend, revision: bigint): Promise<readonly StoredRecord[]> {
+  const records: StoredRecord[] = [];
+  for await (const leaf of keys.leaves(firstKeyOf(revision))) {
+    for (let index = 0; index < leaf.count; index += 1) {
+      const key = leaf.key(index);
+      checkRevisionKey(key);
+      if (revisionOf(key) !== revision) return records;
+      records.push({ key, value: leaf.value(index) });
+    }
+  }
+  return records;
+}

@@ -1,0 +1,115 @@
+import type { DataFile } from '../../protocol/recovery/jobs.ts';
+import { BUCKETS, type EtcdBackend, openBackend } from '../backend/backend.ts';
+import { checkStructure } from '../backend/check-structure.ts';
+import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
+import { hashKv } from '../backend/hash-kv.ts';
+import { sealSnapshot } from '../backend/snapshot-file.ts';
+import { appendChanges, raiseRevision, type SpliceBatch } from '../backend/splice.ts';
+import type { EditableFile, ReadableFile, WritableFile } from '../bolt/file-port.ts';
+import type { FreePages } from '../bolt/free-pages.ts';
+import { BoltWriter } from '../bolt/writer.ts';
+import type { Proof } from '../format/documents.ts';
+import { type AuthState, writeAuthState } from './auth-state.ts';
+import type { ExaminePorts } from './build-ports.ts';
+
+type JobControl = Pick<ExaminePorts, 'onProgress' | 'signal'>;
+
+/**
+ * The backend in a job's work file. Edits fill the file's free pages first, because etcd's quota applies to the size of
+ * the file. Only {@link open}, {@link hashFor} and {@link seal} read the entire file.
+ */
+export class WorkingCopy {
+  readonly #file: EditableFile;
+  readonly #freePages: FreePages;
+  readonly #job: JobControl;
+  #backend: EtcdBackend;
+
+  private constructor(file: EditableFile, backend: EtcdBackend, freePages: FreePages, job: JobControl) {
+    this.#file = file;
+    this.#backend = backend;
+    this.#freePages = freePages;
+    this.#job = job;
+  }
+
+  /** Opens a backend or snapshot file and checks its structure. */
+  static async open(file: EditableFile, job: JobControl): Promise<WorkingCopy> {
+    const freePages = await checkStructure(await openBackend(tracked(file, 'checking the data', job)));
+    return new WorkingCopy(file, await openBackend(file), freePages, job);
+  }
+
+  /** The content after the latest edit. */
+  get backend(): EtcdBackend {
+    return this.#backend;
+  }
+
+  /** Appends logged revisions. Returns the number of leases whose TTL is unknown. */
+  async append(batches: AsyncIterable<SpliceBatch>): Promise<number> {
+    const { onProgress, signal } = this.#job;
+    const counted = async function* (): AsyncGenerator<SpliceBatch, void, undefined> {
+      let doneBytes = 0;
+      for await (const batch of batches) {
+        for (const event of batch.revisions.flatMap(({ events }) => events)) doneBytes += event.length;
+        onProgress({ step: 'adding archived revisions', doneBytes, totalBytes: null });
+        yield batch;
+      }
+    };
+    const { unknownLeases } = await this.#edit(async (writer) => {
+      await writer.extend(BUCKETS.key);
+      return await appendChanges(writer, { full: this.#backend, batches: counted(), revision: null, signal });
+    });
+    return unknownLeases.length;
+  }
+
+  async replaceAuth(state: AuthState): Promise<void> {
+    await this.#edit((writer) => writeAuthState(writer, state));
+  }
+
+  /** Computes the HashKV result that corresponds to `proof`. */
+  async hashFor({ revision, compactRevision }: Proof): Promise<number> {
+    const backend = await openBackend(tracked(this.#file, 'comparing hashes', this.#job));
+    const at = { revision: BigInt(revision), compactRevision: BigInt(compactRevision) };
+    return (await hashKv(backend, at)).hash;
+  }
+
+  /** Turns the file into a snapshot without members or alarms, optionally at a raised revision. */
+  async seal(raiseTo: bigint | null): Promise<Pick<DataFile, 'sha256' | 'sizeBytes'>> {
+    await this.#edit(async (writer) => {
+      await dropMembersAndAlarms(this.#backend, writer);
+      if (raiseTo === null) return;
+      await writer.extend(BUCKETS.key);
+      await raiseRevision(writer, this.#backend, raiseTo);
+    });
+    const sha256 = await sealSnapshot(tracked(this.#file, 'computing the checksum', this.#job));
+    return { sha256, sizeBytes: this.#file.sizeBytes };
+  }
+
+  async #edit<T>(change: (writer: BoltWriter) => T | Promise<T>): Promise<T> {
+    const writer = await BoltWriter.edit(this.#file, this.#freePages);
+    const result = await change(writer);
+    await writer.finish();
+    this.#backend = await openBackend(this.#file);
+    return result;
+  }
+}
+
+/** Wraps `file` so that a scan reports its progress and can be cancelled. */
+function tracked(
+  file: EditableFile,
+  step: string,
+  { onProgress, signal }: JobControl,
+): ReadableFile & WritableFile {
+  const { sizeBytes } = file;
+  let doneBytes = 0;
+  return {
+    sizeBytes,
+    readAt: async (target, offset) => {
+      signal.throwIfAborted();
+      const count = await file.readAt(target, offset);
+      doneBytes += count;
+      // A scan may read parts of the file more than once.
+      onProgress({ step, doneBytes, totalBytes: doneBytes <= sizeBytes ? sizeBytes : null });
+      return count;
+    },
+    writeAt: async (bytes, offset) => await file.writeAt(bytes, offset),
+  };
+}
