@@ -148,6 +148,18 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   volumeTimeoutMs: { key: 'recovery.volume_timeout_seconds' },
   reseedTimeoutMs: { key: 'recovery.reseed_timeout_seconds' },
   autoReseed: { key: 'recovery.auto_reseed' },
+  autoReseedMaxLossMs: { key: 'recovery.auto_reseed_max_loss_seconds' },
+  autoReseedIntervalMs: { key: 'recovery.auto_reseed_interval_seconds' },
+  prepareTimeoutMs: { key: 'recovery.prepare_timeout_seconds' },
+  fenceCommand: {
+    key: 'recovery.fence_command',
+    property: { description: `${OPTIONS.fenceCommand.about} The program must be in the scheduler's image.` },
+  },
+  initialSnapshot: { key: 'recovery.initial_snapshot' },
+  initialSnapshotKeyFile: {
+    key: 'recovery.initial_snapshot_key_secret',
+    secret: 'the key of the archive at recovery.initial_snapshot, if that archive is encrypted',
+  },
 
   artifactImage: {
     key: 'artifact.image',

@@ -101,9 +101,10 @@ export interface ImageArtifact {
 
 /**
  * Controls startup when no cluster record is stored. `auto` adopts an existing cluster or else creates a new cluster.
- * `adopt` fails if no cluster exists. `new` creates a new cluster without adopting one.
+ * `adopt` fails if no cluster exists, and `restore` recovers it from the archive instead. `new` creates a new cluster
+ * without adopting one.
  */
-export type BootstrapMode = 'auto' | 'adopt' | 'new';
+export type BootstrapMode = 'auto' | 'adopt' | 'restore' | 'new';
 
 /** Builds the FrameworkInfo to register with. The Mesos connection adds the framework ID. */
 export function frameworkInfoOf(config: FrameworkConfig): FrameworkInfo {

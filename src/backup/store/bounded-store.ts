@@ -8,48 +8,66 @@ import { type ArchiveStore, ArchiveStoreError, throwIfAborted } from './store-po
  * timeout because its duration depends on the size of the content.
  */
 export function boundedStore(store: ArchiveStore, clock: Clock, callMsMax: number): ArchiveStore {
-  const limited = async <T>(signal: AbortSignal, work: (within: AbortSignal) => Promise<T>): Promise<T> => {
-    const deadline = startDeadline(clock, callMsMax, signal);
-    try {
-      return await orAborted(deadline.signal, work(deadline.signal));
-    } catch (error) {
-      // Report a timeout even if the underlying store rejected with an abort error.
-      if (deadline.passed) {
-        throw new ArchiveStoreError('unavailable', `${store.place} did not respond within ${callMsMax} ms`);
-      }
-      throwIfAborted(signal);
-      throw error;
-    } finally {
-      deadline.release();
-    }
-  };
-  const stepwise = async function* <T>(
-    signal: AbortSignal,
-    begin: (within: AbortSignal) => AsyncIterable<T>,
-  ): AsyncGenerator<T, void, undefined> {
-    const stop = new AbortController();
-    const steps = begin(AbortSignal.any([signal, stop.signal]))[Symbol.asyncIterator]();
-    let isIdle = true;
-    try {
-      for (;;) {
-        isIdle = false;
-        const { done, value } = await limited(signal, async () => await steps.next());
-        isIdle = true;
-        if (done === true) return;
-        yield value;
-      }
-    } finally {
-      stop.abort();
-      // If the iterator's `next()` is still pending, skip `return()` because it would hang too.
-      if (isIdle) await steps.return?.();
-    }
-  };
+  const limit = { place: store.place, clock, callMsMax };
   return {
     ...store,
-    head: async (key, signal) => await limited(signal, async (within) => await store.head(key, within)),
-    remove: async (key, signal) => await limited(signal, async (within) => await store.remove(key, within)),
-    read: (key, options) => stepwise(options.signal, (signal) => store.read(key, { ...options, signal })),
+    head: async (key, signal) =>
+      await limited(limit, signal, async (within) => await store.head(key, within)),
+    remove: async (key, signal) =>
+      await limited(limit, signal, async (within) => await store.remove(key, within)),
+    read: (key, options) =>
+      boundedStream(limit, options.signal, (signal) => store.read(key, { ...options, signal })),
     list: (prefix, options) =>
-      stepwise(options.signal, (signal) => store.list(prefix, { ...options, signal })),
+      boundedStream(limit, options.signal, (signal) => store.list(prefix, { ...options, signal })),
   };
+}
+
+export interface CallLimit {
+  readonly place: string;
+  readonly clock: Clock;
+  readonly callMsMax: number;
+}
+
+async function limited<T>(
+  { place, clock, callMsMax }: CallLimit,
+  signal: AbortSignal,
+  work: (within: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const deadline = startDeadline(clock, callMsMax, signal);
+  try {
+    return await orAborted(deadline.signal, work(deadline.signal));
+  } catch (error) {
+    // Report a timeout even if the underlying store rejected with an abort error.
+    if (deadline.passed) {
+      throw new ArchiveStoreError('unavailable', `${place} did not respond within ${callMsMax} ms`);
+    }
+    throwIfAborted(signal);
+    throw error;
+  } finally {
+    deadline.release();
+  }
+}
+
+/** Applies the timeout to each iteration of a stream. */
+export async function* boundedStream<T>(
+  limit: CallLimit,
+  signal: AbortSignal,
+  begin: (within: AbortSignal) => AsyncIterable<T>,
+): AsyncGenerator<T, void, undefined> {
+  const stop = new AbortController();
+  const steps = begin(AbortSignal.any([signal, stop.signal]))[Symbol.asyncIterator]();
+  let isIdle = true;
+  try {
+    for (;;) {
+      isIdle = false;
+      const { done, value } = await limited(limit, signal, async () => await steps.next());
+      isIdle = true;
+      if (done === true) return;
+      yield value;
+    }
+  } finally {
+    stop.abort();
+    // If the iterator's `next()` is still pending, skip `return()` because it would hang too.
+    if (isIdle) await steps.return?.();
+  }
 }

@@ -94,9 +94,11 @@ export function throwIfAborted(signal: AbortSignal): void {
 const KEY_CHARACTERS_MAX = 512;
 const KEY = /^[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*$/;
 
+export const isKey = (text: string): boolean => text.length <= KEY_CHARACTERS_MAX && KEY.test(text);
+
 /** Asserts that an object key is valid, which prevents path traversal. Keys never come from user input. */
 export function assertKey(key: string): void {
-  assert(key.length <= KEY_CHARACTERS_MAX && KEY.test(key), `invalid object key: ${JSON.stringify(key)}`);
+  assert(isKey(key), `invalid object key: ${JSON.stringify(key)}`);
 }
 
 /** @throws {@link ArchiveStoreError} `not-found` if the range ends beyond the object */

@@ -18,6 +18,7 @@ export function validateOptions(given: GivenOptions, options: SchedulerOptions):
     ...artifactProblems(options),
     ...uninstallProblems(options),
     ...archiveProblems(given),
+    ...firstStartProblems(options),
   ];
 }
 
@@ -214,10 +215,26 @@ function uninstallProblems({ destroyData, uninstall }: SchedulerOptions): readon
   ];
 }
 
+function firstStartProblems(options: SchedulerOptions): readonly OptionProblem[] {
+  const { bootstrap, archive, initialSnapshot, initialSnapshotKeyFile } = options;
+  const problems: OptionProblem[] = [];
+  if (bootstrap === 'restore' && archive === null) {
+    const hint = 'Set --archive to the archive of the lost cluster.';
+    problems.push(contradiction('--bootstrap', '--bootstrap is "restore", but --archive is not set', hint));
+  }
+  if (initialSnapshotKeyFile !== null && initialSnapshot === null) {
+    const name = '--initial-snapshot-key-file';
+    problems.push(contradiction(name, `${name} is set without --initial-snapshot`, 'Remove this option.'));
+  }
+  return problems;
+}
+
 function archiveProblems(given: GivenOptions): readonly OptionProblem[] {
-  const { archive, archiveSegmentIntervalMs } = given;
+  const { archive, archiveSegmentIntervalMs, initialSnapshot } = given;
+  const isForSnapshot = (key: ArchiveOptionKey): boolean =>
+    key.startsWith('archiveS3') && initialSnapshot !== null && isS3(initialSnapshot);
   const changed = (Object.keys(ARCHIVE_OPTIONS) as ArchiveOptionKey[]).filter(
-    (key) => key !== 'archive' && given[key] !== ARCHIVE_OPTIONS[key].initial,
+    (key) => key !== 'archive' && !isForSnapshot(key) && given[key] !== ARCHIVE_OPTIONS[key].initial,
   );
   const useless = (keys: readonly ArchiveOptionKey[], why: string, hint: string): readonly OptionProblem[] =>
     keys.map((key) => {

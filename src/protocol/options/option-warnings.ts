@@ -1,4 +1,5 @@
 import { formatDuration } from '../../base/duration.ts';
+import { hostPort, isLoopback } from '../../base/http-address.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
 import type { SchedulerOptions } from './options.ts';
@@ -11,7 +12,7 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
   const warnings: string[] = [];
   if (autoReseed === 'true') {
     warnings.push(
-      '--auto-reseed=true has no effect: this release does not recover automatically from a lost quorum',
+      '--auto-reseed=true acts as "terminal": members that are only unreachable may still be serving clients',
     );
   }
   if (failoverTimeoutMs < HOUR_MS) {
@@ -20,7 +21,7 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
         'Mesos kills all members if no scheduler is connected for this long',
     );
   }
-  warnings.push(...zooKeeperWarnings(options), ...placementWarnings(options));
+  warnings.push(...zooKeeperWarnings(options), ...placementWarnings(options), ...loopbackWarnings(options));
   if (storage === 'sandbox') {
     warnings.push(
       '--storage=sandbox: a member loses its data when its task exits. If a majority of the tasks exit, all data is ' +
@@ -29,6 +30,21 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
   }
   if (size === 1) warnings.push('--cluster-size is 1: the cluster is unavailable if its only member fails');
   return warnings;
+}
+
+/** Members read the archive through the scheduler's API. A local master suggests that the agents are local too. */
+function loopbackWarnings(options: SchedulerOptions): readonly string[] {
+  const { listen, port, masterUrls, archive, initialSnapshot } = options;
+  const isLocal = (address: string): boolean => {
+    const url = URL.parse(address.replace(/,.*/, ''));
+    return url !== null && isLoopback(url);
+  };
+  const isHidden = isLocal(`http://${hostPort(listen, port)}`) && !masterUrls.every(isLocal);
+  if (!isHidden || (archive === null && initialSnapshot === null)) return [];
+  return [
+    `--listen is ${listen}: members on other hosts cannot reach the scheduler, so they cannot restore data from ` +
+      (archive === null ? '--initial-snapshot' : '--archive'),
+  ];
 }
 
 /** Warns about a comma in the ZooKeeper path. Such a path is valid, but the user probably meant to list servers. */

@@ -20,6 +20,7 @@ import {
   zooKeeperKind,
 } from './option-kinds.ts';
 import { flag, key, type OptionSpec, option, platform, variable, variable2019 } from './option-spec.ts';
+import { RECOVERY_OPTIONS } from './recovery-options.ts';
 
 const SECOND_MS = 1000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -390,11 +391,12 @@ export const OPTIONS = {
   }),
   bootstrap: option({
     name: 'bootstrap',
-    kind: choiceKind(['auto', 'adopt', 'new']),
+    kind: choiceKind(['auto', 'adopt', 'restore', 'new']),
     initial: 'auto',
     about:
       'How the scheduler starts if it has no stored state. `auto` adopts an existing cluster with the ' +
-      'same name, or creates one if none exists. `adopt` exits if there is no cluster to adopt. `new` ' +
+      'same name, or creates one if none exists. `adopt` exits if there is no cluster to adopt. `restore` ' +
+      'recovers the cluster from --archive if there is none to adopt. `new` ' +
       'creates a new cluster without adopting one.',
     changes: 'restart',
   }),
@@ -455,29 +457,7 @@ export const OPTIONS = {
     about: 'Time between SIGTERM and SIGKILL when a task is stopped.',
     changes: 'restart',
   }),
-  reseedTimeoutMs: option({
-    name: 'reseed-timeout',
-    kind: durationKind(SECOND_MS, 7 * DAY_MS),
-    initial: 240 * SECOND_MS,
-    about: 'Reserved for automatic recovery from quorum loss, which is not implemented yet.',
-    changes: 'restart',
-    aliases: [variable('RESEED_TIMEOUT', 'seconds'), key('etcd.reseed-timeout', 'seconds')],
-  }),
-  autoReseed: option({
-    name: 'auto-reseed',
-    kind: choiceKind(['false', 'terminal', 'true']),
-    initial: 'terminal',
-    about:
-      'Reserved for automatic recovery from quorum loss, which is not implemented yet. `false` disables ' +
-      'recovery. `terminal` recovers only if the missing members are known to have terminated. `true` ' +
-      'also recovers if members are merely reported as lost.',
-    changes: 'restart',
-    aliases: [
-      flag('auto-reseed', 'auto-reseed-2015'),
-      variable('AUTO_RESEED', 'auto-reseed-2015'),
-      key('etcd.auto-reseed', 'auto-reseed-2015'),
-    ],
-  }),
+  ...RECOVERY_OPTIONS,
   ...ARCHIVE_OPTIONS,
   logLevel: option({
     name: 'log-level',

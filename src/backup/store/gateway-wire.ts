@@ -1,0 +1,111 @@
+import * as z from 'zod';
+import { jsonOf } from '../../base/body.ts';
+import { describeError } from '../../base/errors.ts';
+import { ArchiveError } from '../errors.ts';
+import { ArchiveStoreError, isKey } from './store-port.ts';
+
+/*
+ * Members have no credentials for the archive, so they read it through a gateway in the scheduler. A response is a
+ * series of frames: kind (u8), payload length (u32, little-endian), payload. The last frame reports success or an error.
+ * Without it, a reader could not tell a damaged object, which it may skip, from a broken connection, which it may not.
+ */
+
+export const GATEWAY_PATH = '/v1/recovery-source';
+/** The number of keys in a full page of a listing. */
+export const PAGE_KEYS = 64;
+
+const key = z.string().refine(isKey);
+const byteCount = z.number().int().min(0);
+
+export const gatewayFileSchema = z.enum(['archive', 'initial-snapshot']);
+export type GatewayFile = z.infer<typeof gatewayFileSchema>;
+
+/** The query parameter `call`, as JSON. `download` reads a snapshot file. The last three read an archive. */
+export const gatewayCallSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('describe') }),
+  z.object({ kind: z.literal('download') }),
+  z.object({ kind: z.literal('head'), key }),
+  z.object({
+    kind: z.literal('read'),
+    key,
+    range: z.object({ offset: byteCount, length: byteCount }).nullable(),
+  }),
+  z.object({
+    kind: z.literal('list'),
+    prefix: z.string().refine((prefix) => isKey(`${prefix}a`)),
+    after: z.string().nullable(),
+  }),
+]);
+export type GatewayCall = z.infer<typeof gatewayCallSchema>;
+
+const FRAME = { data: 1, end: 2, error: 3 } as const;
+const HEADER_BYTES = 5;
+const ERROR_BYTES_MAX = 64 * 1024;
+
+/** The errors that say something about the data. All others are reported as `unavailable`. */
+const errorSchema = z.object({
+  code: z
+    .enum(['not-found', 'corrupt', 'unsupported', 'wrong-key', 'not-encrypted', 'unavailable'])
+    .catch('unavailable'),
+  message: z.string(),
+});
+
+/** Never throws. An error of `content` becomes the last frame. */
+export async function* framed(
+  content: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  try {
+    for await (const part of content) {
+      yield headerOf(FRAME.data, part.length);
+      yield part;
+    }
+    yield headerOf(FRAME.end, 0);
+  } catch (error) {
+    const code = error instanceof ArchiveError || error instanceof ArchiveStoreError ? error.code : null;
+    const payload = Buffer.from(JSON.stringify({ code, message: describeError(error) }));
+    yield Buffer.concat([headerOf(FRAME.error, payload.length), payload]);
+  }
+}
+
+function headerOf(kind: number, length: number): Buffer {
+  const header = Buffer.alloc(HEADER_BYTES, kind);
+  header.writeUInt32LE(length, 1);
+  return header;
+}
+
+/** The inverse of {@link framed}. */
+export async function* unframed(
+  body: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  let dataBytesLeft = 0;
+  /** The start of a header, or of the last frame. */
+  let held = Buffer.alloc(0);
+  for await (const chunk of body) {
+    for (let rest = chunk; rest.length > 0; ) {
+      const headerBytesLeft = Math.max(0, HEADER_BYTES - held.length);
+      const piece = rest.subarray(0, dataBytesLeft || headerBytesLeft || rest.length);
+      rest = rest.subarray(piece.length);
+      if (dataBytesLeft > 0) {
+        dataBytesLeft -= piece.length;
+        yield piece;
+        continue;
+      }
+      held = Buffer.concat([held, piece]);
+      if (held.length === HEADER_BYTES && held[0] === FRAME.data) {
+        [dataBytesLeft, held] = [held.readUInt32LE(1), Buffer.alloc(0)];
+      }
+    }
+    if (held.length > ERROR_BYTES_MAX) break;
+  }
+  if (!held.equals(headerOf(FRAME.end, 0))) throw errorIn(held);
+}
+
+function errorIn(frame: Buffer): Error {
+  const sent = errorSchema.safeParse(jsonOf(frame.subarray(HEADER_BYTES).toString())).data;
+  if (sent === undefined)
+    return new ArchiveStoreError('unavailable', 'the scheduler’s response is incomplete');
+  const { code, message } = sent;
+  return code === 'not-found' || code === 'unavailable'
+    ? new ArchiveStoreError(code, message)
+    : new ArchiveError(code, message);
+}

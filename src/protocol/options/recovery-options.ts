@@ -1,0 +1,104 @@
+import { archiveLocationKind } from './archive-options.ts';
+import { choiceKind, durationKind, type OptionKind, pathKind } from './option-kinds.ts';
+import { flag, key, option, variable } from './option-spec.ts';
+
+const SECOND_MS = 1000;
+const HOUR_MS = 3600 * SECOND_MS;
+const DAY_MS = 24 * HOUR_MS;
+
+export function isHttpUrl(location: string): boolean {
+  return /^https?:\/\//i.test(location);
+}
+
+const snapshotLocationKind: OptionKind<string> = {
+  ...archiveLocationKind,
+  accepts: 'the path or http(s) URL of a snapshot file, an archive directory, or s3://bucket/prefix',
+  parse: (text) => {
+    const value = text.trim();
+    if (!isHttpUrl(value)) return archiveLocationKind.parse(value);
+    return URL.canParse(value) ? { value } : null;
+  },
+};
+
+export const RECOVERY_OPTIONS = {
+  reseedTimeoutMs: option({
+    name: 'reseed-timeout',
+    kind: durationKind(SECOND_MS, 7 * DAY_MS),
+    initial: 240 * SECOND_MS,
+    about:
+      'How long to wait for members that do not respond after the quorum is lost. After this time, frozen ' +
+      'members are killed, and --fence-command is run for unreachable hosts.',
+    changes: 'restart',
+    aliases: [variable('RESEED_TIMEOUT', 'seconds'), key('etcd.reseed-timeout', 'seconds')],
+  }),
+  autoReseed: option({
+    name: 'auto-reseed',
+    kind: choiceKind(['false', 'terminal', 'true']),
+    initial: 'terminal',
+    about:
+      'Whether to recover from a lost quorum automatically. `terminal` recovers once the missing members are ' +
+      'known to have terminated. `false` always waits for `etcd-mesos recover`. `true` acts as `terminal`.',
+    changes: 'restart',
+    aliases: [
+      flag('auto-reseed', 'auto-reseed-2015'),
+      variable('AUTO_RESEED', 'auto-reseed-2015'),
+      key('etcd.auto-reseed', 'auto-reseed-2015'),
+    ],
+  }),
+  autoReseedMaxLossMs: option({
+    name: 'auto-reseed-max-loss',
+    kind: durationKind(0, 365 * DAY_MS),
+    initial: 10 * SECOND_MS,
+    about:
+      'The longest period of acknowledged writes that an automatic recovery may lose. If more could be lost, ' +
+      'the scheduler waits for `etcd-mesos recover`.',
+    changes: 'restart',
+  }),
+  autoReseedIntervalMs: option({
+    name: 'auto-reseed-interval',
+    kind: durationKind(0, 365 * DAY_MS),
+    initial: 6 * HOUR_MS,
+    about: 'Minimum time between two automatic recoveries. It does not limit `etcd-mesos recover`.',
+    changes: 'restart',
+  }),
+  prepareTimeoutMs: option({
+    name: 'prepare-timeout',
+    kind: durationKind(SECOND_MS, 6 * HOUR_MS),
+    initial: 30 * SECOND_MS,
+    about:
+      'How long a recovery waits for more members. After this time, the cluster starts with the members that ' +
+      'are ready, and the others join later.',
+    changes: 'restart',
+  }),
+  fenceCommand: option({
+    name: 'fence-command',
+    kind: { ...pathKind, accepts: 'the path of a program, or its name in PATH, without arguments' },
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'an operator has to confirm that an unreachable host is off',
+    about:
+      'Program that switches off an unreachable host after the quorum is lost. Its arguments are the host name ' +
+      'and the agent ID. It must exit with 0 only if the host is off.',
+    changes: 'restart',
+  }),
+  initialSnapshot: option({
+    name: 'initial-snapshot',
+    kind: snapshotLocationKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'a new cluster is empty',
+    about:
+      'Data for a new cluster: a file from `etcdctl snapshot save`, or another cluster’s archive. An archive in ' +
+      'S3 is read with the same S3 settings as --archive. The option is ignored once the cluster exists.',
+    changes: 'restart',
+  }),
+  initialSnapshotKeyFile: option({
+    name: 'initial-snapshot-key-file',
+    kind: pathKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'that archive is not encrypted',
+    about: 'File with the key of the archive at --initial-snapshot.',
+    changes: 'restart',
+  }),
+} as const;
