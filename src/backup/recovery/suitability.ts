@@ -26,6 +26,8 @@ export function checkSize(snapshotBytes: number, quotaBytes: number): void {
   throw new UnusableSourceError(
     'unsuitable',
     `the snapshot has at least ${formatBytes(snapshotBytes)}, which exceeds the quota of ${formatBytes(quotaBytes)}`,
-    { hint: 'Raise --quota, or compact and defragment the original cluster and take a new snapshot.' },
+    {
+      hint: 'Raise --quota-backend-bytes, or compact and defragment the original cluster and take a new snapshot.',
+    },
   );
 }
