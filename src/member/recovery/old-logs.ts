@@ -1,5 +1,6 @@
 import { copyFile, mkdir, rename, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { hasCode } from '../../base/errors.ts';
 import { syncDirectory, writeSynced } from '../durable-file.ts';
 import { epochDirectory, epochsIn, logOf, namesIn, type VolumeRoots } from '../volume-files.ts';
 
@@ -57,7 +58,7 @@ function withRaftIndex(
   });
 }
 
-/** Moves a log to its default place in the data directory. Returns `false` if the data volume has no room for it. */
+/** Moves a log to its default place in the data directory. Returns `false` if it is unreadable or does not fit. */
 async function moveLog(log: string, member: string, sizeBytes: number): Promise<boolean> {
   const target = join(member, 'wal');
   // As long as the original exists, anything at the target is a leftover from a crash.
@@ -65,7 +66,13 @@ async function moveLog(log: string, member: string, sizeBytes: number): Promise<
   await mkdir(member, { recursive: true, mode: 0o700 });
   const { bavail, bsize } = await statfs(member);
   if (bavail * bsize < sizeBytes + SPARE_BYTES) return false;
-  await copyLog(log, target);
+  try {
+    await copyLog(log, target);
+  } catch (error) {
+    if (!hasCode(error, 'ENOSPC', 'EDQUOT', 'EIO')) throw error;
+    await rm(target, { recursive: true, force: true });
+    return false;
+  }
   await rename(log, log + MOVED_SUFFIX);
   await syncDirectory(dirname(log));
   return true;

@@ -1,0 +1,87 @@
+import { createHash } from 'node:crypto';
+import type { EditableFile } from '../../backup/bolt/file-port.ts';
+import { hasCode } from '../../base/errors.ts';
+import { formatBytes } from '../../base/quantities.ts';
+import { JobError } from './job-runner.ts';
+import type { JobWatch, OpenDataFile, RecoveryDisk } from './recovery-disk.ts';
+
+const CHUNK_BYTES = 512 * 1024;
+
+export async function openDataFile(disk: RecoveryDisk): Promise<OpenDataFile> {
+  const file = await disk.openFile();
+  if (file === null) throw new JobError('unusable', 'the data file is missing');
+  return file;
+}
+
+/** Reads the data file through one reused buffer, so each chunk is valid only until the next one is requested. */
+export async function* readDataFile(disk: RecoveryDisk, watch?: JobWatch): AsyncGenerator<Uint8Array> {
+  const file = await openDataFile(disk);
+  try {
+    const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, file.sizeBytes));
+    for (let doneBytes = 0; ; ) {
+      watch?.signal.throwIfAborted();
+      watch?.onProgress({ step: 'checking the data file', doneBytes, totalBytes: file.sizeBytes });
+      const count = await file.readAt(buffer, doneBytes);
+      if (count === 0) return;
+      doneBytes += count;
+      yield buffer.subarray(0, count);
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+export async function verifyDataFile(disk: RecoveryDisk, sha256: string, watch: JobWatch): Promise<void> {
+  const hash = createHash('sha256');
+  for await (const chunk of readDataFile(disk, watch)) hash.update(chunk);
+  const found = hash.digest('hex');
+  if (found !== sha256)
+    throw new JobError('unusable', `the data file has SHA-256 ${found} instead of ${sha256}`);
+}
+
+/** Writes a stream in large pieces, because a network delivers small ones and each write is a trip to a thread. */
+export async function fillDataFile(
+  file: EditableFile,
+  chunks: AsyncIterable<Uint8Array>,
+  onWritten: (doneBytes: number) => void,
+): Promise<void> {
+  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  let filled = 0;
+  const flush = async (): Promise<void> => {
+    await file.writeAt(buffer.subarray(0, filled), file.sizeBytes);
+    filled = 0;
+    onWritten(file.sizeBytes);
+  };
+  for await (const chunk of chunks) {
+    for (let offset = 0; offset < chunk.length; ) {
+      const part = chunk.subarray(offset, offset + buffer.length - filled);
+      buffer.set(part, filled);
+      filled += part.length;
+      offset += part.length;
+      if (filled === buffer.length) await flush();
+    }
+  }
+  await flush();
+}
+
+const MAKE_ROOM = 'free up space on the agent’s disk';
+
+/** Throws a {@link JobError} that says how much space is lacking. */
+export function requireRoom(neededBytes: number, freeBytes: number): void {
+  if (neededBytes <= freeBytes) return;
+  const [needed, lacking] = [neededBytes, neededBytes - freeBytes].map(formatBytes);
+  throw new JobError(
+    'failed',
+    `the data file needs ${needed}, which is ${lacking} more than is free; ${MAKE_ROOM}`,
+  );
+}
+
+/**
+ * Explains a full disk, and returns any other error as it is.
+ * @param remainingBytes what the job still had to write, or 0 if that is unknown
+ */
+export function explainFullDisk(error: unknown, remainingBytes: number): unknown {
+  if (!hasCode(error, 'ENOSPC', 'EDQUOT')) return error;
+  const lacking = remainingBytes > 0 ? ` and needs about ${formatBytes(remainingBytes)} more` : '';
+  return new JobError('failed', `the volume is full${lacking}; ${MAKE_ROOM}`);
+}

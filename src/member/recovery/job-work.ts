@@ -1,0 +1,162 @@
+import { buildDataFile } from '../../backup/recovery/build.ts';
+import type { BuildPorts } from '../../backup/recovery/build-ports.ts';
+import { examineDisk } from '../../backup/recovery/examine.ts';
+import { SalvageError } from '../../backup/recovery/salvage-error.ts';
+import { UnusableSourceError } from '../../backup/recovery/unusable-source.ts';
+import { gatewayArchive, openGatewaySnapshot } from '../../backup/store/gateway-client.ts';
+import { describeError } from '../../base/errors.ts';
+import type { Clock, HttpTransport } from '../../base/ports.ts';
+import { type Launch, peerUrlOf } from '../../protocol/launch.ts';
+import type { Members } from '../../protocol/members-port.ts';
+import { downloadDataFile } from '../../protocol/recovery/download.ts';
+import type { DataFile, Job, JobResult } from '../../protocol/recovery/jobs.ts';
+import { RECOVERY_LAYOUT } from '../volume.ts';
+import {
+  explainFullDisk,
+  fillDataFile,
+  openDataFile,
+  readDataFile,
+  requireRoom,
+  verifyDataFile,
+} from './data-file.ts';
+import { type JobContext, JobError, type JobWork } from './job-runner.ts';
+import { readOwnLog } from './read-log.ts';
+import type { DraftJob, OpenDataFile, RecoveryDisk } from './recovery-disk.ts';
+
+export interface JobWorkOptions {
+  readonly disk: RecoveryDisk;
+  readonly members: Pick<Members, 'dataFile'>;
+  /** Used to read the archive and the initial snapshot through the scheduler. */
+  readonly http: HttpTransport;
+  readonly clock: Clock;
+  readonly launch: Launch;
+  /** The version of this member's etcd, such as `3.5.16`. */
+  readonly etcdVersion: string;
+}
+type Run = JobWorkOptions & JobContext;
+type FilePorts = Pick<BuildPorts, 'salvage' | 'emptyFile' | 'onProgress' | 'signal'>;
+
+export function createJobWork(options: JobWorkOptions): JobWork {
+  return {
+    readDataFile: () => readDataFile(options.disk),
+    async run(job, context) {
+      try {
+        return await runJob(job, { ...options, ...context });
+      } catch (error) {
+        const isDamaged = error instanceof SalvageError && error.code === 'damaged';
+        if (isDamaged || error instanceof UnusableSourceError)
+          throw new JobError('unusable', describeError(error));
+        throw explainFullDisk(error, 0);
+      }
+    },
+  };
+}
+
+async function runJob(job: Job, run: Run): Promise<JobResult> {
+  switch (job.kind) {
+    case 'read-log':
+      return { kind: job.kind, log: await readOwnLog(run.disk, run.volume.known, run.signal) };
+    case 'build':
+      return {
+        kind: job.kind,
+        file: await withNewDataFile(run, async (ports) => await build(job, run, ports)),
+      };
+    case 'fetch':
+      await withNewDataFile(run, async (ports) => await download(job, run, ports));
+      return { kind: job.kind, sha256: job.sha256 };
+    case 'write-draft':
+      await writeDraft(job, run);
+      return { kind: job.kind };
+    case 'examine': {
+      const found = await withNewDataFile(
+        run,
+        async (ports) => await examineDisk(BigInt(job.afterRevision), ports),
+      );
+      return { kind: job.kind, found: { ...found, snapshot: RECOVERY_LAYOUT.dataFile } };
+    }
+  }
+}
+
+/** Deletes all earlier work files and lets `write` create the data file. A failed job leaves no files behind. */
+async function withNewDataFile<T>(run: Run, write: (ports: FilePorts) => Promise<T>): Promise<T> {
+  const { disk, volume, signal } = run;
+  const current: { file: OpenDataFile | null; remainingBytes: number } = { file: null, remainingBytes: 0 };
+  const close = async (): Promise<void> => {
+    await current.file?.close();
+    current.file = null;
+  };
+  const ports: FilePorts = {
+    signal,
+    onProgress: (progress) => {
+      current.remainingBytes = (progress.totalBytes ?? 0) - progress.doneBytes;
+      run.onProgress(progress);
+    },
+    emptyFile: async () => {
+      await close();
+      current.file = await disk.createFile();
+      return current.file;
+    },
+    salvage: async (extent) => {
+      const { identity } = volume.known;
+      if (identity === null) throw new JobError('unusable', 'the volume holds no data');
+      await close();
+      const { committedRevision } = await disk.salvage(identity.epoch, extent, ports);
+      current.file = await openDataFile(disk);
+      return { file: current.file, committedRevision };
+    },
+  };
+  await volume.removeWorkFiles();
+  try {
+    const result = await write(ports);
+    await current.file?.sync();
+    return result;
+  } catch (error) {
+    await volume.removeWorkFiles();
+    throw explainFullDisk(error, current.remainingBytes);
+  } finally {
+    await close();
+  }
+}
+
+async function build(job: Extract<Job, { kind: 'build' }>, run: Run, ports: FilePorts): Promise<DataFile> {
+  const { clock, signal } = run;
+  const { epoch = 0, clusterId = null } = run.volume.known.identity ?? {};
+  const gateway = { transport: run.http, clock, access: accessOf(run) };
+  return await buildDataFile(job, {
+    ...ports,
+    archive: gatewayArchive(gateway),
+    initialSnapshot: async () => await openGatewaySnapshot(gateway, signal),
+    disk: clusterId === null ? null : { epoch, clusterId },
+    etcdVersion: run.etcdVersion,
+    quotaBytes: run.launch.etcd.quotaBytes,
+    nowMs: gateway.access.sentAtMs,
+  });
+}
+
+async function download(job: Extract<Job, { kind: 'fetch' }>, run: Run, ports: FilePorts): Promise<void> {
+  requireRoom(job.sizeBytes, await run.disk.freeBytes());
+  const chunks = downloadDataFile(run, { ...job, ticket: accessOf(run).ticket }, run.signal);
+  await fillDataFile(await ports.emptyFile(), chunks, (doneBytes) =>
+    ports.onProgress({ step: 'downloading the data file', doneBytes, totalBytes: job.sizeBytes }),
+  );
+}
+
+async function writeDraft(job: DraftJob, run: Run): Promise<void> {
+  const { disk, volume, launch } = run;
+  const { epoch, attempt, token, sha256 } = job;
+  const { draft } = volume.known.recovery;
+  // A supervisor that has restarted since it wrote the draft no longer remembers the job.
+  if (draft?.epoch === epoch && draft.attempt === attempt && draft.token === token && draft.sha256 === sha256)
+    return;
+  const peerUrl = peerUrlOf(launch);
+  if (!job.members.some((member) => member.name === launch.slot && member.peerUrl === peerUrl)) {
+    throw new JobError('unusable', `the new member list does not include ${launch.slot} at ${peerUrl}`);
+  }
+  await verifyDataFile(disk, sha256, run);
+  await volume.markDraft({ epoch, attempt, token, sha256, ...(await disk.writeDraft(job)) });
+}
+
+function accessOf({ access }: JobContext): NonNullable<JobContext['access']> {
+  if (access === undefined) throw new JobError('failed', 'the order contains no ticket');
+  return access;
+}
