@@ -1,0 +1,98 @@
+import { assert } from '../../base/assert.ts';
+import { BUCKETS, META, openBackend } from '../backend/backend.ts';
+import { writeMeta } from '../backend/copy-buckets.ts';
+import type { EditableFile } from '../bolt/file-port.ts';
+import { BoltWriter } from '../bolt/writer.ts';
+import { type RaftPosition, SEGMENT_BYTES, type WalOwner } from '../wal/format.ts';
+import { WalEncoder } from '../wal/writer.ts';
+import { clusterIdOf, memberIdOf } from './cluster-ids.ts';
+import { encodeConfState, type RaftMember } from './raft-snapshot.ts';
+
+/** Everything in a new data directory except the stored keys, leases and users. */
+export interface DirectoryContent extends WalOwner {
+  readonly members: readonly RaftMember[];
+  readonly voters: readonly bigint[];
+  /** The log begins after this snapshot, so a member that joins later is sent the whole database. */
+  readonly snapshot: RaftPosition;
+  /** The minor version whose schema the database gets. */
+  readonly etcdMinor: number;
+  readonly keepsAlarms: boolean;
+  /** The initial size of the log segment. Some etcd versions cannot repair a torn write beyond this size. */
+  readonly segmentBytes: number;
+}
+
+export interface Founder {
+  readonly name: string;
+  readonly token: string;
+  /** All founding members, including this one. */
+  readonly members: readonly { readonly name: string; readonly peerUrl: string }[];
+  readonly etcdMinor: number;
+}
+
+/** Describes a founding member's data directory, with the same IDs and log position as `etcdutl snapshot restore`. */
+export function founderContent({ name, token, members: listed, etcdMinor }: Founder): DirectoryContent {
+  const members = listed.map((member) => ({ ...member, id: memberIdOf(member.peerUrl, token) }));
+  const voters = [...BigUint64Array.from(members, ({ id }) => id).sort()];
+  const own = members.find((member) => member.name === name);
+  assert(own !== undefined, `${name} must be one of the founding members`);
+  assert(new Set(voters).size === voters.length, 'the founding members must have different peer URLs');
+  return {
+    clusterId: clusterIdOf(voters),
+    memberId: own.id,
+    members,
+    voters,
+    snapshot: { term: 1, index: members.length },
+    etcdMinor,
+    keepsAlarms: false,
+    segmentBytes: SEGMENT_BYTES,
+  };
+}
+
+/** Replaces the old cluster's members and log position in a database, in place. */
+export async function reassignDatabase(file: EditableFile, content: DirectoryContent): Promise<void> {
+  const { snapshot, voters, etcdMinor } = content;
+  const backend = await openBackend(file);
+  const writer = await BoltWriter.edit(file);
+  writer.begin(BUCKETS.members);
+  const members = content.members.map((member) => ({ ...member, key: Buffer.from(member.id.toString(16)) }));
+  for (const { key, id, name, peerUrl } of members.sort((left, right) => left.key.compare(right.key))) {
+    const json = `{"id":${id},"peerURLs":${JSON.stringify([peerUrl])},"name":${JSON.stringify(name)}}`;
+    writer.append(key, Buffer.from(json));
+  }
+  writer.begin(BUCKETS.membersRemoved);
+  // This drops the cluster version and any downgrade. The first leader derives the version from the running members.
+  writer.begin(BUCKETS.cluster);
+  if (!content.keepsAlarms) writer.begin(BUCKETS.alarm);
+  const confState = Buffer.from(`{"voters":[${voters.join(',')}],"auto_leave":false}`);
+  await writeMeta(backend, writer, {
+    [String(META.consistentIndex)]: uint64(snapshot.index),
+    [String(META.term)]: etcdMinor >= 5 ? uint64(snapshot.term) : null,
+    [String(META.confState)]: etcdMinor >= 5 ? confState : null,
+    ...(etcdMinor >= 6 ? {} : { [String(META.storageVersion)]: null }),
+  });
+  await writer.finish();
+}
+
+/** Yields the records of the directory's log. `requests` follow the snapshot as committed entries. */
+export async function* logRecords(
+  content: DirectoryContent,
+  requests: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): AsyncGenerator<Buffer, void, undefined> {
+  const encoder = new WalEncoder();
+  const { term } = content.snapshot;
+  let { index } = content.snapshot;
+  yield encoder.segmentStart(content);
+  yield encoder.snapshot({ term: 0, index: 0 });
+  yield encoder.snapshot(content.snapshot, encodeConfState(content.voters));
+  for await (const request of requests) {
+    index += 1;
+    yield encoder.entry({ term, index }, request);
+  }
+  yield encoder.hardState(term, index);
+}
+
+function uint64(value: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64BE(BigInt(value));
+  return bytes;
+}

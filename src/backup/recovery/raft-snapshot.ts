@@ -1,0 +1,61 @@
+import { encodeFields } from '../../etcd/protobuf.ts';
+import { crc32c } from '../backend/crc32c.ts';
+import { fileNumber, type RaftPosition } from '../wal/format.ts';
+
+export interface RaftMember {
+  readonly id: bigint;
+  readonly name: string;
+  readonly peerUrl: string;
+}
+
+/** A directory of etcd's v2 store. A string is the value of a key. */
+interface StoreTree {
+  readonly [name: string]: StoreTree | string;
+}
+
+export const snapFileName = ({ term, index }: RaftPosition): string =>
+  `${fileNumber(term)}-${fileNumber(index)}.snap`;
+
+/** Encodes a `raftpb.ConfState`. */
+export const encodeConfState = (voters: readonly bigint[]): Buffer =>
+  encodeFields(voters.map((id) => [1, id] as const));
+
+/** Encodes a `.snap` file. Raft takes its voters from this file, and etcd before 3.6 also takes its members from it. */
+export function encodeSnapFile(
+  { term, index }: RaftPosition,
+  voters: readonly bigint[],
+  members: readonly RaftMember[],
+): Buffer {
+  const metadata = encodeFields([
+    [1, encodeConfState(voters)],
+    [2, BigInt(index)],
+    [3, BigInt(term)],
+  ]);
+  const snapshot = encodeFields([
+    [1, storeJson(members)],
+    [2, metadata],
+  ]);
+  return encodeFields([
+    [1, BigInt(crc32c(snapshot))],
+    [2, snapshot],
+  ]);
+}
+
+function storeJson(members: readonly RaftMember[]): string {
+  const entries = members.map(({ id, name, peerUrl }): [string, StoreTree] => [
+    id.toString(16),
+    { attributes: JSON.stringify({ name }), raftAttributes: JSON.stringify({ peerURLs: [peerUrl] }) },
+  ]);
+  // etcd keeps its own data under /0, and the keys of v2 clients under /1.
+  const root = storeNode('', { 0: { members: Object.fromEntries(entries) }, 1: {} });
+  return JSON.stringify({ Root: root, CurrentVersion: 2 });
+}
+
+function storeNode(path: string, content: StoreTree | string): object {
+  if (typeof content === 'string') return { Path: path, Value: content, Children: null };
+  const children = Object.entries(content).map(([name, child]) => [
+    name,
+    storeNode(`${path}/${name}`, child),
+  ]);
+  return { Path: path || '/', Value: '', Children: Object.fromEntries(children) };
+}

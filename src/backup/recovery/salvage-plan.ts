@@ -1,0 +1,131 @@
+import { decodeFields } from '../../etcd/protobuf.ts';
+import type { LogReading } from '../../protocol/recovery/jobs.ts';
+import { BUCKETS, type EtcdBackend, META, openBackend } from '../backend/backend.ts';
+import { BackendError } from '../backend/backend-error.ts';
+import { BoltError } from '../bolt/bolt-error.ts';
+import { ENTRY, fileNumber, WalError } from '../wal/format.ts';
+import { type OpenFiles, readEntryData, readWal, type Wal, type WalEntry } from '../wal/reader.ts';
+import { SalvageError } from './salvage-error.ts';
+
+export const DATABASE_NAME = 'db';
+
+/** The WAL directory and the `snap` directory of a stopped member. */
+export interface MemberFiles {
+  readonly wal: OpenFiles;
+  readonly snap: OpenFiles;
+}
+
+export interface DiskLog {
+  readonly reading: LogReading;
+  readonly commitIndex: bigint;
+  readonly clusterId: string | null;
+  readonly memberId: string | null;
+}
+
+export interface SalvagePlan {
+  /** The file in the `snap` directory that the salvage starts from. */
+  readonly databaseName: string;
+  readonly backend: EtcdBackend;
+  /** The entries that the database lacks and that can change keys, leases, users or alarms. */
+  readonly entries: readonly WalEntry[];
+  /** The last log index that the result covers. */
+  readonly index: number;
+  /** The last log index that the member knew to be committed. */
+  readonly committedIndex: number;
+}
+
+/**
+ * The fields of an `InternalRaftRequest` that leave the stored data unchanged: v2 requests (2), reads (3), logins and
+ * auth queries (1012 to 1202), and changes to the old cluster's version or members (1300 to 1302).
+ */
+const IRRELEVANT_REQUESTS = [2, 3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302];
+
+/** Finds the end of a member's log, checking the same segments that a salvage would use. */
+export async function describeLog(files: MemberFiles, signal: AbortSignal): Promise<DiskLog> {
+  const { log, owner, damage } = await readUnappliedLog(files, signal);
+  const { term, index } = log.last ?? { term: 0, index: 0 };
+  return {
+    reading: { last: index === 0 ? null : { term: String(term), index: String(index) }, damage },
+    commitIndex: BigInt(log.commitIndex),
+    clusterId: owner?.clusterId.toString(16) ?? null,
+    memberId: owner?.memberId.toString(16) ?? null,
+  };
+}
+
+/** Decides which entries to apply to which database. A damaged log is used up to the damage. */
+export async function planSalvage(
+  files: MemberFiles,
+  upToIndex: number,
+  signal: AbortSignal,
+): Promise<SalvagePlan> {
+  const wal = await readUnappliedLog(files, signal);
+  const { last, commitIndex, replacedAtIndex } = wal.log;
+  if (last === null || last.index === 0) {
+    throw new SalvageError('damaged', wal.damage ?? 'the member never received any data');
+  }
+  // A leader's database keeps this name until the member has installed it.
+  const received = `${fileNumber(replacedAtIndex)}.snap.db`;
+  const isPending = files.snap.has(received) && ((await appliedIndexOf(files)) ?? 0) < replacedAtIndex;
+  const databaseName = isPending ? received : DATABASE_NAME;
+  const backend = await openDatabase(files, databaseName);
+  const applied = Number(backend.consistentIndex);
+  const index = (await isSuperseded(wal, backend))
+    ? applied
+    : Math.max(applied, Math.min(last.index, upToIndex));
+  const missing = wal.entries.filter((entry) => entry.index > applied && entry.index <= index);
+  if (missing.length !== index - applied) {
+    throw new SalvageError(
+      'damaged',
+      `the database ends at entry ${applied}, but the log no longer has entry ${applied + 1}`,
+    );
+  }
+  const entries: WalEntry[] = [];
+  for (const entry of missing) {
+    signal.throwIfAborted();
+    if (await changesData(entry)) entries.push(entry);
+  }
+  return { databaseName, backend, entries, index, committedIndex: Math.max(applied, commitIndex) };
+}
+
+/** Whether the content of a database or a log caused the error. */
+export const isDamagedContent = (error: unknown): error is Error =>
+  error instanceof BoltError || error instanceof BackendError || error instanceof WalError;
+
+async function readUnappliedLog(files: MemberFiles, signal: AbortSignal): Promise<Wal> {
+  return await readWal(files.wal, (await appliedIndexOf(files)) ?? Number.POSITIVE_INFINITY, signal);
+}
+
+/** Returns `null` if the database is unusable. The log then still shows how much the member had stored. */
+async function appliedIndexOf(files: MemberFiles): Promise<number | null> {
+  try {
+    return Number((await openDatabase(files, DATABASE_NAME)).consistentIndex);
+  } catch (error) {
+    if (error instanceof SalvageError || isDamagedContent(error)) return null;
+    throw error;
+  }
+}
+
+async function openDatabase(files: MemberFiles, name: string): Promise<EtcdBackend> {
+  const file = files.snap.get(name);
+  if (file === undefined) throw new SalvageError('damaged', "the member's database is missing");
+  return await openBackend(file);
+}
+
+/**
+ * Whether the database has applied an entry from a later term than the log's entry at that index. etcd can apply
+ * entries before it has logged them, and the log's remaining entries were then about to be overwritten.
+ */
+async function isSuperseded({ log }: Wal, backend: EtcdBackend): Promise<boolean> {
+  const meta = await backend.database.root.bucket(BUCKETS.meta);
+  const appliedTerm = await meta?.get(META.term);
+  const applied = Number(backend.consistentIndex);
+  const loggedTerm = log.termAt(applied);
+  if (applied <= log.commitIndex || loggedTerm === null || appliedTerm?.length !== 8) return false;
+  return appliedTerm.readBigUInt64BE() > loggedTerm;
+}
+
+async function changesData(entry: WalEntry): Promise<boolean> {
+  if (entry.type !== ENTRY.normal || entry.sizeBytes === 0) return false;
+  const fields = decodeFields(await readEntryData(entry));
+  return !IRRELEVANT_REQUESTS.some((field) => fields.has(field));
+}
