@@ -1,3 +1,4 @@
+import { cancelRecovery } from './recovery/lifecycle.ts';
 import { isClusterChange } from '../protocol/orders.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import { adopt } from './cluster/adopting.ts';
@@ -7,7 +8,7 @@ import { moveFromMaintenance } from './cluster/maintenance.ts';
 import { releaseUnusedSeats, repair } from './cluster/repair.ts';
 import { keepMembersRunning } from './cluster/running-members.ts';
 import { applySize } from './cluster/scaling.ts';
-import { continueUninstall, explainRequest } from './cluster/uninstall.ts';
+import { continueUninstall, explainRequest, REASON } from './cluster/uninstall.ts';
 import type { Action, Decision, Want } from './decision.ts';
 import { authenticationObstacle } from './members/etcd-authentication.ts';
 import { recordEvidence } from './members/evidence.ts';
@@ -99,6 +100,8 @@ function decideDuringRecovery(pass: Pass, membership: Membership | null): Decisi
 
 function decideUninstall(pass: Pass): Decision {
   const membership = membershipOf(pass);
+  const { recovery } = pass.record;
+  if (recovery !== null && recovery.kind !== 'initial-snapshot') cancelRecovery(pass, recovery, REASON);
   const givenUp = continueUninstall(pass);
   updateNameTasks(pass, membership);
   return decisionOf(pass, { actions: pass.actions, membership, givenUp });

@@ -9,6 +9,8 @@ export interface Spec {
   readonly size: number | null;
   /** Whether to create an empty cluster if no existing members are found (`--bootstrap=new`). Default false. */
   readonly beginsAnew?: boolean;
+  /** Whether to adopt too few members for a quorum, to recover from their disks (`--bootstrap=restore`). */
+  readonly adoptsMinority?: boolean;
   /** How long bootstrap waits for all members to be ready. After that, a majority is enough. Default 5 s. */
   readonly bootstrapWindowMs: number;
   /** How long to wait before replacing a member whose task is unreachable. Default 20 min. */

@@ -1,3 +1,4 @@
+import type { OldDisk } from '../protocol/record/recovery.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
@@ -114,6 +115,10 @@ export function seatsOf(pass: Pass, slot: string): DraftSeat[] {
   return pass.record.seats.filter((seat) => seat.slot === slot);
 }
 
+export function nameOf({ slot, hostname }: Pick<Seat, 'slot' | 'hostname'>): string {
+  return `${slot} on ${hostname}`;
+}
+
 export function slotsOf(size: number): string[] {
   return Array.from({ length: size }, (_, index) => `etcd-${index}`);
 }
@@ -133,3 +138,10 @@ export function retire(pass: Pass, seat: DraftSeat, reason: string): void {
   pass.record.leaving.push({ seat, reason, sinceMs: pass.seen.wallMs });
   wakeWithin(pass, BUSY_WAKE_MS);
 }
+
+/** Queues an old disk's volume for destruction. Nothing can be released on an agent that is gone. */
+export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string): void {
+  pass.record.oldDisks = pass.record.oldDisks.filter((other) => other !== disk);
+  if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);
+}
+

@@ -6,7 +6,7 @@ import {
   NO_MAINTENANCE_RESULTS,
   type Probe,
 } from '../../src/protocol/member-status.ts';
-import { type ClusterRecord, newRecord } from '../../src/protocol/record/cluster-record.ts';
+import { type ClusterRecord, newRecord, seatsOf } from '../../src/protocol/record/cluster-record.ts';
 import type { Seat, TaskEnd } from '../../src/protocol/record/seat.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import { applyCommand, type OperatorCommand } from '../../src/reconcile/commands.ts';
@@ -88,6 +88,7 @@ export class SmallWorld {
   passes = 0;
   /** etcd's member list. */
   listed: EtcdMember[] = [];
+  clusterId = 'c1';
   applied = 100n;
   /** The cluster version that every etcd reports. */
   clusterVersion = '3.4.0';
@@ -249,14 +250,14 @@ export class SmallWorld {
     return { status: this.status(member), ageMs: 10, failingMs: 0, notServingMs: this.notServingMs };
   }
 
-  private status(member: SmallMember): MemberStatus {
+  protected status(member: SmallMember): MemberStatus {
     return {
       protocol: member.protocol,
       build: 'test',
       cluster: this.record.cluster,
       slot: member.seat.slot,
       seat: member.seat.id,
-      task: this.record.seats.find((seat) => seat.id === member.seat.id)?.task ?? member.seat.task,
+      task: seatsOf(this.record).find((seat) => seat.id === member.seat.id)?.task ?? member.seat.task,
       sequence: this.passes,
       phase: member.phase,
       problem: null,
@@ -299,7 +300,7 @@ export class SmallWorld {
     return quorum || this.asksForUser === 'always' ? { quorum } : null;
   }
 
-  private probe(member: SmallMember): Probe {
+  protected probe(member: SmallMember): Probe {
     const me = this.listed.find((one) => one.id === member.memberId);
     const voters = this.listed.filter((one) => !one.isLearner);
     const running = [...this.members.values()].filter((one) => one.up && one.phase === 'running');
@@ -312,7 +313,7 @@ export class SmallWorld {
       ageMs: 0,
       version: this.versionOf(member),
       clusterVersion: this.clusterVersion,
-      clusterId: 'c1',
+      clusterId: this.clusterId,
       memberId: member.memberId ?? '0',
       leaderId: leader,
       isLearner: me?.isLearner ?? true,
@@ -419,7 +420,7 @@ export class SmallWorld {
     this.tasks.set(seat.task, { kind: 'alive', state: 'TASK_RUNNING', agentId: seat.agentId, healthy: null });
   }
 
-  private act(action: Action): void {
+  protected act(action: Action): void {
     if (action.kind === 'kill') {
       this.story.push(`kill ${action.task}`);
       if (this.killsAreLost) return;
@@ -432,7 +433,7 @@ export class SmallWorld {
         atMs: this.nowMs,
       };
       this.tasks.set(action.task, { kind: 'over', end, agentId: action.agentId });
-      const seats = [...this.record.seats, ...this.record.leaving.map((entry) => entry.seat)];
+      const seats = seatsOf(this.record);
       const killed = seats.find((seat) => seat.task === action.task);
       if (killed === undefined) return;
       if (killed.storage === 'persistent') this.offered.set(killed.id, { volume: true, complete: true });
@@ -521,6 +522,9 @@ export class SmallWorld {
         return;
       }
       case 'measure-space':
+      case 'run-job':
+      case 'start-draft':
+      case 'discard':
         return;
     }
   }
@@ -538,7 +542,12 @@ export class SmallWorld {
     member.memberId = mine?.id ?? member.memberId;
     this.listed = this.listed.map((one) => (one === mine ? { ...one, name: member.seat.slot } : one));
     if (member.identity !== null) {
-      member.identity = { ...member.identity, started: true, clusterId: 'c1', memberId: member.memberId };
+      member.identity = {
+        ...member.identity,
+        started: true,
+        clusterId: this.clusterId,
+        memberId: member.memberId,
+      };
     }
     member.differs = false;
     const seat = this.record.seats.find((one) => one.id === member.seat.id) ?? member.seat;

@@ -54,7 +54,9 @@ export function nextReconciliation(
     const explicit = known.length === 0 ? [] : [reconcileCall(known)];
     return { state, calls: [reconcileCall([]), ...explicit], wakeMs: ASK_OPEN_FIRST_MS };
   }
-  const open = tasks.filter((one) => isOpen(one, input));
+  // Old disks may stay away forever, so their tasks are only reconciled together with all others.
+  const awaited = tasksOf({ ...record, oldDisks: [] });
+  const open = awaited.filter((one) => isOpen(one, input) || isAwaitedInOutage(one, record));
   if (open.length === 0) {
     return {
       state: { ...before, openWaitMs: ASK_OPEN_FIRST_MS },
@@ -90,6 +92,13 @@ function isOpen(
   const evidence = input.view.tasks.get(task);
   if (evidence !== undefined) return isAbsent(evidence);
   return input.nowMs - (input.launchedAtMs.get(task) ?? 0) >= SILENT_LAUNCH_MS;
+}
+
+/** Mesos sends no update for a terminated task when its agent is marked gone. Only reconciliation reveals that. */
+function isAwaitedInOutage({ task }: RecordedTask, { outage, seats }: ClusterRecord): boolean {
+  return (
+    outage !== null && seats.some((seat) => seat.task === task && seat.taskEnd !== null && seat.absentMs > 0)
+  );
 }
 
 function isAbsent(evidence: TaskEvidence): boolean {

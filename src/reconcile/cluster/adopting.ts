@@ -1,18 +1,8 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { newEpoch } from '../../protocol/record/cluster-record.ts';
 import { witnessesOf } from '../members/membership.ts';
-import {
-  BUSY_WAKE_MS,
-  block,
-  type Draft,
-  type DraftSeat,
-  freshStatus,
-  type Pass,
-  retire,
-  wakeWithin,
-} from '../pass.ts';
+import { nameOf, BUSY_WAKE_MS, block, type Draft, type DraftSeat, freshStatus, type Pass, retire, wakeWithin } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
-import { nameOf } from '../recovery/fates.ts';
 import { tokenOf } from './formation.ts';
 
 /**
@@ -150,7 +140,7 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
   const unread = readings.filter((reading) => reading.kind === 'unread');
   const slots = new Set(held.map(({ seat }) => seat.slot)).size;
   const all = Math.max(sizeOption ?? size, new Set(seats.map((seat) => seat.slot)).size);
-  if (slots < quorumOf(all)) {
+  if (slots < quorumOf(all) && (pass.spec.adoptsMinority !== true || unread.length > 0)) {
     if (unread.length > 0) reportUnread(pass, unread);
     else if (slots + emptySlots(readings) >= all) {
       if (areQuorum(pass, origin)) return true;
@@ -158,7 +148,13 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
     }
     const where = held.map(({ seat }) => nameOf(seat)).join(', ');
     const message = `found ${slots} of ${all} members (${where}), but a quorum needs ${quorumOf(all)}`;
-    block(pass, 'adoption-incomplete', null, `${message}; waiting for the agents of the remaining members`);
+    const remedy = 'If they are lost, restart the scheduler with --bootstrap=restore';
+    block(
+      pass,
+      'adoption-incomplete',
+      null,
+      `${message}; waiting for the agents of the remaining members. ${remedy}`,
+    );
     return false;
   }
   if (unread.length > 0 && epoch.waitedMs < pass.spec.bootstrapWindowMs) {

@@ -22,7 +22,7 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { isPaused, isReplacementPaused } from '../paused-plans.ts';
-import { hasUnstartedDraft, showsEarlierEpoch } from '../recovery/drafts.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import {
   type Launchable,
   launchable,

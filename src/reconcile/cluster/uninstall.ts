@@ -2,9 +2,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { unknownTasks } from '../members/unknown-tasks.ts';
-import { block, type DraftSeat, evidenceOf, type Pass, retire, wakeWithin } from '../pass.ts';
-import { cancelRecovery } from '../recovery/lifecycle.ts';
-import { releaseOldDisk } from '../recovery/old-disks.ts';
+import { block, type DraftSeat, evidenceOf, type Pass, releaseOldDisk, retire, wakeWithin } from '../pass.ts';
 import { releaseLeavingSeats } from './running-members.ts';
 
 /*
@@ -72,8 +70,6 @@ function describeArchive({ seen, record }: Pass, membership: Membership | null):
  */
 export function continueUninstall(pass: Pass): boolean {
   pass.record.disruption = null;
-  const { recovery } = pass.record;
-  if (recovery !== null && recovery.kind !== 'initial-snapshot') cancelRecovery(pass, recovery, REASON);
   if (!isDestroying(pass.record) && !canDestroy(pass)) {
     stopMembers(pass);
     return false;

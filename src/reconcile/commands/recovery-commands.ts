@@ -14,12 +14,11 @@ import {
 } from '../command-answers.ts';
 import { isDisabled } from '../members/failing-launches.ts';
 import type { Membership } from '../members/membership.ts';
-import { evidenceOf, type Pass } from '../pass.ts';
+import { nameOf, releaseOldDisk, evidenceOf, type Pass } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
-import { fatesOf, type MemberFate, nameOf } from '../recovery/fates.ts';
+import { fatesOf, type MemberFate } from '../recovery/fates.ts';
 import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/lifecycle.ts';
 import { contradictionOf, hasFailedToElect, isQuorumLost } from '../recovery/lost-quorum.ts';
-import { releaseOldDisk } from '../recovery/old-disks.ts';
 import { hasConfirmedQuorum, newOutage, vouchFor } from '../recovery/outage.ts';
 import { PAUSED } from '../recovery/policy.ts';
 import { archiveProblemOf, isArchiveUnread } from '../recovery/sources.ts';

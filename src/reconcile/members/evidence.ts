@@ -3,7 +3,7 @@ import type { LogPosition, MemberStatus } from '../../protocol/member-status.ts'
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
-import { showsEarlierEpoch } from '../recovery/drafts.ts';
+import { showsEarlierEpoch } from './drafts.ts';
 import { isDisabled, needsDownload, QUICK_END_MS } from './failing-launches.ts';
 import { findLoss } from './find-loss.ts';
 import { dataProblemOf, type Membership, memberOf, membershipOf } from './membership.ts';

@@ -2,7 +2,7 @@ import { excerpt } from '../../base/printable-text.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { type Loss, PROVEN } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
-import { hasUnstartedDraft, showsEarlierEpoch } from '../recovery/drafts.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from './drafts.ts';
 import { whyHostFails } from './failing-launches.ts';
 import { dataProblemOf } from './membership.ts';
 import { hasTimedOut } from './timeouts.ts';

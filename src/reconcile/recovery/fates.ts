@@ -4,7 +4,7 @@ import type { Fate } from '../../protocol/recovery/outlook.ts';
 import { consequencesOf } from '../losses.ts';
 import { isDisabled } from '../members/failing-launches.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf } from '../pass.ts';
-import { hasUnstartedDraft, showsEarlierEpoch } from './drafts.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 
 /*
  * Works out what has become of each member of a cluster that has no quorum. Three questions are kept apart: whether
@@ -129,6 +129,3 @@ export function isCertainVoter(pass: Pass, seat: DraftSeat): boolean {
   return !seatsOf(pass, seat.slot).some(mayBeLearner);
 }
 
-export function nameOf({ slot, hostname }: Pick<DraftSeat, 'slot' | 'hostname'>): string {
-  return `${slot} on ${hostname}`;
-}

@@ -1,7 +1,7 @@
 import type { Job, JobResult } from '../../protocol/recovery/jobs.ts';
-import { type DraftSeat, order, type Pass } from '../pass.ts';
+import { nameOf, type DraftSeat, order, type Pass } from '../pass.ts';
 import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
-import { liveStatus, nameOf } from './fates.ts';
+import { liveStatus } from './fates.ts';
 import { killTask } from './fencing.ts';
 
 export type JobOutcome<J extends Job> =

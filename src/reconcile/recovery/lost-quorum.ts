@@ -1,8 +1,8 @@
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import { seatsOf } from '../../protocol/record/cluster-record.ts';
-import { freshStatus, type Pass } from '../pass.ts';
+import { nameOf, freshStatus, type Pass } from '../pass.ts';
 import { type Objection, quorumOf } from '../quorum.ts';
-import { isCertainVoter, type MemberFate, mayRunUnseen, nameOf } from './fates.ts';
+import { isCertainVoter, type MemberFate, mayRunUnseen } from './fates.ts';
 import { archiveEndOf } from './sources.ts';
 
 /* Decides whether the quorum is lost for good, and whether it is certain that the old cluster has stopped. */

@@ -4,10 +4,10 @@ import { OLD_DISKS_MAX, type OldDisk, type RecoveryReport } from '../../protocol
 import type { Examination } from '../../protocol/recovery/jobs.ts';
 import { reinstateSeat } from '../losses.ts';
 import { relaunchWaitMs } from '../members/timeouts.ts';
-import { block, type Draft, type DraftSeat, isSurplus, type Pass, retire } from '../pass.ts';
+import { nameOf, block, type Draft, type DraftSeat, isSurplus, type Pass, releaseOldDisk } from '../pass.ts';
 import { launchable } from '../versions/artifacts.ts';
-import { hasUnstartedDraft, showsEarlierEpoch } from './drafts.ts';
-import { liveStatus, nameOf } from './fates.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
+import { liveStatus } from './fates.ts';
 import { killTask } from './fencing.ts';
 import { runJob } from './jobs.ts';
 import { compareLogs, rankedDisks } from './sources.ts';
@@ -34,12 +34,6 @@ export function setAside(
     );
   }
   record.oldDisks.push({ seat, sinceMs: seen.wallMs, ...entry });
-}
-
-/** Queues the disk's volume for destruction. Nothing can be released on an agent that is gone. */
-export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string): void {
-  pass.record.oldDisks = pass.record.oldDisks.filter((other) => other !== disk);
-  if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);
 }
 
 export function tendOldDisks(pass: Pass): void {

@@ -54,7 +54,7 @@ function isMajorityDown(pass: Pass, fates: readonly MemberFate[]): boolean {
   return up.length < quorumOf(votersAtMost(pass, fates.length));
 }
 
-/** An upper bound for the number of voters. An adopted cluster may have voters whose seats were never found. */
+/** The expected number of voters. An adopted cluster may have voters whose seats were never found. */
 export function votersAtMost({ record }: Pass, seats: number): number {
   return record.epoch.source.kind === 'adopted' ? Math.max(seats, record.size) : seats;
 }

@@ -1,15 +1,16 @@
 import { formatAge } from '../../base/duration.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
-import { type Pass, slotsOf } from '../pass.ts';
+import { nameOf, type Pass, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
-import { hasUnstartedDraft } from './drafts.ts';
-import { type MemberFate, nameOf } from './fates.ts';
+import { hasUnstartedDraft } from '../members/drafts.ts';
+import { type MemberFate } from './fates.ts';
 import { fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
 import { openRecovery } from './lifecycle.ts';
 import {
   contradictionOf,
+  hasFailedToElect,
   isBeyondRepair,
   isQuorumLost,
   unrecordedTasks,
@@ -34,7 +35,9 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
     ({ status }) => status !== null && hasUnstartedDraft(pass, status) && status.phase !== 'failed',
   );
   if (isStarting || !isQuorumLost(pass, fates, (member) => isBeyondRepair(member) || due.includes(member))) {
-    return waiting(describeWait(fates));
+    const isComplete = fates.every(({ fate }) => fate === 'present');
+    const unknown = isComplete && hasFailedToElect(pass) ? unknownMemberOf(pass, fates) : null;
+    return unknown === null ? waiting(describeWait(fates)) : { state: 'asking', message: unknown };
   }
   const contradiction = contradictionOf(pass);
   if (contradiction !== null) return { state: 'stuck', message: contradiction };

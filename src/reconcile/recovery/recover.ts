@@ -1,8 +1,8 @@
 import type { Recovery, RecoveryStep } from '../../protocol/record/recovery.ts';
 import type { Membership } from '../members/membership.ts';
-import { BUSY_WAKE_MS, type Pass, wakeWithin } from '../pass.ts';
+import { nameOf, BUSY_WAKE_MS, type Pass, wakeWithin } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
-import { fatesOf, type MemberFate, nameOf } from './fates.ts';
+import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery } from './lifecycle.ts';
 import { contradictionOf } from './lost-quorum.ts';
 import { buildFile, fetchFile, stalled, writeDrafts } from './new-data.ts';

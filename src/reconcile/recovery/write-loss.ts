@@ -2,10 +2,9 @@ import { formatAge } from '../../base/duration.ts';
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { Recovery, WriteLoss } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
-import { type DraftSeat, type Pass, seatById } from '../pass.ts';
+import { nameOf, type DraftSeat, type Pass, seatById } from '../pass.ts';
 import { logsNeededOf } from '../quorum.ts';
-import { isCertainVoter, type MemberFate, nameOf } from './fates.ts';
-import { votersAtMost } from './outage.ts';
+import { isCertainVoter, type MemberFate } from './fates.ts';
 import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf } from './sources.ts';
 
 /* Calculates which acknowledged writes a recovery may lose (invariant S7). */
@@ -16,9 +15,11 @@ import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf } from './source
  */
 function lossOf(pass: Pass, disks: readonly DraftSeat[], revision: string | null): WriteLoss {
   const { outage, epoch, seats } = pass.record;
-  const voters = votersAtMost(pass, seats.filter(({ data }) => data?.started === true).length);
+  const voters = seats.filter(({ data }) => data?.started === true).length;
   const logs = disks.filter((seat) => isCertainVoter(pass, seat)).length;
-  if (logs > 0 && logs >= logsNeededOf(voters)) return { kind: 'complete' };
+  // An adopted cluster may have more voters than the record knows of.
+  if (epoch.source.kind !== 'adopted' && logs > 0 && logs >= logsNeededOf(voters))
+    return { kind: 'complete' };
   const isFounder = (seat: DraftSeat): boolean => epoch.members.some((member) => member.seat === seat.id);
   const timesMs = [
     ...disks.flatMap((seat) => outage?.upToDateAtMs[seat.id] ?? (isFounder(seat) ? epoch.openedAtMs : [])),

@@ -115,6 +115,7 @@ describe('a stored record', () => {
     const cancelled = { cancelledUninstall: paused };
     expect(at(cancelled)).toMatchObject({ schemaVersion: 4 });
     expect(parseRecord(serializeRecord(record(cancelled)))).toEqual(record(cancelled));
+    expect(at({ authentication: true })).toMatchObject({ schemaVersion: 5, authentication: true });
   });
 
   it('stores withoutSeatMs in the waitedMs field that earlier releases use', () => {
