@@ -11,7 +11,8 @@ import { etcdEnvironment } from '../member/etcd-command.ts';
 import { createFileVolume, type FileVolumeOptions } from '../member/file-volume.ts';
 import { listenForSchedulers, type MemberServer, MemberServerError } from '../member/http-server.ts';
 import { createProcOrphans } from '../member/proc-orphans.ts';
-import { createSupervisor, type Supervisor } from '../member/supervisor.ts';
+import type { JobWork } from '../member/recovery/job-runner.ts';
+import { createSupervisor, type Supervisor, type SupervisorOptions } from '../member/supervisor.ts';
 import { LAUNCH_VARIABLE, type Launch, launchSchema } from '../protocol/launch.ts';
 import { parsePublicOrderKey } from '../protocol/signature.ts';
 import { removeProgram, runsFromVolume, withEtcdVerified } from './artifact/program-on-volume.ts';
@@ -60,12 +61,16 @@ export async function runMember(options: {
   }
   const hosts = listenHosts(launch.host, localAddresses());
   const loadEtcdClient = createClientLoader(clock);
-  const supervisor = createSupervisor({
+  const volume = createFileVolume(volumePath, volumeOptions(launch, workDirectory));
+  let jobs: JobWork | null = null;
+  const parts: SupervisorOptions = {
     launch,
     schedulerKey,
     clock,
     processes: isOnVolume ? withEtcdVerified(processes, volumePath, (error) => stop.abort(error)) : processes,
-    volume: createFileVolume(volumePath, volumeOptions(launch, workDirectory)),
+    volume,
+    loadJobs: async () =>
+      (jobs ??= (await import('./member/member-jobs.ts')).createMemberJobs(parts, volume)),
     orphans: createOrphans(launch, volumePath, clock),
     etcd: async (url) => (await loadEtcdClient()).connect(url),
     log,
@@ -76,7 +81,8 @@ export async function runMember(options: {
     listenHosts: hosts,
     workDirectory,
     environment: env,
-  });
+  };
+  const supervisor = createSupervisor(parts);
   void rotateLogs({ directory: workDirectory, clock, log }, signal);
   const running = supervisor.run(signal);
   try {

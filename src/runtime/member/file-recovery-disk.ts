@@ -1,0 +1,71 @@
+import { mkdir, rm, stat } from 'node:fs/promises';
+import path from 'node:path';
+import type { Clock, Processes } from '../../base/ports.ts';
+import type { FileVolume } from '../../member/file-volume.ts';
+import { requireRoom } from '../../member/recovery/data-file.ts';
+import type { RecoveryDisk } from '../../member/recovery/recovery-disk.ts';
+import { RECOVERY_LAYOUT } from '../../member/volume.ts';
+import { exists } from '../../member/volume-files.ts';
+import { freeBytesAt } from '../machine/free-space.ts';
+import { createLocalFile, editLocalFile } from '../machine/local-file.ts';
+import { type DiskPaths, databaseOf, readDiskLog } from '../recovery/member-disk.ts';
+import { type SalvageOptions, salvageDisk } from '../recovery/salvage-disk.ts';
+import { writeDataDirectory } from '../recovery/write-data-directory.ts';
+
+export interface FileRecoveryDiskOptions {
+  readonly volume: FileVolume;
+  readonly slot: string;
+  /** Must have the environment of the member's own etcd, which is how a later supervisor recognizes an orphan. */
+  readonly etcd: SalvageOptions['etcd'];
+  readonly etcdMinor: number;
+  readonly processes: Processes;
+  readonly clock: Clock;
+}
+
+/** Implements {@link RecoveryDisk} on the member's volumes. */
+export function createFileRecoveryDisk(options: FileRecoveryDiskOptions): RecoveryDisk {
+  const { volume, slot, etcd, etcdMinor, processes, clock } = options;
+  const pathOf = (name: keyof typeof RECOVERY_LAYOUT): string =>
+    path.join(volume.roots().data, RECOVERY_LAYOUT[name]);
+  const freeBytes = async (): Promise<number> => await freeBytesAt(volume.roots().data);
+  const diskOf = async (epoch: number): Promise<DiskPaths> => {
+    const log = volume.logDirectory(epoch);
+    // `shrinkOldLogs` may have moved the log into the data directory.
+    const logDirectory = log !== null && (await exists(log)) ? log : null;
+    return { dataDirectory: volume.dataDirectory(epoch), logDirectory };
+  };
+  const clearDataFile = async (): Promise<void> => {
+    await rm(pathOf('dataFile'), { force: true });
+    if (!(await exists(pathOf('directory')))) await mkdir(pathOf('directory'), { mode: 0o700 });
+  };
+  return {
+    freeBytes,
+    readLog: async (epoch, signal) => await readDiskLog(await diskOf(epoch), signal),
+    async salvage(epoch, extent, { signal, onProgress }) {
+      const disk = await diskOf(epoch);
+      await clearDataFile();
+      if (await exists(databaseOf(disk))) requireRoom((await stat(databaseOf(disk))).size, await freeBytes());
+      const limit =
+        extent === 'committed' ? { upToIndex: (await readDiskLog(disk, signal)).commitIndex } : {};
+      const paths = { disk, output: pathOf('dataFile'), scratchDirectory: pathOf('salvage') };
+      return await salvageDisk({ ...paths, ...limit, etcd, processes, clock, signal, onProgress });
+    },
+    async createFile() {
+      await clearDataFile();
+      return await createLocalFile(pathOf('dataFile'));
+    },
+    openFile: async () =>
+      (await exists(pathOf('dataFile'))) ? await editLocalFile(pathOf('dataFile')) : null,
+    async writeDraft({ token, members }) {
+      const target = { dataDirectory: pathOf('draftData'), logDirectory: null };
+      return await writeDataDirectory({
+        database: pathOf('dataFile'),
+        target,
+        name: slot,
+        token,
+        members,
+        etcdMinor,
+      });
+    },
+  };
+}
