@@ -1,4 +1,3 @@
-import { cancelRecovery } from './recovery/lifecycle.ts';
 import { isClusterChange } from '../protocol/orders.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import { adopt } from './cluster/adopting.ts';
@@ -30,6 +29,7 @@ import {
 } from './pass.ts';
 import { quorumOf } from './quorum.ts';
 import { finishRecovery } from './recovery/finish.ts';
+import { cancelRecovery } from './recovery/lifecycle.ts';
 import { tendOldDisks } from './recovery/old-disks.ts';
 import { recover } from './recovery/recover.ts';
 import { compactExpired } from './space/compaction.ts';

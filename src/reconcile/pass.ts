@@ -1,7 +1,7 @@
-import type { OldDisk } from '../protocol/record/recovery.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
+import type { OldDisk } from '../protocol/record/recovery.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Blocked, Decision, Want } from './decision.ts';
 import { FRESH_MS, type MemberView, type Observation, type Spec, type TaskEvidence } from './observation.ts';
@@ -144,4 +144,3 @@ export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string)
   pass.record.oldDisks = pass.record.oldDisks.filter((other) => other !== disk);
   if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);
 }
-

@@ -1,7 +1,17 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { newEpoch } from '../../protocol/record/cluster-record.ts';
 import { witnessesOf } from '../members/membership.ts';
-import { nameOf, BUSY_WAKE_MS, block, type Draft, type DraftSeat, freshStatus, type Pass, retire, wakeWithin } from '../pass.ts';
+import {
+  BUSY_WAKE_MS,
+  block,
+  type Draft,
+  type DraftSeat,
+  freshStatus,
+  nameOf,
+  type Pass,
+  retire,
+  wakeWithin,
+} from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { tokenOf } from './formation.ts';
 

@@ -3,6 +3,7 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Leaving } from '../../protocol/record/seat.ts';
 import { consequencesOf } from '../losses.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { outlookOf } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
@@ -22,7 +23,6 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { isPaused, isReplacementPaused } from '../paused-plans.ts';
-import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import {
   type Launchable,
   launchable,

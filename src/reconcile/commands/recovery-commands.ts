@@ -14,7 +14,7 @@ import {
 } from '../command-answers.ts';
 import { isDisabled } from '../members/failing-launches.ts';
 import type { Membership } from '../members/membership.ts';
-import { nameOf, releaseOldDisk, evidenceOf, type Pass } from '../pass.ts';
+import { evidenceOf, nameOf, type Pass, releaseOldDisk } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { fatesOf, type MemberFate } from '../recovery/fates.ts';
 import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/lifecycle.ts';
@@ -111,8 +111,10 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
     choice: choice.source,
     maxLossMs: acceptedLossMs(pass, choice),
   };
-  if (recovery !== null && recovery.choice !== choice.source && recovery.step !== 'read-logs')
+  if (recovery !== null && recovery.choice !== choice.source && recovery.step !== 'read-logs') {
+    if (choice.source === 'disks') recovery.rejected = [];
     startNextAttempt(pass, recovery);
+  }
   const { id } =
     recovery === null
       ? openRecovery(pass, fates, { kind: 'quorum-loss', ...approval })

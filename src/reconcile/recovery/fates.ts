@@ -2,9 +2,9 @@ import { formatAge } from '../../base/duration.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Fate } from '../../protocol/recovery/outlook.ts';
 import { consequencesOf } from '../losses.ts';
+import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf } from '../pass.ts';
-import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 
 /*
  * Works out what has become of each member of a cluster that has no quorum. Three questions are kept apart: whether
@@ -128,4 +128,3 @@ export function isCertainVoter(pass: Pass, seat: DraftSeat): boolean {
     other !== seat && other.data?.started === true && other.id !== intent?.add?.seat;
   return !seatsOf(pass, seat.slot).some(mayBeLearner);
 }
-

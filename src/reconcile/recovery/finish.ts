@@ -1,6 +1,6 @@
+import { hasUnstartedDraft } from '../members/drafts.ts';
 import { healthOf, type Membership, memberStatesOf } from '../members/membership.ts';
 import { block, freshStatus, order, type Pass } from '../pass.ts';
-import { hasUnstartedDraft } from '../members/drafts.ts';
 import { hasConfirmedQuorum } from './outage.ts';
 
 /** Completes the report of the latest recovery, and deletes its files once they are not needed (invariant S8). */

@@ -1,5 +1,5 @@
 import type { Job, JobResult } from '../../protocol/recovery/jobs.ts';
-import { nameOf, type DraftSeat, order, type Pass } from '../pass.ts';
+import { type DraftSeat, nameOf, order, type Pass } from '../pass.ts';
 import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
 import { liveStatus } from './fates.ts';
 import { killTask } from './fencing.ts';

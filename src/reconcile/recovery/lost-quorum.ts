@@ -1,6 +1,6 @@
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import { seatsOf } from '../../protocol/record/cluster-record.ts';
-import { nameOf, freshStatus, type Pass } from '../pass.ts';
+import { freshStatus, nameOf, type Pass } from '../pass.ts';
 import { type Objection, quorumOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate, mayRunUnseen } from './fates.ts';
 import { archiveEndOf } from './sources.ts';

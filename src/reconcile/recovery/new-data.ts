@@ -4,7 +4,7 @@ import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { BuildSource, DataFile } from '../../protocol/recovery/jobs.ts';
 import { consequencesOf } from '../losses.ts';
-import { nameOf, type DraftSeat, type Pass, seatById } from '../pass.ts';
+import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 import { runJob } from './jobs.ts';

@@ -3,7 +3,7 @@ import { peerUrlOf } from '../../protocol/launch.ts';
 import { type Epoch, newEpoch } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { DataDraft, DataFile } from '../../protocol/recovery/jobs.ts';
-import { nameOf, type DraftSeat, isSurplus, type Pass, retire } from '../pass.ts';
+import { type DraftSeat, isSurplus, nameOf, type Pass, retire } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 import { closeRecovery, nextEpochOf } from './lifecycle.ts';

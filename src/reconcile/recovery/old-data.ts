@@ -2,7 +2,7 @@ import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { MemberEvidence, Recovery } from '../../protocol/record/recovery.ts';
 import type { LogReading } from '../../protocol/recovery/jobs.ts';
 import { isDown } from '../cluster/disruption.ts';
-import { nameOf, type DraftSeat, type Pass, seatById } from '../pass.ts';
+import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate } from './fates.ts';
 import { killSilent, killTask } from './fencing.ts';

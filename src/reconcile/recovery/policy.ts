@@ -1,11 +1,11 @@
 import { formatAge } from '../../base/duration.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
+import { hasUnstartedDraft } from '../members/drafts.ts';
 import { nameOf, type Pass, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
-import { hasUnstartedDraft } from '../members/drafts.ts';
-import { type MemberFate } from './fates.ts';
+import type { MemberFate } from './fates.ts';
 import { fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
 import { openRecovery } from './lifecycle.ts';
 import {

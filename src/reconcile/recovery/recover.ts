@@ -1,6 +1,6 @@
 import type { Recovery, RecoveryStep } from '../../protocol/record/recovery.ts';
 import type { Membership } from '../members/membership.ts';
-import { nameOf, BUSY_WAKE_MS, type Pass, wakeWithin } from '../pass.ts';
+import { BUSY_WAKE_MS, nameOf, type Pass, wakeWithin } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery } from './lifecycle.ts';

@@ -2,7 +2,7 @@ import { formatAge } from '../../base/duration.ts';
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { Recovery, WriteLoss } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
-import { nameOf, type DraftSeat, type Pass, seatById } from '../pass.ts';
+import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { logsNeededOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate } from './fates.ts';
 import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf } from './sources.ts';
@@ -86,6 +86,16 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   if (usable.length > 0) choices.push({ source: 'disks', keeps: onDisk, loss: lossOf(pass, disks, null) });
   if (revision !== null && !isRejected(recovery, 'archive')) {
     choices.push({ source: 'archive', keeps: archived, loss: lossOf(pass, [], revision) });
+  }
+  // If a disk contradicts the archive, the archive may be the one at fault.
+  const hasRejectedDisk =
+    recovery?.choice === 'all' && fates.some(({ seat }) => isRejected(recovery, seat.id));
+  if (usable.length === 0 && hasRejectedDisk) {
+    choices.push({
+      source: 'disks',
+      keeps: 'a disk that was rejected, if it is usable without the archive',
+      loss: { kind: 'possible', boundMs: null },
+    });
   }
   return choices.map((choice) =>
     recovery?.file != null && choice.source === recovery.choice

@@ -18,6 +18,12 @@ function asSchema2(): Record<string, unknown> {
     archive: _h,
     upgradeFull: _u,
     cancelledUninstall: _c,
+    authentication: _a,
+    outage: _g,
+    recovery: _v,
+    recoveries: _i,
+    oldDisks: _k,
+    automaticAtMs: _m,
     epoch: { withoutSeatMs: _w, ...epoch },
     ...rest
   } = record();
