@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { DRAFT_SUFFIX } from '../../src/member/durable-file.ts';
 import { createFileVolume } from '../../src/member/file-volume.ts';
 import { createMemoryDisk } from '../sim/memory-volume.ts';
-import { identity, memberVolumeContract, owner } from './member-volume.ts';
+import { identity, memberVolumeContract, owner, writeDraftData } from './member-volume.ts';
 
 const directories: string[] = [];
 const freshDirectory = async () => {
@@ -28,6 +28,7 @@ describe('on the file system', () => {
     return {
       connect: () => createFileVolume(directory),
       fillData: async (volume, epoch) => await writeLog(join(volume.dataDirectory(epoch), 'member', 'wal')),
+      fillDraft: async () => await writeDraftData(directory),
       lose: async () => await rm(directory, { recursive: true }),
       damageFence: async () => await writeFile(join(directory, 'fence.json'), '{'),
     };
@@ -45,6 +46,7 @@ describe('on the file system', () => {
           await writeLog(volume.logDirectory(epoch) ?? '');
           await mkdir(join(volume.dataDirectory(epoch), 'member'));
         },
+        fillDraft: async () => await writeDraftData(directory),
         lose: async () => await rm(directory, { recursive: true }),
         damageFence: async () => await writeFile(join(directory, 'fence.json'), '{'),
       };
@@ -196,7 +198,7 @@ describe('on the file system', () => {
   });
 });
 
-test('a full file system is reported, and the old content remains', async () => {
+test('on a full file system, a fence is stored if it fits into the old file, and is otherwise left intact', async () => {
   const directory = await freshDirectory();
   const volume = createFileVolume(directory);
   await volume.open(owner);
@@ -204,7 +206,11 @@ test('a full file system is reported, and the old content remains', async () => 
   // Redirect the temporary file to /dev/full, so that writing it fails with ENOSPC.
   const draft = join(directory, `fence.json${DRAFT_SUFFIX}`);
   await symlink('/dev/full', draft);
-  await expect(volume.writeFence({ epoch: 1, generation: 2 })).rejects.toMatchObject({ code: 'full' });
+  for (const generation of [10, 1]) {
+    await volume.writeFence({ epoch: 1, generation });
+    expect(await volume.readFence()).toEqual({ epoch: 1, generation });
+  }
+  await expect(volume.writeFence({ epoch: 1, generation: 1000 })).rejects.toMatchObject({ code: 'full' });
   expect(await volume.readFence()).toEqual({ epoch: 1, generation: 1 });
   await rm(draft);
   await volume.writeFence({ epoch: 1, generation: 3 });
@@ -217,6 +223,9 @@ describe('in memory', () => {
     return {
       connect: () => disk.connect(),
       fillData: async (_volume, epoch) => disk.setData(epoch, 'present'),
+      fillDraft: async () => {
+        disk.workFiles('write').hasDraftData = true;
+      },
       lose: async () => disk.lose(),
       damageFence: async () => disk.corrupt(),
     };

@@ -1,5 +1,13 @@
+import { mkdir, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { MemberVolume, StoredIdentity, VolumeOwner } from '../../src/member/volume.ts';
+import {
+  type MemberVolume,
+  RECOVERY_LAYOUT,
+  type StoredIdentity,
+  type VolumeOwner,
+} from '../../src/member/volume.ts';
+import type { DataDraft } from '../../src/protocol/recovery/jobs.ts';
 
 export interface VolumeFixture {
   /** The owner to open the volume with. Defaults to {@link owner}. */
@@ -8,6 +16,8 @@ export interface VolumeFixture {
   connect(): MemberVolume;
   /** Writes an etcd WAL for the given epoch. */
   fillData(volume: MemberVolume, epoch: number): Promise<void>;
+  /** Writes the data directory of a draft. */
+  fillDraft(): Promise<void>;
   /** Removes the volume. */
   lose(): Promise<void>;
   damageFence(): Promise<void>;
@@ -31,8 +41,22 @@ export const identity: StoredIdentity = {
   memberId: null,
 };
 
+const NEXT_EPOCH = { epoch: 2, attempt: 1, token: 'token-2', clusterId: 'def', memberId: 'f2' };
+export const draft: DataDraft = { ...NEXT_EPOCH, sha256: 'a'.repeat(64) };
+export const adopted: StoredIdentity = { ...identity, ...NEXT_EPOCH, started: true };
+
+export async function writeDraftData(volumePath: string): Promise<void> {
+  for (const name of ['snap/db', 'wal/0000000000000000-0000000000000000.wal']) {
+    const file = join(volumePath, RECOVERY_LAYOUT.draftData, 'member', name);
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(file, name);
+  }
+}
+
 /** Contract tests for {@link MemberVolume} implementations. */
 export function memberVolumeContract(create: () => Promise<VolumeFixture>): void {
+  draftContract(create);
+
   test('is empty at first, and accepts any owner', async () => {
     const fixture = await create();
     const volume = fixture.connect();
@@ -136,5 +160,44 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(await volume.readFloor(1)).toEqual({ term: '1', index: '5' });
     expect(await volume.readFloor(2)).toEqual({ term: '2', index: '9' });
     expect(await volume.readFloor(3)).toBeNull();
+  });
+}
+
+function draftContract(create: () => Promise<VolumeFixture>): void {
+  const nothing = { draft: null, hasWorkFiles: false, hasOldEpochs: false };
+  const withDraft = async (current: StoredIdentity): Promise<MemberVolume> => {
+    const fixture = await create();
+    const volume = fixture.connect();
+    await volume.open(fixture.owner ?? owner);
+    await volume.createData(current);
+    await fixture.fillData(volume, current.epoch);
+    await fixture.fillDraft();
+    await volume.markDraft(draft);
+    return volume;
+  };
+
+  test('adopts a draft, and keeps the old epoch until it is removed', async () => {
+    const volume = await withDraft(identity);
+    expect(await volume.readRecoveryFiles(1)).toEqual({ ...nothing, draft, hasWorkFiles: true });
+    await volume.adoptDraft(adopted);
+    expect(await volume.readRecoveryFiles(2)).toEqual({ ...nothing, hasOldEpochs: true });
+    expect(await volume.dataState(1)).toBe('present');
+    await volume.removeEpochsBefore(2);
+    expect(await volume.readRecoveryFiles(2)).toEqual(nothing);
+    expect(await volume.readIdentity()).toEqual(adopted);
+    expect([await volume.dataState(1), await volume.dataState(2)]).toEqual(['absent', 'present']);
+  });
+
+  test('lets a draft replace a prepared epoch, but not a started one', async () => {
+    await (await withDraft({ ...identity, epoch: 2 })).adoptDraft(adopted);
+    const started = await withDraft({ ...identity, epoch: 2, started: true });
+    await expect(started.adoptDraft(adopted)).rejects.toMatchObject({ code: 'foreign' });
+  });
+
+  test.for(['removeWorkFiles', 'createData'] as const)('has no draft after %s', async (method) => {
+    const volume = await withDraft(identity);
+    await volume[method](identity);
+    expect(await volume.readRecoveryFiles(1)).toEqual(nothing);
+    await expect(volume.adoptDraft(adopted)).rejects.toMatchObject({ code: 'missing' });
   });
 }

@@ -1,8 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { describeError } from '../../src/base/errors.ts';
 import { type Launch, PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
 import { type MemberStatus, memberStatusSchema } from '../../src/protocol/member-status.ts';
 import { type Members, MembersError, STATUS_WAIT_MS_MAX } from '../../src/protocol/members-port.ts';
 import type { Order, OrderBody, Receipt, SignedOrder } from '../../src/protocol/orders.ts';
+import { signTicket } from '../../src/protocol/recovery/ticket.ts';
 import { createOrderKey, type OrderKey, signOrder } from '../../src/protocol/signature.ts';
 import { prepare, starts, TOKEN } from '../member/model-member.ts';
 import type { VirtualClock } from '../sim/virtual-clock.ts';
@@ -63,6 +65,20 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
     await settle(work);
     return fixture.clock.monotonicMs() - beforeMs;
   };
+
+  test('gets no data file without a ticket, or from a member that has none', async () => {
+    const sha256 = 'a'.repeat(64);
+    const grant = { cluster: fixture.launch.cluster, file: sha256, recipient: 'scheduler', generation: 1 };
+    for (const [ticket, reason] of [
+      ['', 'no ticket'],
+      [signTicket(grant, fixture.key, 0), 'no data file'],
+    ] as const) {
+      const chunks = fixture.members.dataFile(fixture.url, { sha256, ticket }, never());
+      const error = await settle(Array.fromAsync(chunks)).catch((cause: unknown) => cause);
+      expect(error).toMatchObject({ code: 'malformed' });
+      expect(describeError(error)).toContain(reason);
+    }
+  });
 
   test('returns the complete status of the supervisor at this address', async () => {
     const now = await status();

@@ -36,6 +36,7 @@ const view = (changes: Partial<MemberView> = {}): MemberView => ({
   identity: null,
   data: 'absent',
   floor: null,
+  draft: null,
   etcd: 'down',
   dataProblem: null,
   ...changes,

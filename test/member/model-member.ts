@@ -1,11 +1,11 @@
 import type { LogFields, Logger } from '../../src/base/ports.ts';
 import { type EtcdClient, EtcdError, type EtcdStatus } from '../../src/etcd/port.ts';
 import type { SweepReport } from '../../src/member/orphans.ts';
-import { createSupervisor, type Supervisor } from '../../src/member/supervisor.ts';
+import { createSupervisor, type Supervisor, type SupervisorOptions } from '../../src/member/supervisor.ts';
 import { parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
 import type { Launch } from '../../src/protocol/launch.ts';
 import type { EtcdMember } from '../../src/protocol/member-status.ts';
-import type { OrderBody, Receipt } from '../../src/protocol/orders.ts';
+import type { Order, OrderBody, Receipt } from '../../src/protocol/orders.ts';
 import { createOrderKey, parsePublicOrderKey, signOrder } from '../../src/protocol/signature.ts';
 import { createMemoryProcesses, type MemoryProcesses, type ProgramContext } from '../sim/memory-processes.ts';
 import { createMemoryDisk, type MemoryDisk } from '../sim/memory-volume.ts';
@@ -83,6 +83,7 @@ export interface Envelope {
   readonly attempt: number;
   readonly generation: number;
   readonly counter: number;
+  readonly access: Order['access'];
 }
 
 export const own: EtcdMember = {
@@ -110,7 +111,9 @@ export const starts = (
 });
 export const prepare: OrderBody = { kind: 'prepare', args: { token: TOKEN } };
 
-export function createModelWorld(): ModelWorld {
+export function createModelWorld(
+  loadJobs: SupervisorOptions['loadJobs'] = () => Promise.reject(new Error('this test runs no jobs')),
+): ModelWorld {
   const clock = createVirtualClock({ settleTurns: 3 });
   const disk = createMemoryDisk();
   const log: (readonly [string, LogFields])[] = [];
@@ -170,6 +173,7 @@ export function createModelWorld(): ModelWorld {
         clock,
         processes,
         volume: disk.connect(),
+        loadJobs,
         orphans: { sweep: async () => world.sweep },
         etcd: () => clientOf(world),
         log: recorder(log),

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { readProcessTable } from '../../src/local/containers/process-table.ts';
 import { LAUNCH_VARIABLE, type Launch, peerUrlOf, supervisorUrlOf } from '../../src/protocol/launch.ts';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
-import type { OrderBody, Receipt } from '../../src/protocol/orders.ts';
+import type { Order, OrderBody, Receipt } from '../../src/protocol/orders.ts';
 import { createOrderKey, signOrder } from '../../src/protocol/signature.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createMembersHttp } from '../../src/runtime/http/members-http.ts';
@@ -44,6 +44,7 @@ export interface Envelope {
   readonly generation: number;
   readonly counter: number;
   readonly task: string;
+  readonly access: Order['access'];
 }
 export interface Ended {
   readonly code: number | null;
@@ -68,14 +69,17 @@ export const resume = (changes: Partial<(OrderBody & { kind: 'start' })['args']>
   },
 });
 
-const key = createOrderKey().key;
+export const key = createOrderKey().key;
 /**
  * At startup, a supervisor kills all other processes with the same cluster and seat, assuming that they are left over
  * from the previous task. Test files run in parallel, so each file needs a unique cluster name.
  */
 const CLUSTER = `cluster-${randomUUID()}`;
 
-export async function createSupervisedMember(etcdBinary: string): Promise<SupervisedMember> {
+export async function createSupervisedMember(
+  etcdBinary: string,
+  settings: Partial<Launch> = {},
+): Promise<SupervisedMember> {
   const sandbox = await mkdtemp(join(tmpdir(), 'etcd-mesos-member-'));
   // As in Mesos, the volumes are in the agent's directory and are symlinked into the sandbox.
   const agent = await mkdtemp(join(tmpdir(), 'etcd-mesos-agent-'));
@@ -97,6 +101,7 @@ export async function createSupervisedMember(etcdBinary: string): Promise<Superv
     ports: { peer, client, supervisor },
     etcdBinary,
     etcd: { heartbeatIntervalMs: 50, electionTimeoutMs: 500, quotaBytes: 2 ** 28, snapshotCount: 10_000 },
+    ...settings,
   };
   let launch = base;
   let tasks = 0;
@@ -108,7 +113,7 @@ export async function createSupervisedMember(etcdBinary: string): Promise<Superv
 
   const spawnNext = (changes: { launch?: Partial<Launch>; env?: Record<string, string> } = {}) => {
     tasks += 1;
-    launch = { ...base, task: `etcd-0__${tasks}`, ...changes.launch };
+    launch = { ...base, task: `${base.slot}__${tasks}`, ...changes.launch };
     const child = spawn(process.execPath, [PROGRAM, 'run-member'], {
       cwd: sandbox,
       env: { PATH: process.env['PATH'] ?? '', [LAUNCH_VARIABLE]: JSON.stringify(launch), ...changes.env },
