@@ -6,11 +6,12 @@ import {
   type Observation,
   type ObservedArchive,
 } from '../reconcile/observation.ts';
-import { NO_RESULTS } from '../reconcile/recovery/requests.ts';
+import { withShiftedClock } from '../reconcile/recovery/outage.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { withForgotten, withSeatsFromOffers } from './adoption/seats-found-in-offers.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
+import { createQuorumHistory } from './members/quorum-history.ts';
 import { createRevisionHistory } from './members/revision-history.ts';
 import type { StatusWatch } from './members/status-watch.ts';
 import type { MesosDriver } from './mesos/driver.ts';
@@ -24,6 +25,7 @@ import { offeredSeats, straysOf } from './placement/offered-seats.ts';
 import { NOTHING_MISSING, type ReleaseState, settleReleases } from './placement/released-seats.ts';
 import { withNewAgents } from './placement/seats-with-new-agent.ts';
 import type { RecordKeeper } from './record-keeper.ts';
+import type { RecoveryWork } from './recovery/recovery-work.ts';
 
 /** The scheduler's inputs at the start of a pass. */
 export interface Observed {
@@ -55,12 +57,14 @@ export interface ObserverParts {
   readonly mesos: Pick<MesosDriver, 'view'>;
   readonly watch: Pick<StatusWatch, 'views'>;
   readonly archiving: Pick<Archiving, 'claimed' | 'observe'>;
+  readonly recoveryWork: Pick<RecoveryWork, 'observe'>;
   readonly firstStartCheck: Pick<FirstStartCheck, 'isConfirmed'>;
 }
 
 export function createObserver(parts: ObserverParts): Observer {
   const { config, clock, ids, keeper, mesos, watch, archiving, firstStartCheck } = parts;
-  const history = createRevisionHistory(clock, config.spec.autoCompactionRetentionMs);
+  let history = createRevisionHistory(clock, config.spec.autoCompactionRetentionMs);
+  const quorumHistory = createQuorumHistory();
   /** The monotonic time of the previous observation. */
   let lastMs: number | null = null;
   let clockOffsetMs = clock.wallMs() - clock.monotonicMs();
@@ -101,6 +105,8 @@ export function createObserver(parts: ObserverParts): Observer {
         freshId: ids.uuid(),
         archive: archiving.observe(),
         expiredRevision: history.expiredRevision(members),
+        ...quorumHistory(record, members, atMs),
+        recovery: parts.recoveryWork.observe(),
       });
       return { before, record, view, offers, foreign: strays.foreign, seen, releases: state, atMs };
     },
@@ -108,6 +114,9 @@ export function createObserver(parts: ObserverParts): Observer {
       lastMs = observed.atMs;
       const offsetMs = observed.seen.wallMs - observed.atMs;
       if (isClockJump(offsetMs - clockOffsetMs)) clockOffsetMs = offsetMs;
+      if (record.epoch.number !== observed.before.epoch.number) {
+        history = createRevisionHistory(clock, config.spec.autoCompactionRetentionMs);
+      }
       releases = observed.releases;
       forgotten = withForgotten(forgotten, observed.before, record);
     },
@@ -164,6 +173,9 @@ export function observe(input: {
   readonly freshId: string;
   readonly archive: ObservedArchive | null;
   readonly expiredRevision: string | null;
+  readonly revisions: Observation['revisions'];
+  readonly upToDateAgesMs: Observation['upToDateAgesMs'];
+  readonly recovery: Observation['recovery'];
 }): Observation {
   const { record, view, offers, wallMs } = input;
   return {
@@ -176,13 +188,16 @@ export function observe(input: {
       tasks: taskEvidenceOf(view, record, wallMs),
       offered: offeredSeats(offers, record, input.role),
       agentsGone: agentsGoneOf(view, record),
+      markedGone: view.markedGone,
       maintenance: maintenanceAhead(view.maintenance, input),
       strays: input.strays.map(({ seat, slot }) => ({ seat, slot })),
     },
     members: input.members,
     archive: input.archive,
     expiredRevision: input.expiredRevision,
-    recovery: NO_RESULTS,
+    revisions: input.revisions,
+    upToDateAgesMs: input.upToDateAgesMs,
+    recovery: input.recovery,
   };
 }
 
@@ -199,7 +214,11 @@ function isClockJump(byMs: number): boolean {
  */
 function withoutClockJump(record: ClusterRecord, byMs: number): ClusterRecord {
   if (!isClockJump(byMs)) return record;
-  return { ...record, intent: moved(record.intent, byMs), disruption: moved(record.disruption, byMs) };
+  return {
+    ...withShiftedClock(record, byMs),
+    intent: moved(record.intent, byMs),
+    disruption: moved(record.disruption, byMs),
+  };
 }
 
 function moved<T extends { readonly openedAtMs: number }>(open: T | null, byMs: number): T | null {

@@ -3,6 +3,7 @@ import { supervisorUrlOf } from '../protocol/launch.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { decide } from '../reconcile/decide.ts';
 import type { Decision } from '../reconcile/decision.ts';
+import type { Observation } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { CommandQueue, TakenCommands } from './command-queue.ts';
@@ -16,6 +17,8 @@ import type { Match } from './placement/match-offers.ts';
 import { OfferMatcher, type OfferMatcherOptions } from './placement/offer-matcher.ts';
 import { keptOffers, wantedKeys } from './placement/wanted-offers.ts';
 import type { Kept, RecordKeeper } from './record-keeper.ts';
+import type { RecoveryWork } from './recovery/recovery-work.ts';
+import type { ReportKeeper } from './recovery/report-keeper.ts';
 import type { Monitor } from './view/monitor.ts';
 
 export interface PassParts extends ObserverParts, OfferMatcherOptions {
@@ -26,6 +29,8 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly orders: OrderSender;
   readonly comparison: DataComparison;
   readonly archiving: Archiving;
+  readonly recoveryWork: RecoveryWork;
+  readonly reports: ReportKeeper;
   readonly firstStartCheck: FirstStartCheck;
   readonly monitor: Monitor;
   readonly audit: (entry: object) => Promise<void>;
@@ -116,7 +121,7 @@ async function store(
 function act(parts: PassParts, decision: Decision, match: Match, { seen, view }: Observed): void {
   const { mesos, watch, orders, comparison, archiving, monitor } = parts;
   const { record } = match;
-  watch.follow(watchTargetsOf(record));
+  watch.follow(watchTargetsOf(record, seen));
   mesos.acknowledge(view.acks);
   for (const { call, launched } of match.accepts) {
     monitor.onLaunch(launched);
@@ -133,11 +138,17 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
   }
   comparison.passed({ record, seen, decision });
   archiving.passed({ record, seen, decision });
+  parts.recoveryWork.passed({ record, seen, decision });
+  parts.reports.passed(record);
 }
 
 /** Returns the supervisors to poll. A supervisor is polled for as long as its task might be running. */
-function watchTargetsOf({ seats }: ClusterRecord): readonly WatchTarget[] {
-  return seats
+function watchTargetsOf({ seats, oldDisks }: ClusterRecord, { mesos }: Observation): readonly WatchTarget[] {
+  // The host of an old disk may be gone for good, so it is polled only while Mesos reports the task.
+  const returned = oldDisks
+    .filter(({ state, seat }) => state !== 'kept' && mesos.tasks.get(seat.task)?.standing === 'alive')
+    .map(({ seat }) => seat);
+  return [...seats, ...returned]
     .filter(({ taskEnd }) => taskEnd === null || taskEnd.standing === 'asserted')
     .map((seat) => ({ seat: seat.id, task: seat.task, url: supervisorUrlOf(seat) }));
 }

@@ -15,6 +15,7 @@ import { createOperatorClient } from '../mesos/operator-client.ts';
 import type { Activity } from '../protocol/api/view.ts';
 import type { Members } from '../protocol/members-port.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
+import type { RecoveryReport } from '../protocol/record/recovery.ts';
 import type { OrderKey } from '../protocol/signature.ts';
 import type { CommandAnswer } from '../reconcile/command-answers.ts';
 import type { OperatorCommand } from '../reconcile/commands.ts';
@@ -32,6 +33,12 @@ import { createStatusWatch } from './members/status-watch.ts';
 import { MesosDriver } from './mesos/driver.ts';
 import { describeRemoval } from './mesos/registration.ts';
 import { createRecordKeeper } from './record-keeper.ts';
+import { type ResolvedRestore, type RestoreRequest, resolveRestore } from './recovery/archive-queries.ts';
+import { createGateway, type Gateway } from './recovery/gateway.ts';
+import type { RecoveryPorts } from './recovery/recovery-ports.ts';
+import { createRecoveryWork } from './recovery/recovery-work.ts';
+import { createReportKeeper } from './recovery/report-keeper.ts';
+import { createTickets } from './recovery/tickets.ts';
 import { createPass, type PassParts } from './run-pass.ts';
 import { takeOver } from './take-over.ts';
 import { createMonitor, type Monitor } from './view/monitor.ts';
@@ -58,6 +65,14 @@ export interface Scheduler {
    * @param reason a human-readable note that is stored with the backup.
    */
   fullNow(reason: string): Promise<Full>;
+  /**
+   * Checks that the archive can restore the requested point. Rejects with a `RestoreError` if it cannot, and with an
+   * `ArchiveError`, `ArchiveStoreError` or `DeadlineError` if there is no readable archive.
+   */
+  resolveRestore(request: RestoreRequest): Promise<ResolvedRestore>;
+  /** Lists the recovery reports, oldest first. Never rejects. */
+  reports(): Promise<readonly RecoveryReport[]>;
+  readonly serveSource: Gateway;
   snapshot(): SchedulerSnapshot;
 }
 
@@ -86,6 +101,7 @@ export interface SchedulerPorts extends OldClusterPorts {
   readonly orderKey: OrderKey;
   /** The cluster's archive, or `null` if no archive is configured. */
   readonly archive: ArchiveAccess | null;
+  readonly recovery: RecoveryPorts;
 }
 
 export function createScheduler(options: SchedulerOptions): Scheduler {
@@ -100,11 +116,13 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
   const report = (text: string, reason: string): void => monitor.report({ slot: null, text, reason });
   const audit = createAuditLog(ports);
 
+  const tickets = createTickets(ports);
   const watch = createStatusWatch({ clock, members, onChange });
   const orders = createOrderSender({
     ...common,
     members,
     orderKey,
+    tickets,
     sequenceOf: watch.sequenceOf,
     onResult: (result) => {
       reportOrder(result, log, monitor);
@@ -153,6 +171,8 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     schedulerKey: orderKey.publicKey,
     commands,
     archiving,
+    recoveryWork: createRecoveryWork({ ...ports, archiving, tickets, monitor, audit, onChange }),
+    reports: createReportKeeper({ ...ports, archiving }),
     firstStartCheck,
   };
   const pass = createPass(parts);
@@ -166,7 +186,10 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     },
     submit: commands.submit,
     measure: async () => await measureSpace(orders, monitor.snapshot()),
-    fullNow: archiving.fullNow,
+    fullNow: async (reason) => await archiving.fullNow(reason),
+    resolveRestore: async (request) => await resolveRestore(parts, request),
+    reports: parts.reports.list,
+    serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
     snapshot: () => ({
       ...monitor.snapshot(),
       archive: archiving.view(),
@@ -198,6 +221,8 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
     parts.commands.close('the scheduler is stopping');
     parts.watch.stop();
     parts.orders.stop();
+    parts.recoveryWork.stop();
+    parts.reports.stop();
   }
 }
 
@@ -210,10 +235,11 @@ const CLEAR_RETRY_MS = 1_000;
 
 /** Deletes the stored state as the last step of an uninstall. Retries until it succeeds or `signal` aborts. */
 async function removeState(
-  { ports, monitor, commands }: RunParts,
+  { ports, monitor, commands, reports }: RunParts,
   signal: AbortSignal,
 ): Promise<SchedulerEnd> {
   commands.close('the service is uninstalled');
+  reports.stop();
   const { store, clock, log } = ports;
   while (!signal.aborted) {
     try {

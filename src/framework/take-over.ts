@@ -1,8 +1,9 @@
-import type { Clock, Logger, StateStore } from '../base/ports.ts';
+import type { Logger, StateStore } from '../base/ports.ts';
 import { withOptions } from '../reconcile/commands/uninstall-commands.ts';
 import { adoptedInstead, type FirstStart, type FirstStartPorts, firstStart } from './adoption/first-start.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { refuseFrozen } from './adoption/frozen-options.ts';
+import { type InitialDataPorts, startFromArchive, withInitialSnapshot } from './adoption/initial-data.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { RecordKeeper } from './record-keeper.ts';
@@ -10,7 +11,7 @@ import type { Monitor } from './view/monitor.ts';
 
 export interface TakeOverInput {
   readonly config: SchedulerConfig;
-  readonly ports: FirstStartPorts & { readonly store: StateStore; readonly clock: Clock };
+  readonly ports: FirstStartPorts & InitialDataPorts & { readonly store: StateStore };
   readonly log: Logger;
   readonly keeper: RecordKeeper;
   readonly firstStartCheck: FirstStartCheck;
@@ -42,15 +43,18 @@ async function startOf(
   if (stored === null) {
     // If an uninstall was requested and the cluster record is gone, the uninstall has already finished.
     if (config.uninstall !== null) return null;
-    const first = await firstStart(input, signal);
+    const found = await firstStart(input, signal);
+    const mustRestore = config.bootstrap === 'restore' && found.record.epoch.phase === 'preparing';
+    const first = mustRestore ? await startFromArchive(found.record, ports, signal) : found;
     if (first.record.epoch.phase === 'preparing') await input.archiving.assertNoArchive(signal);
+    const record = await withInitialSnapshot(first.record, input, signal);
     await refuseFrozen(null, { config, store: ports.store, log });
-    return { ...first, reason: 'no cluster record is stored' };
+    return { ...first, record, reason: 'no cluster record is stored' };
   }
   await refuseFrozen(stored, { config, store: ports.store, log });
   const instead = await adoptedInstead(input, stored, signal);
   if (instead !== null) return { ...instead, reason: 'the stored cluster record is out of date' };
-  const record = { ...stored, generation: stored.generation + 1 };
+  const record = await withInitialSnapshot({ ...stored, generation: stored.generation + 1 }, input, signal);
   const text = `this scheduler is taking over as generation ${record.generation}`;
   return { record, text, reason: 'an existing cluster record was found' };
 }

@@ -37,6 +37,7 @@ export interface TermPorts {
 export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts {
   const { over } = time;
   const { transport, members, store, archive } = ports;
+  const { fence } = ports.recovery;
   const inFlight = new Set<Promise<unknown>>();
   const beginIf =
     (may: () => boolean): Begin =>
@@ -68,6 +69,15 @@ export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts 
           await begin(notAsked, async () => await members.status(url, last, either(signal, over))),
         order: async (url, order, signal) =>
           await begin(notAsked, async () => await members.order(url, order, either(signal, over))),
+        dataFile: (url, request, signal) => members.dataFile(url, request, either(signal, over)),
+      },
+      recovery: {
+        ...ports.recovery,
+        fence:
+          fence === null
+            ? null
+            : async (host, signal) =>
+                await begin(notAsked, async () => await fence(host, either(signal, over))),
       },
       store: {
         load: async () => await begin(notStored, async () => await store.load()),

@@ -7,7 +7,7 @@ import { createOrderKey } from '../../src/protocol/signature.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryStore } from '../sim/memory-store.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
-import { createFakeMaster, createFakeMembers } from './fake-master.ts';
+import { createFakeMaster, createFakeMembers, RECOVERY_PORTS } from './fake-master.ts';
 import { CONFIG, offers, record, seat } from './fixtures.ts';
 import { bug } from './forgetful-core.ts';
 
@@ -51,6 +51,7 @@ it('a decision that breaks an invariant is neither stored nor executed, and the 
       members: createFakeMembers(clock.sleep),
       orderKey: createOrderKey().key,
       archive: null,
+      recovery: RECOVERY_PORTS,
     },
   });
   const stop = new AbortController();

@@ -1,4 +1,5 @@
 import type { HttpTransport } from '../../src/base/ports.ts';
+import type { RecoveryPorts } from '../../src/framework/recovery/recovery-ports.ts';
 import type { Call, FrameworkInfo, Operation, SchedulerEvent, TaskInfo } from '../../src/mesos/wire.ts';
 import { PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
 import { type MemberStatus, NO_MAINTENANCE_RESULTS, type Probe } from '../../src/protocol/member-status.ts';
@@ -130,6 +131,14 @@ export interface FakeMembers extends Members {
   respond: (order: Order, url: string) => Promise<Receipt>;
 }
 
+/** No host can be probed, and no recovery option is set. */
+export const RECOVERY_PORTS: RecoveryPorts = {
+  schedulerUrl: 'http://scheduler:23400',
+  probe: () => Promise.resolve({ kind: 'unknown' }),
+  fence: null,
+  initialSnapshot: null,
+};
+
 export function createFakeMembers(
   sleep: (durationMs: number, signal: AbortSignal) => Promise<void>,
 ): FakeMembers {
@@ -143,6 +152,9 @@ export function createFakeMembers(
       if (now === undefined) throw new MembersError('unreachable', `nobody is at ${url}`);
       if (wait !== null && wait.after === now.sequence) await sleep(wait.waitMs, signal);
       return statuses.get(url) ?? now;
+    },
+    dataFile(url) {
+      throw new MembersError('unreachable', `${url} has no data file`);
     },
     async order(url, signed) {
       const order = orderSchema.parse(JSON.parse(signed.order));

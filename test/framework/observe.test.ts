@@ -6,6 +6,7 @@ import { agentOffersOf } from '../../src/framework/placement/agent-offers.ts';
 import { NOTHING_MISSING } from '../../src/framework/placement/released-seats.ts';
 import type { Offer } from '../../src/mesos/wire.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
+import { NO_RESULTS } from '../../src/reconcile/recovery/requests.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { CONFIG, disruption, offer, ROLE, RUN, record, seat } from './fixtures.ts';
 
@@ -57,6 +58,7 @@ describe('an observer', () => {
       mesos: { view: EMPTY_VIEW },
       watch: { views: () => new Map() },
       archiving: NO_ARCHIVING,
+      recoveryWork: { observe: () => NO_RESULTS },
       firstStartCheck: { isConfirmed: true },
     });
     const pass = (isStored = true) => {

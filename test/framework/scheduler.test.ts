@@ -23,6 +23,7 @@ import {
   FRAMEWORK_ID,
   launchesOf,
   operationsOf,
+  RECOVERY_PORTS,
   status,
 } from './fake-master.ts';
 import { CONFIG, offer, offers, ROLE, record, seat } from './fixtures.ts';
@@ -60,6 +61,7 @@ function world(store: MemoryStore = createMemoryStore()) {
         store,
         members,
         orderKey: key,
+        recovery: RECOVERY_PORTS,
         archive,
       },
     });

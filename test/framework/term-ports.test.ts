@@ -9,6 +9,7 @@ import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { createMemoryStore } from '../sim/memory-store.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
+import { createFakeMembers, RECOVERY_PORTS } from './fake-master.ts';
 import { record } from './fixtures.ts';
 
 function world() {
@@ -33,6 +34,7 @@ function world() {
     log: silentLogger,
     store,
     members: {
+      ...createFakeMembers(() => Promise.resolve()),
       status: (url) => Promise.reject(new Error(url)),
       order: async (url, _order, signal) => {
         sent.push(url);
@@ -41,6 +43,7 @@ function world() {
         });
       },
     },
+    recovery: RECOVERY_PORTS,
     orderKey: createOrderKey().key,
     archive: {
       place: 'memory',

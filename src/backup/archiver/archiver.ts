@@ -45,6 +45,8 @@ export interface Archiver {
    * @param options.verify whether to verify the backup by reading it back. Defaults to `false`.
    */
   fullNow(reason: string, options?: { readonly verify?: boolean }): Promise<Full>;
+  /** Starts writing all buffered and spooled revisions. Returns `true` if none are left. */
+  flush(): boolean;
   /**
    * Resolves once the archiver has shut down. During shutdown, it has a few seconds to flush pending revisions. Rejects
    * with an `ArchiveError` on a fatal error, typically `fenced` because another scheduler has taken over.
@@ -79,6 +81,8 @@ export interface ArchiverOptions {
   readonly retain: ((signal: AbortSignal) => Promise<void>) | null;
   /** `null` disables scheduled verification. */
   readonly verification: VerificationOptions | null;
+  /** If set, the full backup that a new log starts with is verified and passed to this function. */
+  readonly onFirstFull?: ((full: Full) => void) | undefined;
   readonly limits?: Partial<ArchiverLimits>;
 }
 
@@ -167,6 +171,7 @@ class RunningArchiver implements Archiver {
       logger,
       schedule: options.fullSchedule,
       logBytesMax: limits.logBytesPerFull,
+      onFirstFull: options.onFirstFull,
       onTaken: (within) => {
         this.#proofs.soon();
         this.#pruner.soon(within);
@@ -180,6 +185,12 @@ class RunningArchiver implements Archiver {
 
   async fullNow(reason: string, { verify = false } = {}): Promise<Full> {
     return await this.#fulls.now({ reason, verify }, this.#shutdown.stopping);
+  }
+
+  flush(): boolean {
+    this.#queue?.hurry();
+    const { archivedRevision, seenRevision } = this.status();
+    return this.#watcher !== null && archivedRevision >= seenRevision;
   }
 
   status(): ArchiverStatus {

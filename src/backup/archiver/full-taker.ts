@@ -33,6 +33,8 @@ export interface FullTakerOptions {
   readonly schedule: Schedule | null;
   /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
   readonly logBytesMax: number | null;
+  /** See `ArchiverOptions.onFirstFull`. */
+  readonly onFirstFull?: ((full: Full) => void) | undefined;
   /** Called after each full backup, with the signal that was passed to {@link FullTaker.run}. */
   readonly onTaken: (signal: AbortSignal) => void;
 }
@@ -94,6 +96,8 @@ export class FullTaker {
     this.#lastFull = newest === undefined ? null : { ...newest, verifiedAtMs: null };
     const isMet = (full: Full): boolean => revisionOf(full) >= base;
     if (fulls.some(isMet)) return;
+    // Wait for the gap that begins the log. A backup taken before that could be too old, and would have to be repeated.
+    if (base === 0n && this.#options.onFirstFull !== undefined) return;
     this.#need({
       reason: 'the revision log cannot be restored without a new full backup',
       verify: false,
@@ -215,7 +219,8 @@ export class FullTaker {
     const requests = this.#requests;
     this.#requests = [];
     const neededBefore = this.#needs;
-    const verify = [...neededBefore, ...requests].some((one) => one.verify);
+    const onFirst = this.#lastFull === null ? this.#options.onFirstFull : undefined;
+    const verify = onFirst !== undefined || [...neededBefore, ...requests].some((one) => one.verify);
     const bytesBefore = this.#logBytes;
     try {
       const taken = await this.#takeFromMember(reason, signal);
@@ -232,6 +237,7 @@ export class FullTaker {
         verified: verify,
       });
       this.#needs = this.#needs.filter((need) => !need.isMet(full, neededBefore.includes(need)));
+      onFirst?.(full);
       for (const { settle } of requests) settle(full);
     } catch (error) {
       this.#problem = `the full backup failed: ${describeError(error)}`;

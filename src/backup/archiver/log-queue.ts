@@ -72,6 +72,8 @@ export class LogQueue {
   #head: { readonly entry: LogEntry; isSpooled: boolean } | null = null;
   /** The last revision that was moved from memory to the spool or the archive. */
   #lastRevision: bigint;
+  /** Whether the queued revisions are to be written without waiting for a batch to fill. */
+  #isHurried = false;
   #problem: string | null = null;
   #turn: Promise<unknown> = Promise.resolve();
   readonly #waiting = new Set<() => void>();
@@ -115,8 +117,16 @@ export class LogQueue {
   async ready(gatherMs: number, signal: AbortSignal): Promise<void> {
     await this.#until(() => !this.isEmpty, signal);
     const { batchBytesMax } = this.#options;
-    const isEnough = () => this.#isSpooled || this.#markers > 0 || this.#itemsBytes >= batchBytesMax;
+    const isEnough = () =>
+      this.#isHurried || this.#isSpooled || this.#markers > 0 || this.#itemsBytes >= batchBytesMax;
     if (gatherMs > 0) await this.#untilOrAfter(gatherMs, isEnough, signal);
+    this.#isHurried = false;
+  }
+
+  /** Ends the current or next wait for a batch to fill. */
+  hurry(): void {
+    this.#isHurried = true;
+    this.#notify();
   }
 
   /** Returns the oldest entry without removing it, or `null` if the queue is empty. */

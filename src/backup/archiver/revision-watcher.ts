@@ -44,6 +44,8 @@ const UNKNOWN = 2;
 /** The initial delay before trying the next member. The delay doubles after each failure. */
 const RETRY_FIRST_MS = 50;
 const RETRY_MAX_MS = 5_000;
+/** After a recovery, the log begins while the members are still starting. Their first writes should not wait. */
+const BEGIN_RETRY_MAX_MS = 250;
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /** Watches the entire keyspace on a single member, and queues each revision once all its events have arrived. */
@@ -99,7 +101,10 @@ export class RevisionWatcher {
         logger.debug('the watch on a member failed', { problem: this.#problem });
       }
       failures = this.#next > before ? 1 : failures + 1;
-      await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
+      await clock.sleep(
+        backoffMs(failures, RETRY_FIRST_MS, this.#next === 0n ? BEGIN_RETRY_MAX_MS : RETRY_MAX_MS),
+        signal,
+      );
     }
   }
 

@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto';
+
 /**
  * The layout of an archive:
  *
@@ -6,11 +8,13 @@
  *     epochs/<epoch>/log/<thousand>/<sequence>    the log segments, numbered consecutively
  *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, exactly as the member sent it
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
+ *     recoveries/<hash of the ID>.json            the report of a recovery
  *
  * Numbers are zero-padded so that keys sort in numeric order.
  */
 export const ARCHIVE_KEY = 'archive.json';
 export const EPOCHS_PREFIX = 'epochs/';
+export const REPORTS_PREFIX = 'recoveries/';
 
 const EPOCH_DIGITS = 8;
 const SEQUENCE_DIGITS = 12;
@@ -24,6 +28,11 @@ export const logPrefix = (epoch: number): string => `${epochPrefix(epoch)}log/`;
 export const fullsPrefix = (epoch: number): string => `${epochPrefix(epoch)}fulls/`;
 export const fullDataKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/data`;
 export const fullKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/full.json`;
+
+/** The ID is hashed because it may contain characters that a key must not. */
+export function reportKey(recovery: string): string {
+  return `${REPORTS_PREFIX}${createHash('sha256').update(recovery).digest('hex').slice(0, 32)}.json`;
+}
 
 export function segmentKey(epoch: number, sequence: number): string {
   const folder = padded(Math.floor(sequence / FOLDER_SEGMENTS), SEQUENCE_DIGITS - 3);

@@ -74,6 +74,7 @@ export function whatToKeep(
   for (const { fulls } of epochs) {
     for (const { full } of fulls) if (takenMs(full) > sinceMs && !history.includes(full)) kept.add(full);
   }
+  for (const full of startsOfAbandoned(epochs, sinceMs)) kept.add(full);
   const logs = logsToKeep(epochs, kept, sinceMs);
   const wayBack = findRollbackBackup(history);
   if (wayBack === null || kept.has(wayBack)) return { fulls: kept, logs, wayBack: null };
@@ -83,6 +84,18 @@ export function whatToKeep(
     if (!logs.has(number)) logs.set(number, AFTER_ALL);
   }
   return { fulls: kept.add(wayBack), logs, wayBack };
+}
+
+/**
+ * A restore abandons the revisions after its target. For each epoch that ended within the retention period, returns the
+ * last backup before that period, so that the restore can be undone.
+ */
+function startsOfAbandoned(epochs: readonly EpochHoldings[], sinceMs: number): readonly Full[] {
+  return epochs.flatMap(({ fulls }, at) => {
+    const next = epochs[at + 1];
+    if (next === undefined || next.document.createdAtMs <= sinceMs) return [];
+    return fulls.findLast(({ full, isStored }) => isStored && takenMs(full) <= sinceMs)?.full ?? [];
+  });
 }
 
 function findRollbackBackup(history: readonly Full[]): Full | null {

@@ -5,6 +5,7 @@ import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archiv
 import { type Full, readFull, revisionOf, scanFulls } from '../log/full.ts';
 import type { TornTail } from '../log/log-end.ts';
 import { readLog } from '../log/log-reader.ts';
+import { readReports } from '../log/recovery-reports.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../restore/restore-plan.ts';
@@ -81,6 +82,7 @@ export async function verifyArchive(archive: Archive, options: VerifyOptions): P
   for (const epoch of epochs.sound) await verifier.verifyEpoch(epoch);
   const known = new Set(epochs.sound.map(({ document }) => document.epoch));
   verifier.addProblems(await findMissing(archive, known, signal));
+  verifier.addProblems((await readReports(archive, signal)).damaged);
   const { place } = archive.store;
   if (epochs.sound.length > 0) await verifier.verifyNewestRevision();
   else if (verifier.problems.length === 0) {

@@ -68,7 +68,7 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
   if (findings.seats.length === 0) {
     if (config.bootstrap === 'adopt') throw nothingToAdopt(config);
     const { endedSandboxes } = findings;
-    if (endedSandboxes.length > 0) {
+    if (endedSandboxes.length > 0 && config.bootstrap !== 'restore') {
       throw notFirstStart(
         `terminated tasks of an earlier cluster. ` +
           `These tasks stored their data in sandboxes, so it is lost: ${endedSandboxes.join(', ')}`,

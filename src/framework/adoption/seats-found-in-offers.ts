@@ -24,6 +24,7 @@ export interface OfferedSeatsInput {
  * - During bootstrap, an unrecorded seat shows that the record is outdated, so the existing cluster is adopted.
  * - On a first start, a cluster that is found in the offers is adopted instead of creating a new cluster.
  *   If the offers show several clusters, the record is left unchanged and the scheduler refuses to start.
+ * An adopted cluster keeps its data, so any recovery for `--initial-snapshot` is dropped.
  */
 export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boolean): ClusterRecord {
   const { record, wallMs } = input;
@@ -40,7 +41,7 @@ export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boole
   const found = seatsIn(input.offers, record);
   const [cluster, ...others] = new Set(found.map(({ owner }) => owner.cluster));
   if (cluster === undefined || others.length > 0) return record;
-  return withFoundSeats({ ...record, cluster, epoch: adoptingEpoch(found, wallMs) }, input);
+  return withFoundSeats({ ...record, cluster, epoch: adoptingEpoch(found, wallMs), recovery: null }, input);
 }
 
 /** Returns `forgotten` plus the IDs of the seats just removed from the record. Keeps at most FORGOTTEN_MAX IDs. */
@@ -60,7 +61,7 @@ function asAdopting(record: ClusterRecord, found: readonly FoundSeat[], wallMs: 
   const epoch = adoptingEpoch(found, wallMs);
   const number = Math.max(epoch.number, record.epoch.number);
   const seats = record.seats.map((seat) => ({ ...seat, data: null }));
-  return { ...record, epoch: { ...epoch, number }, seats };
+  return { ...record, epoch: { ...epoch, number }, seats, recovery: null };
 }
 
 /** Whether the cluster record is new, meaning that no member has been placed yet. */

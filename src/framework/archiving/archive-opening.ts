@@ -1,4 +1,5 @@
-import { ArchiveError } from '../../backup/errors.ts';
+import { ArchiveError, isDamage } from '../../backup/errors.ts';
+import type { EpochDocument } from '../../backup/format/documents.ts';
 import {
   type Archive,
   beginEpoch,
@@ -7,16 +8,20 @@ import {
   listEpochs,
   loadEpoch,
   openArchive,
+  scanEpochs,
 } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
+import { boundedStore } from '../../backup/store/bounded-store.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { backoffMs } from '../../base/backoff.ts';
+import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { ArchiveRecord, ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import type { ArchiveClaim } from './archive-claim.ts';
+import { dropCancelledFulls } from './final-full.ts';
 
 /*
  * The input for opening an archive. The archive's ID is saved in the cluster record before the archive is created. If
@@ -58,14 +63,86 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
     known?.made === true
       ? await openKnown(input, known, signal)
       : await openNew(input, known?.id ?? null, signal);
+  await assertNewestEpoch(archive, input.record, signal);
   const claimed = { id: archive.id, place: input.place, made: true };
   const isOthers = known === null || input.isFirst;
   const record = await input.claim(
     { archive: claimed, writtenBy: isOthers ? await writtenBy(archive, input.record, signal) : 0 },
     signal,
   );
-  const birth = { ...epochOf(record), parent: null, atMs: clock.wallMs() };
-  return { archive, epoch: await beginEpoch(archive, birth, signal), record };
+  const parent = await parentOf(archive, input.record, signal);
+  const epoch = await beginEpoch(archive, { ...epochOf(input.record), parent, atMs: clock.wallMs() }, signal);
+  await dropCancelledFulls(archive, epoch, record, signal);
+  return { archive, epoch, record };
+}
+
+const READ_MS = 30_000;
+
+/** Opens the store with a timeout on opening and on every read. */
+export async function openToRead(
+  access: ArchiveAccess,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<ArchiveStore> {
+  return boundedStore(
+    await withDeadline(clock, READ_MS, signal, (within) => access.open(within)),
+    clock,
+    READ_MS,
+  );
+}
+
+type ReadingInput = Pick<OpeningInput, 'store' | 'givenUp' | 'record'>;
+
+/** Opens the cluster's archive without changing anything. Returns `null` if the archive has never been created. */
+export async function findOwnArchive(input: ReadingInput, signal: AbortSignal): Promise<Archive | null> {
+  const { store, record, givenUp } = input;
+  const known = record.archive?.id === givenUp ? null : record.archive;
+  if (known?.made !== true && (await archiveIn(store, signal)) === null) return null;
+  const archive = await openArchive(store, { archiveId: known?.id ?? null, owner: record.cluster }, signal);
+  if (record.epoch.clusterId !== null) await assertOwnEpoch(archive, record, signal);
+  return archive;
+}
+
+/** A later epoch shows that the cluster was recovered, and that this scheduler's cluster record predates the recovery. */
+async function assertNewestEpoch(
+  archive: Archive,
+  { epoch }: ClusterRecord,
+  signal: AbortSignal,
+): Promise<void> {
+  const { sound, damaged } = await scanEpochs(archive, signal);
+  const newest = Math.max(sound.at(-1)?.document.epoch ?? 0, damaged.at(-1)?.number ?? 0);
+  if (newest <= epoch.number) return;
+  throw new ArchiveError(
+    'other-owner',
+    `${archive.store.place} has reached epoch ${newest}, but this scheduler manages the older epoch ${epoch.number}`,
+    {
+      hint: 'Check whether a second copy of the cluster is running, and start the scheduler with the newest state.',
+    },
+  );
+}
+
+/** Returns the parent for a new `epoch.json`. Returns `null` if the file exists or the parent was never archived. */
+async function parentOf(
+  archive: Archive,
+  { epoch: { number, source } }: ClusterRecord,
+  signal: AbortSignal,
+): Promise<EpochDocument['parent']> {
+  if (source.kind !== 'restored' || source.parent === null) return null;
+  if ((await loadEpoch(archive, number, signal)) !== null) return null;
+  const fork = { epoch: source.parent.epoch, forkRevision: source.parent.revision };
+  try {
+    const parent = await loadEpoch(archive, fork.epoch, signal);
+    if (parent === null) return null;
+    const { header, position } = await findLogEnd(archive, parent, signal);
+    return {
+      ...fork,
+      logEnd: header === null ? null : { ...position, lastRevision: String(position.lastRevision) },
+    };
+  } catch (error) {
+    // Damage to the old epoch must not leave the new one without backups.
+    if (!isDamage(error)) throw error;
+    return { ...fork, logEnd: null };
+  }
 }
 
 async function openKnown(input: OpeningInput, known: ArchiveRecord, signal: AbortSignal): Promise<Archive> {
@@ -108,7 +185,7 @@ async function openNew(input: OpeningInput, intended: string | null, signal: Abo
 }
 
 /** Opens the store's archive without checking which cluster owns it. Returns `null` if there is no archive. */
-async function archiveIn(store: ArchiveStore, signal: AbortSignal): Promise<Archive | null> {
+export async function archiveIn(store: ArchiveStore, signal: AbortSignal): Promise<Archive | null> {
   try {
     return await openArchive(store, { archiveId: null, owner: null }, signal);
   } catch (error) {
@@ -202,7 +279,7 @@ function notFirst(access: ArchiveAccess, found: string): SchedulerError {
     {
       hint:
         'Start the scheduler with the state of the cluster that wrote this archive, ' +
-        'or recover the data with etcd-mesos restore. ' +
+        'or with --bootstrap=restore to recover that cluster from the archive. ' +
         'A new cluster needs a separate --archive, even with --bootstrap=new.',
     },
   );

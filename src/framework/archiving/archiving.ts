@@ -1,11 +1,9 @@
-import { ARCHIVER_LIMITS, type Archiver, startArchiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
-import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
 import { ArchiveError } from '../../backup/errors.ts';
+import type { Archive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
-import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
+import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { backoffMs } from '../../base/backoff.ts';
-import { orAborted, withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
@@ -18,12 +16,15 @@ import type { ArchiveAccess } from './archive-access.ts';
 import { type ArchivePass, ClaimStore } from './archive-claim.ts';
 import {
   assertNothingArchived,
-  type OpenedArchive,
+  findOwnArchive,
   type OpeningInput,
   openOwnArchive,
+  openToRead,
 } from './archive-opening.ts';
 import { ArchivingStatus } from './archiving-status.ts';
-import { createVerifiedFulls } from './verified-fulls.ts';
+import { cancelledRestores } from './final-full.ts';
+import { endOf, openStore, startOwnArchiver } from './own-archiver.ts';
+import { createVerifiedFulls, type VerifiedFulls } from './verified-fulls.ts';
 
 /**
  * Runs the archiver while this scheduler is active. The archiver starts once the cluster has formed and is restarted
@@ -43,7 +44,11 @@ export interface Archiving {
    * (`missing`) if the archiver is not running.
    */
   fullNow(reason: string): Promise<Full>;
-  /** Returns `null` if no archive is configured. */
+  /** Opens the archive with a timeout on reads. Resolves with `null` if none is configured or has been created. */
+  open(signal: AbortSignal): Promise<Archive | null>;
+  /** Waits until all buffered and spooled revisions are stored. Rejects if the archiver makes no progress. */
+  flush(signal: AbortSignal): Promise<void>;
+  /** Describes the current epoch. Returns `null` if no archive is configured. */
   observe(): ObservedArchive | null;
   /** Returns `null` if no archive is configured. */
   view(): PublishedArchive | null;
@@ -70,6 +75,8 @@ export const NO_ARCHIVING: Archiving = {
   passed: () => undefined,
   assertNoArchive: () => Promise.resolve(),
   fullNow: () => Promise.reject(new ArchiveError('missing', 'no archive is configured')),
+  open: () => Promise.resolve(null),
+  flush: () => Promise.resolve(),
   observe: () => null,
   view: () => null,
 };
@@ -78,19 +85,153 @@ const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 60_000;
 /** How long the archiver must run without failing before its restart backoff is reset. */
 const STEADY_MS = 5 * 60_000;
-/** How long to wait for a stopping archiver to flush its buffered data. */
-const SETTLE_MS = 10_000;
+const FLUSH_CHECK_MS = 20;
+const FLUSH_STALL_MS = 15_000;
 
 export function createArchiving(options: ArchivingOptions): ConfiguredArchiving {
-  const { access, clock, ids, log, onChange, report } = options;
-  const claims = new ClaimStore(onChange);
-  const status = new ArchivingStatus(clock);
-  let refusal: string | null = null;
+  return new ClusterArchiving(options);
+}
+
+/** The state that starts afresh with every epoch. */
+interface EpochState {
+  readonly status: ArchivingStatus;
+  readonly fulls: VerifiedFulls;
+}
+
+class ClusterArchiving implements ConfiguredArchiving {
+  readonly #options: ArchivingOptions;
+  readonly #claims: ClaimStore;
   /** The writer ID is kept across archiver restarts, so that a new archiver can continue the last log segment. */
-  const writer = ids.uuid();
+  readonly #writer: string;
+  #epoch: EpochState;
+  #refusal: string | null = null;
+  /** Aborting this controller stops the archiver and starts a new one without delay. */
+  #restart = new AbortController();
+  /** Set while waiting to restart a failed archiver. */
+  #isBackingOff = false;
+
+  constructor(options: ArchivingOptions) {
+    this.#options = options;
+    this.#claims = new ClaimStore(options.onChange);
+    this.#writer = options.ids.uuid();
+    this.#epoch = this.#newEpochState();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    for (let failures = 0; !signal.aborted; ) {
+      this.#restart = new AbortController();
+      const within = AbortSignal.any([signal, this.#restart.signal]);
+      const startMs = clock.monotonicMs();
+      try {
+        await this.#archive(this.#epoch, within);
+      } catch (error) {
+        if (!within.aborted && !this.#mayTryAgain(error)) return;
+      }
+      failures = clock.monotonicMs() - startMs >= STEADY_MS ? 1 : failures + 1;
+      this.#isBackingOff = true;
+      await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), within);
+      this.#isBackingOff = false;
+      if (within.aborted) failures = 0;
+    }
+  }
+
+  claimed(record: ClusterRecord): ClusterRecord {
+    return this.#claims.claimed(record);
+  }
+
+  passed(pass: ArchivePass): void {
+    const { record, seen, decision } = pass;
+    const before = this.#claims.newest?.record ?? record;
+    const isNewEpoch = record.epoch.number !== before.epoch.number;
+    if (isNewEpoch) this.#epoch = this.#newEpochState();
+    // Opening the archive again removes the backup that a cancelled restore has left there.
+    if (isNewEpoch || cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1))
+      this.#restartNow();
+    this.#claims.passed(pass);
+    const { status, fulls } = this.#epoch;
+    // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
+    if (decision.fullWanted === null || seen.archive?.verifiedFull !== fulls.newest) return;
+    // The archiver takes and verifies the first full backup of a restored epoch without being asked.
+    const awaitsFirst =
+      record.epoch.source.kind === 'restored' && (status.numbers()?.lastFull ?? null) === null;
+    if (!awaitsFirst) fulls.want(decision.fullWanted);
+  }
+
+  async assertNoArchive(signal: AbortSignal): Promise<void> {
+    const onProblem = (problem: string | null): void => {
+      this.#epoch.status.state = { kind: problem === null ? 'waiting' : 'away', problem };
+    };
+    await assertNothingArchived({ ...this.#options, onProblem }, signal);
+  }
+
+  async fullNow(reason: string): Promise<Full> {
+    return await this.#epoch.fulls.now(reason);
+  }
+
+  async open(signal: AbortSignal): Promise<Archive | null> {
+    const { access, clock } = this.#options;
+    const record = await this.#claims.firstPass((pass) => pass.record, signal);
+    const store = await openToRead(access, clock, signal);
+    return await findOwnArchive({ store, givenUp: access.givenUp, record }, signal);
+  }
+
+  async flush(signal: AbortSignal): Promise<void> {
+    const { access, clock } = this.#options;
+    if (!isFormed(await this.#claims.firstPass((pass) => pass.record, signal))) return;
+    if (this.#isBackingOff) this.#restartNow();
+    let progress = { revision: '', atMs: 0 };
+    for (;;) {
+      signal.throwIfAborted();
+      const { state } = this.#epoch.status;
+      // A refused archiver cannot store anything, but the archive may still be readable.
+      if (state.kind === 'refused' || (state.kind === 'archiving' && state.archiver.flush())) return;
+      const { archivedRevision: revision, problem } = this.view();
+      if (revision !== progress.revision) progress = { revision, atMs: clock.monotonicMs() };
+      if ((this.#isBackingOff && problem !== null) || clock.monotonicMs() - progress.atMs >= FLUSH_STALL_MS) {
+        throw new ArchiveStoreError(
+          'unavailable',
+          `cannot write to ${access.place}: ${problem ?? 'no response'}`,
+        );
+      }
+      await clock.sleep(FLUSH_CHECK_MS, signal);
+    }
+  }
+
+  observe(): ObservedArchive {
+    const { status, fulls } = this.#epoch;
+    return { archivedRevision: String(status.numbers()?.archivedRevision ?? 0n), verifiedFull: fulls.newest };
+  }
+
+  view(): PublishedArchive {
+    return this.#epoch.status.published(this.#options.access.place);
+  }
+
+  #restartNow(): void {
+    const { status } = this.#epoch;
+    if (status.state.kind === 'archiving') status.ended(status.state.archiver);
+    // An archiver that another scheduler has fenced is never restarted, so its refusal stays visible.
+    if (status.state.kind !== 'refused' || this.#isBackingOff)
+      status.state = { kind: 'starting', problem: null };
+    this.#restart.abort();
+  }
+
+  #newEpochState(): EpochState {
+    const status = new ArchivingStatus(this.#options.clock);
+    const take = async (reason: string): Promise<Full> => {
+      const { state } = status;
+      if (state.kind === 'archiving') return await state.archiver.fullNow(reason, { verify: true });
+      const why = state.problem ?? (state.kind === 'waiting' ? NOT_FORMED : 'the archiver is starting');
+      throw new ArchiveError('missing', `nothing can be archived now: ${why}`);
+    };
+    const currentRollout = (): string | null => this.#claims.newest?.record.rollout?.id ?? null;
+    return { status, fulls: createVerifiedFulls({ ...this.#options, take, currentRollout }) };
+  }
 
   /** Opens the store and runs one archiver until it stops. */
-  const archive = async (signal: AbortSignal): Promise<void> => {
+  async #archive({ status, fulls }: EpochState, signal: AbortSignal): Promise<void> {
+    const { access, clock, ids, report } = this.#options;
+    const claims = this.#claims;
     if (status.state.kind === 'waiting') status.state = { kind: 'waiting', problem: null };
     const formed = await claims.firstPass(({ record }) => (isFormed(record) ? record : null), signal);
     if (status.state.kind === 'waiting') status.state = { kind: 'starting', problem: null };
@@ -105,11 +246,17 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
       { store, place, givenUp, record: formed, isFirst, claim, clock, ids },
       signal,
     );
+    signal.throwIfAborted();
     const members = (): readonly ArchiveSource[] => (claims.newest === null ? [] : sourcesOf(claims.newest));
-    const archiver = startOwnArchiver(opened, { ...options, writer, members }, signal);
+    const onFirstFull = formed.epoch.source.kind === 'restored' ? fulls.add : undefined;
+    const archiver = startOwnArchiver(
+      opened,
+      { ...this.#options, writer: this.#writer, members, onFirstFull },
+      signal,
+    );
     status.archiveId = opened.archive.id;
     status.state = { kind: 'archiving', archiver };
-    refusal = null;
+    this.#refusal = null;
     const text = `scheduler generation ${opened.record.generation} is archiving to ${place}`;
     report(text, `archive ${opened.archive.id} belongs to this cluster`);
     try {
@@ -117,10 +264,12 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     } finally {
       status.ended(archiver);
     }
-  };
+  }
 
   /** Records why the archiver failed. Returns `false` if another scheduler has taken over the archive. */
-  const mayTryAgain = (error: unknown): boolean => {
+  #mayTryAgain(error: unknown): boolean {
+    const { log, report } = this.#options;
+    const { status } = this.#epoch;
     const problem = describeError(error);
     if (!(error instanceof ArchiveError)) {
       status.state = { kind: error instanceof ArchiveStoreError ? 'away' : 'starting', problem };
@@ -130,124 +279,16 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
     const withHint = error.hint === undefined ? problem : `${problem}. ${error.hint}`;
     status.state = { kind: 'refused', problem: withHint };
     log.error('archiving has stopped', { error });
-    if (refusal !== problem) report('archiving has stopped', problem);
-    refusal = problem;
+    if (this.#refusal !== problem) report('archiving has stopped', problem);
+    this.#refusal = problem;
     return error.code !== 'fenced';
-  };
-
-  const take = async (reason: string): Promise<Full> => {
-    const { state } = status;
-    if (state.kind === 'archiving') return await state.archiver.fullNow(reason, { verify: true });
-    throw new ArchiveError('missing', `nothing can be archived now: ${state.problem ?? NOT_FORMED}`);
-  };
-  const currentRollout = (): string | null => claims.newest?.record.rollout?.id ?? null;
-  const fulls = createVerifiedFulls({ take, currentRollout, clock, log, onChange });
-
-  return {
-    run: async (signal) => {
-      let failures = 0;
-      while (!signal.aborted) {
-        const startMs = clock.monotonicMs();
-        try {
-          await archive(signal);
-        } catch (error) {
-          if (signal.aborted || !mayTryAgain(error)) return;
-        }
-        failures = clock.monotonicMs() - startMs >= STEADY_MS ? 1 : failures + 1;
-        await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
-      }
-    },
-    claimed: (record) => claims.claimed(record),
-    passed: (pass) => {
-      claims.passed(pass);
-      // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
-      const isCurrent = pass.seen.archive?.verifiedFull === fulls.newest;
-      const { fullWanted } = pass.decision;
-      if (fullWanted !== null && isCurrent) fulls.want(fullWanted);
-    },
-    assertNoArchive: async (signal) => {
-      const onProblem = (problem: string | null): void => {
-        status.state = { kind: problem === null ? 'waiting' : 'away', problem };
-      };
-      await assertNothingArchived({ access, clock, log, onProblem }, signal);
-    },
-    fullNow: fulls.now,
-    observe: () => ({
-      archivedRevision: String(status.numbers()?.archivedRevision ?? 0n),
-      verifiedFull: fulls.newest,
-    }),
-    view: () => status.published(access.place),
-  };
+  }
 }
 
 const NOT_FORMED = 'the cluster has not formed yet';
 
 function isFormed({ epoch }: ClusterRecord): boolean {
   return epoch.phase === 'formed' && epoch.clusterId !== null;
-}
-
-/** Opens the store. Calls `onSilence` if opening is slow, for example because a network mount is hanging. */
-async function openStore(
-  access: ArchiveAccess,
-  clock: Clock,
-  onSilence: (problem: string) => void,
-  signal: AbortSignal,
-): Promise<ArchiveStore> {
-  const { silenceMsMax } = { ...ARCHIVER_LIMITS, ...access.limits };
-  const opened = new AbortController();
-  void reportIfUnresponsive(clock, silenceMsMax, AbortSignal.any([signal, opened.signal]), onSilence);
-  try {
-    return await access.open(signal);
-  } finally {
-    opened.abort();
-  }
-}
-
-function startOwnArchiver(
-  { archive, epoch, record }: OpenedArchive,
-  options: Pick<ArchivingOptions, 'access' | 'clock' | 'ids' | 'log'> & {
-    readonly writer: string;
-    readonly members: () => readonly ArchiveSource[];
-  },
-  signal: AbortSignal,
-): Archiver {
-  const { access, clock, ids, log, writer, members } = options;
-  const { retain, verification } = access;
-  return startArchiver(
-    {
-      archive,
-      epoch,
-      generation: record.generation,
-      writer,
-      members: async () => await Promise.resolve(members()),
-      connect: access.connect,
-      clock,
-      ids,
-      logger: log,
-      spool: access.openSpool,
-      fullSchedule: access.fullSchedule,
-      retain: retain === null ? null : async (within) => await retain(archive, within),
-      verification:
-        verification === null
-          ? null
-          : {
-              schedule: verification.schedule,
-              run: async (within) => await verification.run(archive, within),
-            },
-      limits: access.limits,
-    },
-    signal,
-  );
-}
-
-/** Waits for the archiver to stop. Once `signal` aborts, the wait is limited to {@link SETTLE_MS}. */
-async function endOf(archiver: Archiver, clock: Clock, signal: AbortSignal): Promise<void> {
-  try {
-    await orAborted(signal, archiver.ended);
-  } catch (error) {
-    if (!signal.aborted) throw error;
-    await withDeadline(clock, SETTLE_MS, new AbortController().signal, async () => await archiver.ended);
-  }
 }
 
 /**

@@ -18,6 +18,8 @@ export interface VerifiedFulls {
   now(reason: string): Promise<Full>;
   /** Starts a backup, unless a backup is running or has just failed. Safe to call on every pass. */
   want(reason: string): void;
+  /** Notes a verified backup that the archiver has taken by itself. */
+  add(full: Full): void;
   readonly newest: VerifiedFull | null;
 }
 
@@ -55,6 +57,10 @@ export function createVerifiedFulls(options: VerifiedFullsOptions): VerifiedFull
     want: (reason) => {
       if (isAsking || clock.monotonicMs() - askedAtMs < RETRY_MS) return;
       void takeWanted(reason);
+    },
+    add: (full) => {
+      newest = { finishedAtMs: full.document.finishedAtMs, rollout: null };
+      options.onChange();
     },
     get newest() {
       return newest;

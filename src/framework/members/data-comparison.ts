@@ -76,6 +76,8 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
   let isSuspected = false;
   let compacted: { readonly revision: string; readonly sinceMs: number } | null = null;
 
+  let epoch: number | null = null;
+
   const rest = (durationMs: number): void => {
     stage = { kind: 'resting', untilMs: clock.monotonicMs() + durationMs };
   };
@@ -100,6 +102,7 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
     stage = { kind: 'hashing' };
     const startMs = clock.monotonicMs();
     const hashes = await hashesOf(orders, record, voters, revision);
+    if (record.epoch.number !== epoch) return;
     const [first] = hashes?.values() ?? [];
     if (first !== undefined) noteCompaction(first.compactRevision, revision);
     const differing = hashes === null ? null : differingAmong(voters, hashes);
@@ -112,6 +115,11 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
     uncompactedMs: () => (compacted === null ? 0 : clock.monotonicMs() - compacted.sinceMs),
     passed: (pass) => {
       const nowMs = clock.monotonicMs();
+      if (epoch !== null && epoch !== pass.record.epoch.number) {
+        [newest, isSuspected, compacted] = [null, false, null];
+        rest(FIRST_MS);
+      }
+      epoch = pass.record.epoch.number;
       if (stage.kind === 'hashing' || (stage.kind === 'resting' && nowMs < stage.untilMs)) return;
       const voters = votersAtRest(pass, nowMs);
       if (voters === null) {
@@ -148,8 +156,8 @@ export function describeDifference({ differing, revision }: Omit<ComparedData, '
 
 /** Returns the voters if they are all healthy, idle and running the same etcd version. Otherwise returns `null`. */
 function votersAtRest({ record, seen, decision }: ComparisonPass, nowMs: number): readonly Voter[] | null {
-  const { epoch, seats, size, intent, disruption, rollout, space, uninstall } = record;
-  const isAtRest = [intent, disruption, rollout, space, uninstall].every((work) => work === null);
+  const { epoch, seats, size, intent, disruption, rollout, space, uninstall, recovery } = record;
+  const isAtRest = [intent, disruption, rollout, space, uninstall, recovery].every((work) => work === null);
   if (epoch.phase !== 'formed' || !isAtRest || seats.length !== size || size === 1) return null;
   const voters = seats.flatMap((seat): Voter[] => {
     const member = decision.members.find((one) => one.seat === seat.id);

@@ -16,6 +16,7 @@ import {
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { type OrderKey, signOrder } from '../../protocol/signature.ts';
 import type { Action } from '../../reconcile/decision.ts';
+import { inputOf, type Tickets } from '../recovery/tickets.ts';
 
 /**
  * Sends orders to supervisors in the background. Each supervisor gets one order at a time. At most one order that
@@ -48,6 +49,7 @@ export interface OrderSenderOptions {
   readonly ids: Ids;
   readonly members: Members;
   readonly orderKey: OrderKey;
+  readonly tickets: Pick<Tickets, 'issue'>;
   /** Returns the sequence number of a seat's latest status. Used to detect that an order has taken effect. */
   readonly sequenceOf: (seatId: string) => number | null;
   readonly onResult: (result: OrderResult) => void;
@@ -63,7 +65,7 @@ export interface OrderResult {
 /** The default timeout for an order. For a stop order, the shutdown grace period is added to this timeout. */
 const ORDER_MS = 10_000;
 const START_MS = 20_000;
-/** The timeout for orders that read the entire database. */
+/** The timeout for orders that read or delete the entire database. */
 const DATABASE_MS = 70_000;
 /** The delay before a successful order may be sent again, in case the order had no visible effect. */
 const SETTLE_MS = 1_000;
@@ -137,6 +139,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     const { task } = seat;
     const id = options.ids.uuid();
     const order: Order = { id, cluster, task, epoch, attempt, generation, counter, ...body };
+    if (body.kind === 'run-job') order.access = options.tickets.issue(order, inputOf(body.args.job), task);
     const signed = signOrder(order, options.orderKey);
     return await withDeadline(clock, deadlineMs(body), stopped.signal, (signal) =>
       options.members.order(supervisorUrlOf(seat), signed, signal),
@@ -200,12 +203,15 @@ function deadlineMs(body: OrderBody): number {
     case 'stop':
       return ORDER_MS + body.args.graceMs;
     case 'start':
+    case 'start-draft':
+    case 'run-job':
       return START_MS;
     case 'defragment':
     case 'measure-space':
       return ORDER_MS + body.args.limitMs;
     case 'compact':
     case 'hash-kv':
+    case 'discard':
       return DATABASE_MS;
     default:
       return ORDER_MS;

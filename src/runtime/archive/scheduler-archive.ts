@@ -108,7 +108,7 @@ async function assertNoFile(archive: string): Promise<void> {
   }
 }
 
-function placeOf(archive: string, options: SchedulerOptions): ArchiveLocation {
+export function placeOf(archive: string, options: SchedulerOptions): ArchiveLocation {
   if (!isInS3(archive)) return { archive: path.resolve(archive) };
   const { archiveS3Endpoint: endpoint, archiveS3Region: region, archiveS3CaFile: caFile } = options;
   return {

@@ -14,7 +14,7 @@ import type { SchedulerState } from '../state/scheduler-state.ts';
 export interface ActiveScheduler
   extends Pick<TermsOptions, 'act' | 'standBy' | 'isOvertaken' | 'isRegistered'> {
   /** Returns the current term's scheduler, or `null` between terms. After an uninstall, returns the last scheduler. */
-  current(): Pick<Scheduler, 'snapshot' | 'submit' | 'measure' | 'fullNow'> | null;
+  current(): Omit<Scheduler, 'run'> | null;
 }
 
 export interface ActiveSchedulerOptions {

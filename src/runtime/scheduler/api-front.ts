@@ -14,6 +14,7 @@ import { SchedulerError } from '../../framework/scheduler-error.ts';
 import { createMetrics } from '../../framework/view/metrics.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
 import type { ActiveScheduler } from './active-scheduler.ts';
+import { withGateway } from './gateway-route.ts';
 
 /** Serves API requests. While this process is a standby, it forwards them to the active scheduler. */
 export interface ApiFront {
@@ -108,7 +109,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
       leadership = newLeadership;
     },
     setSource(source) {
-      api = apiOf(source);
+      api = withGateway(apiOf(source), () => source.scheduler()?.serveSource ?? null);
     },
     endElection() {
       hasElection = false;

@@ -1,6 +1,7 @@
 import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { type Clock, type HttpTransport, type Logger, StateStoreError } from '../../base/ports.ts';
 import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts';
+import type { RecoveryPorts } from '../../framework/recovery/recovery-ports.ts';
 import type { SchedulerPorts } from '../../framework/scheduler.ts';
 import { actInTerms } from '../../framework/terms.ts';
 import { MesosError } from '../../mesos/errors.ts';
@@ -8,6 +9,7 @@ import { EtcdBinaryError } from '../../protocol/etcd-versions.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import { type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { initialSnapshotOf } from '../archive/initial-snapshot.ts';
 import { archiveAccessOf, removeArchivingFiles } from '../archive/scheduler-archive.ts';
 import type { EtcdProgram } from '../artifact/etcd-program.ts';
 import { findEtcdFor, prepareMemberArtifact } from '../artifact/member-artifact.ts';
@@ -25,7 +27,9 @@ import { advertisedHost } from './advertised-host.ts';
 import { createApiFront } from './api-front.ts';
 import { type ApiServer, startApiServer } from './api-server.ts';
 import { readConfigFile } from './config-file.ts';
+import { fenceCommandOf } from './fence-command.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
+import { probePort } from './port-probe.ts';
 import { schedulerConfigOf } from './scheduler-config.ts';
 
 export interface SchedulerInputs {
@@ -95,6 +99,7 @@ async function runWith(
   const access = await openMasterAccess(options, sandbox);
   const clock = createSystemClock();
   const archive = await archiveAccessOf(options, clock);
+  const fence = options.fenceCommand === null ? null : await fenceCommandOf(options.fenceCommand);
   const state = await openSchedulerState(options, log);
   const ended = new AbortController();
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
@@ -102,7 +107,7 @@ async function runWith(
     if (etcd !== null) await assertFitForNewCluster(options, etcd, state);
     // Load the order signing key early to fail fast if it is invalid. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
-    await serve({ options, log, wrapPorts, token, access, archive, state, clock }, etcd, signal);
+    await serve({ options, log, wrapPorts, token, access, archive, fence, state, clock }, etcd, signal);
   } finally {
     ended.abort();
     await state.close();
@@ -129,6 +134,7 @@ interface Parts {
   readonly token: string | null;
   readonly access: MasterAccess;
   readonly archive: ArchiveAccess | null;
+  readonly fence: RecoveryPorts['fence'];
   readonly state: SchedulerState;
   readonly clock: Clock;
 }
@@ -172,7 +178,7 @@ async function serve(
       state,
       endpointsNode: state.endpointsNode,
       wrapPorts: parts.wrapPorts,
-      ports: portsOf(parts, { memberTransport, masterTransport }),
+      ports: portsOf(parts, baseUrl, { memberTransport, masterTransport }),
     });
     front.setSource({ config, artifacts: member.served, scheduler: active.current });
     await state.connected(signal);
@@ -206,7 +212,8 @@ async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
 }
 
 function portsOf(
-  { log, access, archive, state, clock }: Parts,
+  { options, log, access, archive, fence, state, clock }: Parts,
+  schedulerUrl: string,
   transports: { readonly memberTransport: HttpTransport; readonly masterTransport: HttpTransport },
 ): ActiveSchedulerOptions['ports'] {
   const { memberTransport, masterTransport } = transports;
@@ -221,6 +228,12 @@ function portsOf(
     log,
     members: createMembersHttp(memberTransport),
     archive,
+    recovery: {
+      schedulerUrl,
+      probe: probePort,
+      fence,
+      initialSnapshot: initialSnapshotOf(options, { transport: memberTransport, clock }),
+    },
   };
 }
 

@@ -4,10 +4,11 @@ import {
   type OrderAction,
   type OrderResult,
 } from '../../../src/framework/members/order-sender.ts';
+import { createTickets } from '../../../src/framework/recovery/tickets.ts';
 import type { OrderBody } from '../../../src/protocol/orders.ts';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
-import { createFakeMembers, done } from '../fake-master.ts';
+import { createFakeMembers, done, RECOVERY_PORTS } from '../fake-master.ts';
 import { seat } from '../fixtures.ts';
 
 const BY = { cluster: 'cluster-1', generation: 4 };
@@ -18,10 +19,12 @@ function sender() {
   const results: OrderResult[] = [];
   const sequences = new Map<string, number>();
   let ids = 0;
+  const orderKey = createOrderKey().key;
   const orders = createOrderSender({
     clock,
     members,
-    orderKey: createOrderKey().key,
+    orderKey,
+    tickets: createTickets({ clock, orderKey, recovery: RECOVERY_PORTS }),
     ids: {
       uuid: () => {
         ids += 1;

@@ -7,6 +7,7 @@ import { withNewAgents } from '../../../src/framework/placement/seats-with-new-a
 import type { Offer, Resource } from '../../../src/mesos/wire.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
+import { NO_RESULTS } from '../../../src/reconcile/recovery/requests.ts';
 import { type OfferShape, offer, ROLE, record, seat } from '../fixtures.ts';
 
 /** The reservation of a seat, offered by a new agent at its address. */
@@ -56,6 +57,9 @@ function seen(ours: ClusterRecord, ...offers: readonly Offer[]) {
     freshId: 'one',
     archive: null,
     expiredRevision: null,
+    revisions: [],
+    upToDateAgesMs: new Map(),
+    recovery: NO_RESULTS,
   };
   return observe({ record: ours, view, offers: agentOffersOf(offers, ROLE), ...shared }).mesos;
 }

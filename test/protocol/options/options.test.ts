@@ -311,6 +311,21 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     bad: ['11m'],
   },
   reseedTimeoutMs: { good: [['240', 240_000]], bad: ['0', 'never'] },
+  autoReseedMaxLossMs: {
+    good: [
+      ['0', 0],
+      ['1m', 60_000],
+    ],
+    bad: ['-1', 'any'],
+  },
+  autoReseedIntervalMs: { good: [['1h', 3_600_000]], bad: ['never'] },
+  prepareTimeoutMs: { good: [['10', 10_000]], bad: ['0', '7h'] },
+  fenceCommand: { good: [['/opt/fence', '/opt/fence']], bad: ['', '~/fence'] },
+  initialSnapshot: {
+    good: ['/tmp/a.db', 'https://example.com/a.db?sig=1', 's3://bucket/etcd'].map((text) => [text, text]),
+    bad: ['', 'ftp://example.com/a.db', 'https://', 'host:/a.db'],
+  },
+  initialSnapshotKeyFile: { good: [['/etc/key', '/etc/key']], bad: [''] },
   autoReseed: {
     good: [
       ['false', 'false'],
@@ -741,6 +756,12 @@ describe('rules between options', () => {
     ['--disk-type', [...MASTER, '--storage=sandbox', '--disk-type=mount'], 'cannot use MOUNT disks'],
     ['--wal-disk', [...MASTER, '--storage=sandbox', '--wal-disk=512'], 'there are no volumes'],
     ['--client-port', [...MASTER, '--peer-port=2380', '--client-port=2380'], 'and --peer-port are both 2380'],
+    ['--bootstrap', [...MASTER, '--bootstrap=restore'], '--archive is not set'],
+    [
+      '--initial-snapshot-key-file',
+      [...MASTER, '--initial-snapshot-key-file=k'],
+      'without --initial-snapshot',
+    ],
     ['--reseed-timeout', [...MASTER, '--reseed-timeout=5s'], 'at least 10s'],
     [
       '--unreachable-timeout',

@@ -1,0 +1,97 @@
+import { loadEpoch } from '../../backup/log/archive.ts';
+import type { Clock, Ids, Logger } from '../../base/ports.ts';
+import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
+import { newRecovery } from '../../reconcile/recovery/new-recovery.ts';
+import type { ArchiveAccess } from '../archiving/archive-access.ts';
+import { archiveIn, openToRead } from '../archiving/archive-opening.ts';
+import type { SchedulerConfig } from '../config.ts';
+import { findArchiveEnd } from '../recovery/archive-queries.ts';
+import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
+import { SchedulerError } from '../scheduler-error.ts';
+import type { FirstStart } from './first-start.ts';
+import { isUnconfirmed } from './seats-found-in-offers.ts';
+
+/* A cluster that is to start with existing data gets a first cluster record with an open recovery. */
+
+export interface InitialDataPorts {
+  readonly clock: Clock;
+  readonly ids: Ids;
+  readonly log: Logger;
+  readonly archive: ArchiveAccess | null;
+  readonly recovery: Pick<RecoveryPorts, 'initialSnapshot'>;
+}
+
+/** Applies `--initial-snapshot` to the record that a scheduler starts with. Rejects if the snapshot is unusable. */
+export async function withInitialSnapshot(
+  record: ClusterRecord,
+  { config, ports }: { readonly config: SchedulerConfig; readonly ports: InitialDataPorts },
+  signal: AbortSignal,
+): Promise<ClusterRecord> {
+  const { clock, ids, log } = ports;
+  const { initialSnapshot: snapshot } = ports.recovery;
+  const isOpen = record.recovery?.kind === 'initial-snapshot';
+  if (config.uninstall !== null || isUninstalling(record)) return record;
+  if (snapshot === null) {
+    if (!isOpen) return record;
+    if (config.bootstrap === 'new') return { ...record, recovery: null };
+    throw new SchedulerError('option-frozen', '--initial-snapshot was removed before its data was restored', {
+      hint: 'Set --initial-snapshot again, or start with --bootstrap=new to create an empty cluster.',
+    });
+  }
+  const { place } = snapshot;
+  if (!isOpen && !isUnconfirmed(record)) {
+    log.info('ignoring --initial-snapshot because the cluster already exists', { place });
+    return record;
+  }
+  log.info('checking the data that the new cluster will start with', { place });
+  await snapshot.check(signal);
+  // An open recovery is replaced, because the option may now name a corrected file.
+  const recovery = newRecovery({
+    cluster: record.cluster,
+    epoch: record.epoch.number,
+    kind: 'initial-snapshot',
+    by: '--initial-snapshot',
+    freshId: ids.uuid(),
+    wallMs: clock.wallMs(),
+  });
+  return { ...record, recovery };
+}
+
+/** For `--bootstrap=restore`: turns a new record into that of the archived cluster, which has lost all its members. */
+export async function startFromArchive(
+  fresh: ClusterRecord,
+  { archive: access, clock, ids }: InitialDataPorts,
+  signal: AbortSignal,
+): Promise<FirstStart> {
+  if (access === null) throw nothingToRestore('--archive is not set');
+  const { place } = access;
+  const archive = await archiveIn(await openToRead(access, clock, signal), signal);
+  if (archive === null) throw nothingToRestore(`${place} holds no archive`);
+  const { newestEpoch: number, restorable } = await findArchiveEnd(archive, signal);
+  const newest = restorable === null ? null : await loadEpoch(archive, number, signal);
+  if (newest === null) throw nothingToRestore(`${place} holds no usable full backup`);
+  const { owner: cluster, id } = archive;
+  const recovery = newRecovery({
+    cluster,
+    epoch: number + 1,
+    kind: 'quorum-loss',
+    by: '--bootstrap=restore',
+    freshId: ids.uuid(),
+    wallMs: clock.wallMs(),
+  });
+  const { clusterId } = newest.document;
+  const record: ClusterRecord = {
+    ...fresh,
+    cluster,
+    epoch: { ...fresh.epoch, number, source: { kind: 'adopted' }, phase: 'formed', clusterId },
+    archive: { id, place, made: true },
+    recovery: { ...recovery, choice: 'archive' },
+  };
+  return { record, text: `restoring cluster ${cluster} from epoch ${number} in ${place}` };
+}
+
+function nothingToRestore(why: string): SchedulerError {
+  return new SchedulerError('nothing-to-adopt', `--bootstrap=restore is set, but ${why}`, {
+    hint: 'Set --archive to the archive of the lost cluster, or remove --bootstrap to create a new cluster.',
+  });
+}

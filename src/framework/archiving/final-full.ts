@@ -1,0 +1,87 @@
+import { ArchiveError, isDamage } from '../../backup/errors.ts';
+import { type Archive, type Epoch, loadEpoch } from '../../backup/log/archive.ts';
+import { dropFull, putFull, scanFulls, verifyFull } from '../../backup/log/full.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { DataFile } from '../../protocol/recovery/jobs.ts';
+
+/* Before a restore replaces the members' data, that data is archived as the final full backup of its epoch. */
+
+export interface FinalFullContent {
+  readonly file: Pick<DataFile, 'sha256' | 'sizeBytes' | 'revision'>;
+  readonly memberId: string;
+  readonly etcdVersion: string;
+  readonly read: (signal: AbortSignal) => AsyncIterable<Uint8Array>;
+}
+
+/** The upload may take a minute, plus a second for every MiB. */
+const UPLOAD_MS = 60_000;
+const BYTES_PER_MS_MIN = 1024;
+
+const reasonOf = (recovery: string): string => `the state before restore ${recovery}`;
+
+/** Stores the backup and verifies it by reading it back. Safe to repeat. */
+export async function storeFinalFull(
+  {
+    archive,
+    record,
+    clock,
+  }: { readonly archive: Archive; readonly record: ClusterRecord; readonly clock: Clock },
+  { file, memberId, etcdVersion, read }: FinalFullContent,
+  signal: AbortSignal,
+): Promise<void> {
+  const { number, clusterId } = record.epoch;
+  const epoch = await loadEpoch(archive, number, signal);
+  if (epoch === null || epoch.document.clusterId !== clusterId) {
+    throw new ArchiveError(
+      'missing',
+      `${archive.store.place} has no epoch ${number} of cluster ${clusterId}`,
+    );
+  }
+  const reason = reasonOf(record.recovery?.id ?? '');
+  const about = { memberId, etcdVersion, revisionAtLeast: file.revision, reason, madeFrom: null };
+  const { sound } = await scanFulls(archive, epoch, signal);
+  const full =
+    sound.find(({ document }) => document.sha256 === file.sha256 && document.reason === reason) ??
+    (await withDeadline(clock, UPLOAD_MS + Math.ceil(file.sizeBytes / BYTES_PER_MS_MIN), signal, (within) =>
+      putFull(
+        { archive, epoch, generation: record.generation, clock },
+        { data: read(within), about },
+        within,
+      ),
+    ));
+  try {
+    await verifyFull(archive, full, signal);
+  } catch (error) {
+    if (isDamage(error)) await dropFull(archive, full, signal);
+    throw error;
+  }
+}
+
+/** Returns the IDs of the restores that were cancelled in the current epoch, oldest first. */
+export function cancelledRestores({ recoveries, epoch }: ClusterRecord): readonly string[] {
+  return recoveries
+    .filter(
+      ({ kind, state, oldEpoch }) =>
+        kind === 'restore' && state === 'cancelled' && oldEpoch?.number === epoch.number,
+    )
+    .map(({ id }) => id);
+}
+
+/**
+ * Deletes the final backups of cancelled restores. They include log entries that may never have been committed. The
+ * restarted cluster can give the same revisions to other writes, so its log must not be applied to these backups.
+ */
+export async function dropCancelledFulls(
+  archive: Archive,
+  epoch: Epoch,
+  record: ClusterRecord,
+  signal: AbortSignal,
+): Promise<void> {
+  const reasons = cancelledRestores(record).map(reasonOf);
+  if (reasons.length === 0) return;
+  for (const full of (await scanFulls(archive, epoch, signal)).sound) {
+    if (reasons.includes(full.document.reason)) await dropFull(archive, full, signal);
+  }
+}

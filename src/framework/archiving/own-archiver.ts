@@ -1,0 +1,82 @@
+import { ARCHIVER_LIMITS, type Archiver, startArchiver } from '../../backup/archiver/archiver.ts';
+import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
+import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
+import type { Full } from '../../backup/log/full.ts';
+import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import { orAborted, withDeadline } from '../../base/deadline.ts';
+import type { Clock, Ids, Logger } from '../../base/ports.ts';
+import type { ArchiveAccess } from './archive-access.ts';
+import type { OpenedArchive } from './archive-opening.ts';
+
+/** How long to wait for a stopping archiver to flush its buffered data. */
+const SETTLE_MS = 10_000;
+
+/** Opens the store. Calls `onSilence` if opening is slow, for example because a network mount is hanging. */
+export async function openStore(
+  access: ArchiveAccess,
+  clock: Clock,
+  onSilence: (problem: string) => void,
+  signal: AbortSignal,
+): Promise<ArchiveStore> {
+  const { silenceMsMax } = { ...ARCHIVER_LIMITS, ...access.limits };
+  const opened = new AbortController();
+  void reportIfUnresponsive(clock, silenceMsMax, AbortSignal.any([signal, opened.signal]), onSilence);
+  try {
+    return await access.open(signal);
+  } finally {
+    opened.abort();
+  }
+}
+
+export function startOwnArchiver(
+  { archive, epoch, record }: OpenedArchive,
+  options: {
+    readonly access: ArchiveAccess;
+    readonly clock: Clock;
+    readonly ids: Ids;
+    readonly log: Logger;
+    readonly writer: string;
+    readonly onFirstFull: ((full: Full) => void) | undefined;
+    readonly members: () => readonly ArchiveSource[];
+  },
+  signal: AbortSignal,
+): Archiver {
+  const { access, clock, ids, log, writer, members } = options;
+  const { retain, verification } = access;
+  return startArchiver(
+    {
+      archive,
+      epoch,
+      generation: record.generation,
+      writer,
+      members: async () => await Promise.resolve(members()),
+      connect: access.connect,
+      clock,
+      ids,
+      logger: log,
+      spool: access.openSpool,
+      fullSchedule: access.fullSchedule,
+      retain: retain === null ? null : async (within) => await retain(archive, within),
+      verification:
+        verification === null
+          ? null
+          : {
+              schedule: verification.schedule,
+              run: async (within) => await verification.run(archive, within),
+            },
+      onFirstFull: options.onFirstFull,
+      limits: access.limits,
+    },
+    signal,
+  );
+}
+
+/** Waits for the archiver to stop. Once `signal` aborts, the wait is limited to {@link SETTLE_MS}. */
+export async function endOf(archiver: Archiver, clock: Clock, signal: AbortSignal): Promise<void> {
+  try {
+    await orAborted(signal, archiver.ended);
+  } catch (error) {
+    if (!signal.aborted) throw error;
+    await withDeadline(clock, SETTLE_MS, new AbortController().signal, async () => await archiver.ended);
+  }
+}

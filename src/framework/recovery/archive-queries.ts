@@ -1,0 +1,76 @@
+import { ArchiveError } from '../../backup/errors.ts';
+import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
+import { revisionOf, scanFulls } from '../../backup/log/full.ts';
+import { findLogEnd } from '../../backup/log/log-end.ts';
+import { findAncestry } from '../../backup/restore/ancestry.ts';
+import { planRestore, restorableRanges } from '../../backup/restore/restore-plan.ts';
+import { parseTarget } from '../../backup/restore/restore-target.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
+import type { ArchiveEnd } from '../../reconcile/recovery/requests.ts';
+import type { Archiving } from '../archiving/archiving.ts';
+
+export interface RestoreRequest {
+  /** `head`, a revision or a time. */
+  readonly to: string;
+  /** `null` selects the newest epoch. */
+  readonly epoch: number | null;
+}
+
+export interface ResolvedRestore {
+  readonly point: ArchivePoint;
+  readonly revision: string;
+  /** When the revision was archived, or `null` if unknown. */
+  readonly atMs: number | null;
+}
+
+const EMPTY: ArchiveEnd = { newestEpoch: 0, highestRevision: '0', restorable: null };
+const RESOLVE_MS = 25_000;
+
+/** Like `archiving.open`, but rejects with an {@link ArchiveError} (`missing`) if the cluster has no archive. */
+export async function requireArchive(
+  archiving: Pick<Archiving, 'open'>,
+  signal: AbortSignal,
+): Promise<Archive> {
+  const archive = await archiving.open(signal);
+  if (archive !== null) return archive;
+  throw new ArchiveError('missing', 'the cluster has no archive', {
+    hint: 'Start the scheduler with --archive, and wait for the first full backup.',
+  });
+}
+
+/** @param archive `null` if no archive has been created */
+export async function findArchiveEnd(archive: Archive | null, signal: AbortSignal): Promise<ArchiveEnd> {
+  if (archive === null) return EMPTY;
+  const { sound, damaged } = await scanEpochs(archive, signal);
+  if (sound.length + damaged.length === 0) return EMPTY;
+  const ancestry = await findAncestry(archive, null, signal);
+  const revisions = [ancestry.head];
+  for (const epoch of sound.slice(0, -1)) {
+    revisions.push((await findLogEnd(archive, epoch, signal)).position.lastRevision);
+    revisions.push(...(await scanFulls(archive, epoch, signal)).sound.map(revisionOf));
+  }
+  // A log can end with a gap, whose revisions existed although they are not archived.
+  revisions.push(ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
+  const last = (await restorableRanges(archive, ancestry, signal)).at(-1);
+  return {
+    newestEpoch: ancestry.epoch.document.epoch,
+    highestRevision: String(revisions.reduce((highest, next) => (next > highest ? next : highest))),
+    restorable: last === undefined ? null : { revision: String(last.to), atMs: last.toMs },
+  };
+}
+
+export async function resolveRestore(
+  { archiving, clock }: { readonly archiving: Pick<Archiving, 'open'>; readonly clock: Clock },
+  { to, epoch }: RestoreRequest,
+): Promise<ResolvedRestore> {
+  const target = parseTarget(to);
+  return await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
+    const archive = await requireArchive(archiving, signal);
+    const plan = await planRestore(archive, target, { epoch, nowMs: clock.wallMs(), signal });
+    // A time is not replaced by its revision, because it also decides which users and roles are restored.
+    const point = { epoch: plan.ancestry.epoch.document.epoch, target: to };
+    return { point, revision: String(plan.revision), atMs: plan.atMs };
+  });
+}

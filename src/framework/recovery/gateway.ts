@@ -1,0 +1,111 @@
+import {
+  framed,
+  type GatewayCall,
+  type GatewayFile,
+  gatewayCallSchema,
+  gatewayFileSchema,
+  PAGE_KEYS,
+} from '../../backup/store/gateway-wire.ts';
+import { type ArchiveStore, partsOf } from '../../backup/store/store-port.ts';
+import { jsonOf } from '../../base/body.ts';
+import { describeError } from '../../base/errors.ts';
+import type { HttpRequest, HttpResponse } from '../../base/ports.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { TICKET_HEADER, TicketError } from '../../protocol/recovery/ticket.ts';
+import type { Archiving } from '../archiving/archiving.ts';
+import { requireArchive } from './archive-queries.ts';
+import type { RecoveryPorts, RecoverySource } from './recovery-ports.ts';
+import type { Tickets } from './tickets.ts';
+
+/**
+ * Lets a member read the archive or the initial snapshot during a recovery. Only a ticket grants access: the API token
+ * is neither needed nor accepted. Never rejects. See `gateway-wire.ts` for the format.
+ */
+export type Gateway = (request: Pick<HttpRequest, 'url' | 'headers' | 'signal'>) => Promise<HttpResponse>;
+
+export interface GatewayParts {
+  /** Returns `null` while the scheduler is starting. */
+  readonly record: () => ClusterRecord | null;
+  readonly tickets: Pick<Tickets, 'open'>;
+  readonly archiving: Pick<Archiving, 'open'>;
+  readonly recovery: Pick<RecoveryPorts, 'initialSnapshot'>;
+}
+
+export function createGateway(parts: GatewayParts): Gateway {
+  /** A build sends thousands of requests with one ticket, so the source is opened only for the first. */
+  let opened: { readonly ticket: string; readonly source: RecoverySource } | null = null;
+
+  return async ({ url, headers, signal }) => {
+    const query = new URL(url).searchParams;
+    const file = gatewayFileSchema.safeParse(query.get('file')).data;
+    const call = gatewayCallSchema.safeParse(jsonOf(query.get('call') ?? '')).data;
+    if (file === undefined || call === undefined) return refusal(400, 'the file or the call is invalid');
+    const record = parts.record();
+    if (record === null) return refusal(503, 'the scheduler is starting');
+    const ticket = headers[TICKET_HEADER] ?? '';
+    try {
+      const { recipient } = parts.tickets.open(ticket, { cluster: record.cluster, file });
+      if (record.recovery === null || !record.seats.some(({ task }) => task === recipient)) {
+        return refusal(403, `${recipient} is not taking part in a recovery`);
+      }
+      if (opened?.ticket !== ticket) opened = { ticket, source: await openSource(parts, file, signal) };
+      const body = framed(answer(opened.source, call, signal));
+      return {
+        status: 200,
+        headers: { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' },
+        body,
+      };
+    } catch (error) {
+      return refusal(error instanceof TicketError ? 403 : 503, describeError(error));
+    }
+  };
+}
+
+async function openSource(
+  { archiving, recovery }: GatewayParts,
+  file: GatewayFile,
+  signal: AbortSignal,
+): Promise<RecoverySource> {
+  if (file === 'archive') return { kind: 'archive', store: (await requireArchive(archiving, signal)).store };
+  if (recovery.initialSnapshot === null) throw new Error('--initial-snapshot is not set');
+  return await recovery.initialSnapshot.open(signal);
+}
+
+async function* answer(
+  source: RecoverySource,
+  call: GatewayCall,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  if (call.kind === 'describe') {
+    yield jsonBytes({ kind: source.kind, sizeBytes: source.kind === 'file' ? source.sizeBytes : null });
+  } else if (source.kind === 'file' && call.kind === 'download') {
+    yield* source.read(signal);
+  } else if (source.kind === 'file' || call.kind === 'download') {
+    throw new Error(`the ${source.kind} does not support the call ${call.kind}`);
+  } else if (call.kind === 'read') {
+    yield* source.store.read(call.key, call.range === null ? { signal } : { range: call.range, signal });
+  } else if (call.kind === 'head') {
+    yield jsonBytes((await source.store.head(call.key, signal))?.sizeBytes ?? null);
+  } else {
+    yield jsonBytes(await pageOf(source.store, call, signal));
+  }
+}
+
+async function pageOf(
+  store: ArchiveStore,
+  { prefix, after }: GatewayCall & { kind: 'list' },
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const keys: string[] = [];
+  for await (const { key } of store.list(prefix, after === null ? { signal } : { after, signal })) {
+    keys.push(key);
+    if (keys.length === PAGE_KEYS) break;
+  }
+  return keys;
+}
+
+const jsonBytes = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
+
+function refusal(status: number, error: string): HttpResponse {
+  return { status, headers: { 'content-type': 'application/json' }, body: partsOf(jsonBytes({ error })) };
+}

@@ -1,0 +1,186 @@
+import { backoffMs } from '../../base/backoff.ts';
+import { describeError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { supervisorUrlOf } from '../../protocol/launch.ts';
+import type { Members } from '../../protocol/members-port.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
+import { downloadDataFile } from '../../protocol/recovery/download.ts';
+import type { Decision } from '../../reconcile/decision.ts';
+import type { Observation } from '../../reconcile/observation.ts';
+import type {
+  AddressState,
+  ArchiveEnd,
+  RecoveryObservation,
+  RecoveryRequests,
+} from '../../reconcile/recovery/requests.ts';
+import type { Archiving } from '../archiving/archiving.ts';
+import { storeFinalFull } from '../archiving/final-full.ts';
+import type { Monitor } from '../view/monitor.ts';
+import { probeAddresses } from './address-probe.ts';
+import { findArchiveEnd, requireArchive } from './archive-queries.ts';
+import type { RecoveryPorts } from './recovery-ports.ts';
+import { RequestedWork, type Work } from './requested-work.ts';
+import type { Tickets } from './tickets.ts';
+
+/** Carries out the {@link RecoveryRequests} of each decision in the background. */
+export interface RecoveryWork {
+  /** Called after every pass, once the cluster record is stored. */
+  passed(pass: RecoveryPass): void;
+  observe(): RecoveryObservation;
+  stop(): void;
+}
+
+export interface RecoveryPass {
+  readonly record: ClusterRecord;
+  readonly seen: Pick<Observation, 'members'>;
+  readonly decision: Pick<Decision, 'requests'>;
+}
+
+export interface RecoveryWorkParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly members: Members;
+  readonly recovery: Pick<RecoveryPorts, 'probe' | 'fence'>;
+  readonly archiving: Pick<Archiving, 'open' | 'flush'>;
+  readonly tickets: Pick<Tickets, 'issue'>;
+  readonly monitor: Pick<Monitor, 'report'>;
+  readonly audit: (entry: object) => Promise<void>;
+  readonly onChange: () => void;
+}
+
+interface Probed {
+  readonly state: AddressState;
+  /** The monotonic time at which the probe began. */
+  readonly atMs: number;
+}
+type Outcome = { readonly problem: string | null };
+type Surveyed = ArchiveEnd | { readonly problem: string };
+
+const PROBE_INTERVAL_MS = 1_000;
+/** A result gets this old only if the scheduler was suspended. It then says nothing about the present. */
+const PROBE_AGE_MS_MAX = 6_000;
+const FENCE_RETRY_FIRST_MS = 5_000;
+const FENCE_RETRY_MAX_MS = 5 * 60_000;
+const SURVEY_INTERVAL_MS = 30_000;
+const ARCHIVE_RETRY_FIRST_MS = 1_000;
+const ARCHIVE_RETRY_MAX_MS = 10_000;
+/** The members are stopped while their data is archived, so a restore gives up early. */
+const ARCHIVE_FILE_TRIES = 3;
+
+export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
+  const { clock, onChange } = parts;
+  const probes = new RequestedWork<Probed>(onChange);
+  const fences = new RequestedWork<Outcome>(onChange);
+  const surveys = new RequestedWork<Surveyed>(onChange);
+  const files = new RequestedWork<Outcome>(onChange);
+  return {
+    passed: (pass) => {
+      const { probe, fence, survey, archiveFile: file } = pass.decision.requests;
+      const { epoch, outage } = pass.record;
+      const version = `${epoch.number} ${outage?.id}`;
+      const of = ({ id, task }: Seat) => ({ id, version: `${version} ${task}` });
+      probes.follow(probe.map((seat) => ({ ...of(seat), work: probing(parts, seat, epoch.clusterId) })));
+      fences.follow(fence.map((seat) => ({ ...of(seat), work: fencing(parts, seat) })));
+      surveys.follow(survey === null ? [] : [{ id: survey, version, work: surveying(parts) }]);
+      files.follow(
+        file === null
+          ? []
+          : [{ id: file.id, version: file.file.sha256, work: archivingFile(parts, file, pass) }],
+      );
+    },
+    observe: () => {
+      const recent = probes.results().filter(([, { atMs }]) => clock.monotonicMs() - atMs < PROBE_AGE_MS_MAX);
+      return {
+        addresses: new Map(recent.map(([seat, { state }]) => [seat, state])),
+        fenced: new Map(fences.results()),
+        survey: surveys.results().map(([id, result]) => ({ id, ...result }))[0] ?? null,
+        archivedFile: files.results().map(([id, result]) => ({ id, ...result }))[0] ?? null,
+      };
+    },
+    stop: () => {
+      for (const work of [probes, fences, surveys, files]) work.follow([]);
+    },
+  };
+}
+
+function probing(parts: RecoveryWorkParts, seat: Seat, clusterId: string | null): Work<Probed> {
+  const { clock } = parts;
+  return async (publish, signal) => {
+    while (!signal.aborted) {
+      const atMs = clock.monotonicMs();
+      publish({ state: await probeAddresses(parts, seat, clusterId, signal), atMs });
+      await clock.sleep(Math.max(0, atMs + PROBE_INTERVAL_MS - clock.monotonicMs()), signal);
+    }
+  };
+}
+
+function fencing(parts: RecoveryWorkParts, { slot, hostname, agentId }: Seat): Work<Outcome> {
+  const { clock, monitor, audit } = parts;
+  const { fence } = parts.recovery;
+  return async (publish, signal) => {
+    if (fence === null) return publish({ problem: '--fence-command is not set' });
+    for (let tries = 1; !signal.aborted; tries += 1) {
+      void audit({ what: 'fence-started', hostname, agentId });
+      const problem = await problemOf(fence({ hostname, agentId }, signal));
+      void audit({ what: 'fence-ended', hostname, agentId, problem });
+      const text = `the fence command ${problem === null ? 'has switched off' : 'failed for'} ${hostname}`;
+      monitor.report({ slot, text, reason: problem ?? 'the host is unreachable and the quorum is lost' });
+      publish({ problem });
+      if (problem === null) return;
+      await clock.sleep(backoffMs(tries, FENCE_RETRY_FIRST_MS, FENCE_RETRY_MAX_MS), signal);
+    }
+  };
+}
+
+function surveying({ archiving, clock }: RecoveryWorkParts): Work<Surveyed> {
+  return async (publish, signal) => {
+    for (let failures = 0; !signal.aborted; ) {
+      try {
+        await archiving.flush(signal);
+        publish(await findArchiveEnd(await archiving.open(signal), signal));
+        failures = 0;
+      } catch (error) {
+        publish({ problem: describeError(error) });
+        failures += 1;
+      }
+      const retryMs = backoffMs(failures, ARCHIVE_RETRY_FIRST_MS, ARCHIVE_RETRY_MAX_MS);
+      await clock.sleep(failures === 0 ? SURVEY_INTERVAL_MS : retryMs, signal);
+    }
+  };
+}
+
+function archivingFile(
+  parts: RecoveryWorkParts,
+  { seat, file }: NonNullable<RecoveryRequests['archiveFile']>,
+  { record, seen }: RecoveryPass,
+): Work<Outcome> {
+  const { clock, log, archiving, tickets } = parts;
+  const store = async (signal: AbortSignal): Promise<void> => {
+    const { ticket } = tickets.issue(record, file.sha256, 'scheduler');
+    const source = { ...file, from: supervisorUrlOf(seat), ticket };
+    const content = {
+      file,
+      memberId: seat.data?.memberId ?? '0',
+      etcdVersion: seen.members.get(seat.id)?.status?.program ?? 'unknown',
+      read: (within: AbortSignal) => downloadDataFile(parts, source, within),
+    };
+    await storeFinalFull(
+      { archive: await requireArchive(archiving, signal), record, clock },
+      content,
+      signal,
+    );
+  };
+  return async (publish, signal) => {
+    for (let tries = 1; !signal.aborted; tries += 1) {
+      const problem = await problemOf(store(signal));
+      if (problem === null || tries === ARCHIVE_FILE_TRIES || signal.aborted) return publish({ problem });
+      log.warn('failed to archive the data before a restore; retrying', { problem });
+      await clock.sleep(backoffMs(tries, ARCHIVE_RETRY_FIRST_MS, ARCHIVE_RETRY_MAX_MS), signal);
+    }
+  };
+}
+
+async function problemOf(work: Promise<void>): Promise<string | null> {
+  return await work.then(() => null, describeError);
+}

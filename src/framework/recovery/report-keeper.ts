@@ -1,0 +1,101 @@
+import { putReport } from '../../backup/log/recovery-reports.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { jsonOf } from '../../base/body.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
+import { type Clock, type Logger, type StateStore, StateStoreError } from '../../base/ports.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { type RecoveryReport, reportSchema } from '../../protocol/record/recovery.ts';
+import type { Archiving } from '../archiving/archiving.ts';
+import { RequestedWork, type Work } from './requested-work.ts';
+
+/**
+ * The cluster record holds only the latest recovery reports. This copies them to the state store's log and to the
+ * archive in the background. Every new scheduler checks the copies again, so a crash cannot lose one.
+ */
+export interface ReportKeeper {
+  /** Called after every pass, once the cluster record is stored. */
+  passed(record: ClusterRecord): void;
+  /** Returns the reports, oldest first. If the log cannot be read, returns only those in the cluster record. */
+  list(): Promise<readonly RecoveryReport[]>;
+  stop(): void;
+}
+
+export interface ReportKeeperParts {
+  readonly store: Pick<StateStore, 'read' | 'append'>;
+  readonly archiving: Pick<Archiving, 'open'>;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+type Copy = (reports: readonly RecoveryReport[], signal: AbortSignal) => Promise<void>;
+
+const COPY_MS = 60_000;
+const LIST_MS = 3_000;
+const RETRY_FIRST_MS = 1_000;
+const RETRY_MAX_MS = 60_000;
+
+export function createReportKeeper({ store, archiving, clock, log }: ReportKeeperParts): ReportKeeper {
+  const copies = new RequestedWork<never>(() => undefined);
+  let current: readonly RecoveryReport[] = [];
+
+  const logged = async (): Promise<readonly RecoveryReport[]> =>
+    (await store.read('recoveries')).flatMap((entry) => reportSchema.safeParse(jsonOf(entry)).data ?? []);
+  const toLog: Copy = async (reports, signal) => {
+    const known = new Map((await logged()).map((report) => [report.id, JSON.stringify(report)]));
+    for (const report of reports) {
+      // Parsing puts the properties in the same order as in the entries that were read.
+      const entry = JSON.stringify(reportSchema.parse(report));
+      if (signal.aborted || known.get(report.id) === entry) continue;
+      await store.append('recoveries', entry).catch((error: unknown) => {
+        if (!(error instanceof StateStoreError && error.code === 'too-large')) throw error;
+        log.warn('a recovery report is too large for the state log', { recovery: report.id });
+      });
+    }
+  };
+  const toArchive: Copy = async (reports, signal) => {
+    const archive = await archiving.open(signal);
+    if (archive !== null) for (const report of reports) await putReport(archive, report, signal);
+  };
+  /** Each round waits for the previous one, so that an outdated report is not written after its successor. */
+  const inRounds = (copy: Copy): Work<never> => {
+    let round = Promise.resolve();
+    const retry = async (signal: AbortSignal): Promise<void> => {
+      for (let tries = 1; !signal.aborted; tries += 1) {
+        try {
+          return await withDeadline(clock, COPY_MS, NEVER, (late) =>
+            copy(current, AbortSignal.any([signal, late])),
+          );
+        } catch (error) {
+          if (signal.aborted) return;
+          log.warn('failed to store a recovery report; retrying', { error: describeError(error) });
+        }
+        await clock.sleep(backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
+      }
+    };
+    return async (_publish, signal) => {
+      round = round.then(async () => await retry(signal));
+      await round;
+    };
+  };
+  const places = [
+    { id: 'log', work: inRounds(toLog) },
+    { id: 'archive', work: inRounds(toArchive) },
+  ];
+
+  return {
+    passed: ({ recoveries, archive }) => {
+      current = recoveries;
+      if (recoveries.length === 0) return;
+      const version = JSON.stringify([recoveries, archive]);
+      copies.follow(places.map((place) => ({ ...place, version })));
+    },
+    list: async () => {
+      const earlier = await withDeadline(clock, LIST_MS, NEVER, logged).catch(() => []);
+      return [...new Map([...earlier, ...current].map((report) => [report.id, report])).values()];
+    },
+    stop: () => copies.follow([]),
+  };
+}
+
+const NEVER = new AbortController().signal;

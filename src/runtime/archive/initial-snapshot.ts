@@ -1,0 +1,113 @@
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { unescape as percentDecoded } from 'node:querystring';
+import { ArchiveError } from '../../backup/errors.ts';
+import { openArchive } from '../../backup/log/archive.ts';
+import { createHashCheck } from '../../backup/log/full.ts';
+import { planRestore } from '../../backup/restore/restore-plan.ts';
+import { boundedStore, boundedStream } from '../../backup/store/bounded-store.ts';
+import { sealedStore } from '../../backup/store/sealed-store.ts';
+import { describeError } from '../../base/errors.ts';
+import { hideCredentials } from '../../base/hide-credentials.ts';
+import { type Clock, type HttpTransport, HttpTransportError } from '../../base/ports.ts';
+import type { InitialSnapshot, RecoverySource } from '../../framework/recovery/recovery-ports.ts';
+import { OptionsError } from '../../protocol/options/option-sources.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { isHttpUrl } from '../../protocol/options/recovery-options.ts';
+import { isInS3, openArchiveStore, readArchiveKey } from './archive-place.ts';
+import { placeOf } from './scheduler-archive.ts';
+
+const STALL_MS = 60_000;
+const CHUNK_BYTES = 1024 * 1024;
+const REDIRECTS_MAX = 5;
+const KEY_OPTION = '--initial-snapshot-key-file';
+const KEY_CODES: ReadonlySet<ArchiveError['code']> = new Set(['encrypted', 'not-encrypted', 'wrong-key']);
+
+/** Reads nothing yet, because the option may stay set long after its files are gone. */
+export function initialSnapshotOf(
+  options: SchedulerOptions,
+  { transport, clock }: { readonly transport: HttpTransport; readonly clock: Clock },
+): InitialSnapshot | null {
+  const { initialSnapshot: location, initialSnapshotKeyFile: keyFile } = options;
+  if (location === null) return null;
+  const place = isHttpUrl(location) ? placeOfUrl(new URL(location)) : location;
+  /** The size of the snapshot file, once it has been checked. */
+  let sizeBytes: number | null = null;
+
+  const fileOf = (read: (signal: AbortSignal) => AsyncIterable<Uint8Array>): RecoverySource => ({
+    kind: 'file',
+    sizeBytes,
+    read: (signal) => boundedStream({ place, clock, callMsMax: STALL_MS }, signal, read),
+  });
+  const open = async (signal: AbortSignal): Promise<RecoverySource> => {
+    if (isHttpUrl(location)) return fileOf((within) => download(transport, new URL(location), within));
+    const found = isInS3(location) ? null : await stat(location);
+    if (found?.isFile() === true)
+      return fileOf(() => createReadStream(location, { highWaterMark: CHUNK_BYTES }));
+    const plain = await openArchiveStore(placeOf(location, options), { readOnly: true }, signal);
+    const store = keyFile === null ? plain : sealedStore(plain, await readArchiveKey(KEY_OPTION, keyFile));
+    return { kind: 'archive', store: boundedStore(store, clock, STALL_MS) };
+  };
+  const check = async (signal: AbortSignal): Promise<void> => {
+    const source = await open(signal);
+    if (source.kind === 'archive') {
+      const archive = await openArchive(source.store, { archiveId: null, owner: null }, signal);
+      await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
+      return;
+    }
+    const hashes = createHashCheck('the file');
+    for await (const part of source.read(signal)) hashes.update(part);
+    hashes.assertSealed();
+    ({ sizeBytes } = hashes);
+  };
+  return {
+    place,
+    open,
+    check: async (signal) =>
+      await check(signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        throw unusable(place, error);
+      }),
+  };
+}
+
+function unusable(place: string, error: unknown): OptionsError {
+  const message = `--initial-snapshot ${place} cannot be used: ${describeError(error)}`;
+  const hint =
+    error instanceof ArchiveError && KEY_CODES.has(error.code)
+      ? `Set ${KEY_OPTION} to the key of that archive, or remove it if the archive is not encrypted.`
+      : 'Specify a complete, uncompressed file from `etcdctl snapshot save`, or an archive with a full backup.';
+  return new OptionsError([{ code: 'bad-value', where: '--initial-snapshot', message, hint }]);
+}
+
+/** Leaves out the user, the password and the query, which holds the signature of a presigned URL. */
+const placeOfUrl = ({ origin, pathname }: URL): string => origin + pathname;
+
+async function* download(
+  transport: HttpTransport,
+  first: URL,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const login = Buffer.from(percentDecoded(`${first.username}:${first.password}`)).toString('base64');
+  let next = first;
+  for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects += 1) {
+    const [place, url] = [placeOfUrl(next), placeOfUrl(next) + next.search];
+    const mayLogIn = first.username !== '' && next.origin === first.origin;
+    try {
+      const headers = mayLogIn ? { authorization: `Basic ${login}` } : {};
+      const response = await transport.request({ method: 'GET', url, headers, signal });
+      if (response.status === 200) return yield* response.body;
+      const { location } = response.headers;
+      if (location === undefined) throw new Error(`${place} responded with status ${response.status}`);
+      const target = URL.parse(location, url);
+      if (target === null || !['https:', next.protocol].includes(target.protocol)) {
+        throw new Error(`${place} redirects to the invalid or insecure URL ${hideCredentials(location)}`);
+      }
+      next = target;
+    } catch (error) {
+      if (!(error instanceof HttpTransportError)) throw error;
+      throw new HttpTransportError(error.code, error.message.replace(url, place));
+    }
+  }
+  throw new Error(`the server has redirected the request more than ${REDIRECTS_MAX} times`);
+}

@@ -1,0 +1,17 @@
+import { Hono } from 'hono';
+import { GATEWAY_PATH } from '../../backup/store/gateway-wire.ts';
+import { type ApiEnvironment, NOT_READY, problem } from '../../framework/api/api-routes.ts';
+import type { Gateway } from '../../framework/recovery/gateway.ts';
+
+/** Serves the members' gateway on the API's port. It is not one of the API's routes, because it has its own tickets. */
+export function withGateway(api: Hono<ApiEnvironment>, gateway: () => Gateway | null): Hono<ApiEnvironment> {
+  return new Hono<ApiEnvironment>()
+    .get(GATEWAY_PATH, async (context) => {
+      const serve = gateway();
+      if (serve === null) return problem(context, 503, NOT_READY, 'Try again in a moment.');
+      const { url, signal } = context.req.raw;
+      const { body, status, headers } = await serve({ url, headers: context.req.header(), signal });
+      return new Response(ReadableStream.from(body), { status, headers });
+    })
+    .all('*', (context) => api.fetch(context.req.raw, context.env));
+}

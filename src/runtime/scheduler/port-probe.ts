@@ -1,0 +1,34 @@
+import { request as httpRequest } from 'node:http';
+import { request as httpsRequest } from 'node:https';
+import type { PortAnswer } from '../../framework/recovery/recovery-ports.ts';
+
+const PROBE_MS = 1_000;
+
+/** See `RecoveryPorts.probe`. `HttpTransport` cannot be used, because it does not tell whether it has connected. */
+export async function probePort(url: string, signal: AbortSignal): Promise<PortAnswer> {
+  const { promise, resolve } = Promise.withResolvers<PortAnswer>();
+  const request = (url.startsWith('https:') ? httpsRequest : httpRequest)(url, { agent: false, signal });
+  const giveUp = (): void => resolve({ kind: request.socket?.connecting === false ? 'silent' : 'unknown' });
+  // If this process was busy, the response may have arrived already. It is read before `setImmediate` fires.
+  const timer = setTimeout(() => setImmediate(giveUp), PROBE_MS);
+  request.on('error', (error) => resolve({ kind: kindOf(error) }));
+  request.on('response', ({ statusCode, headersDistinct }) => {
+    const clusterId = headersDistinct['x-etcd-cluster-id']?.[0] ?? null;
+    if (statusCode === 200) resolve({ kind: 'responds', clusterId });
+    else resolve({ kind: statusCode === 404 ? 'foreign' : 'unknown' });
+  });
+  request.end();
+  try {
+    return await promise;
+  } finally {
+    clearTimeout(timer);
+    request.destroy();
+  }
+}
+
+function kindOf(error: NodeJS.ErrnoException): 'refused' | 'foreign' | 'unknown' {
+  // A host name can have several addresses.
+  const errors: NodeJS.ErrnoException[] = error instanceof AggregateError ? error.errors : [error];
+  if (errors.every(({ code }) => code === 'ECONNREFUSED')) return 'refused';
+  return error.code?.startsWith('HPE_') === true ? 'foreign' : 'unknown';
+}
