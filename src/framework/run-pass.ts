@@ -146,7 +146,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
 function watchTargetsOf({ seats, oldDisks }: ClusterRecord, { mesos }: Observation): readonly WatchTarget[] {
   // The host of an old disk may be gone for good, so it is polled only while Mesos reports the task.
   const returned = oldDisks
-    .filter(({ state, seat }) => state !== 'kept' && mesos.tasks.get(seat.task)?.standing === 'alive')
+    .filter(({ state, seat }) => state !== 'kept' && mesos.tasks.get(seat.task)?.kind === 'alive')
     .map(({ seat }) => seat);
   return [...seats, ...returned]
     .filter(({ taskEnd }) => taskEnd === null || taskEnd.standing === 'asserted')

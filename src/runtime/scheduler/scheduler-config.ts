@@ -37,6 +37,7 @@ export function schedulerConfigOf(
     spec: {
       size: options.size,
       beginsAnew: options.bootstrap === 'new',
+      adoptsMinority: options.bootstrap === 'restore',
       bootstrapWindowMs: options.bootstrapWindowMs,
       unreachableTimeoutMs: options.unreachableTimeoutMs,
       volumeTimeoutMs: options.volumeTimeoutMs,
