@@ -94,6 +94,16 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: () => import('./backup/restore.ts'),
   },
   {
+    name: 'recover',
+    summary: 'Show the choices after a lost quorum, and approve a recovery',
+    load: () => import('./recovery/recover.ts'),
+  },
+  {
+    name: 'recovery',
+    summary: 'Show the reports of past recoveries, or discard an old disk',
+    load: () => import('./recovery/recovery.ts'),
+  },
+  {
     name: 'uninstall',
     summary: 'Uninstall the cluster and destroy its data, or cancel an uninstall',
     load: () => import('./operations/uninstall.ts'),

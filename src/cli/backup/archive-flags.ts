@@ -8,13 +8,13 @@ export interface ArchiveFlags extends ArchiveLocation {
 }
 
 /** Adds the options of commands that open an archive. */
-export function addArchiveOptions(command: Command): Command {
+export function addArchiveOptions(command: Command, { isOptional = false } = {}): Command {
   return command
     .addOption(
       new Option('--archive <place>', 'Directory or s3://bucket/prefix of the archive')
         .env('ETCD_MESOS_ARCHIVE')
         .argParser(parserOf(archiveLocationKind))
-        .makeOptionMandatory(),
+        .makeOptionMandatory(!isOptional),
     )
     .option('--s3-endpoint <url>', 'S3 server, such as https://s3.example.com:9000; default: Amazon S3')
     .option(

@@ -5,12 +5,15 @@ import type {
   RestoreRequest,
 } from '../../runtime/restore/run-restore.ts';
 import { paintFor } from '../common/colours.ts';
+import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
+import { type ApprovalFlags, addApprovalOptions } from '../recovery/approval.ts';
 import { type ArchiveFlags, addArchiveOptions, parseEpoch } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
 
-interface Flags extends ArchiveFlags {
+interface Flags extends ArchiveFlags, ApprovalFlags {
+  readonly intoCluster?: true;
   readonly to: string;
   readonly epoch?: number;
   readonly snapshotFile?: string;
@@ -33,9 +36,12 @@ interface Flags extends ArchiveFlags {
 /** The default number of hashes to check. It is limited because each check scans the database once or twice. */
 const HASHES_MAX = 16;
 
-/** Registers `etcd-mesos restore`, which reads the archive directly and needs neither a scheduler nor Mesos. */
+const CLUSTER_OPTIONS = 'Restoring the running cluster:';
+const SHARED_OPTIONS = ['to', 'epoch', 'json'];
+
+/** Registers `etcd-mesos restore`. Only `--into-cluster` needs a scheduler. */
 export function register(command: Command): void {
-  addArchiveOptions(command)
+  addArchiveOptions(command, { isOptional: true })
     .option(
       '--to <target>',
       'A revision, a time such as 2026-03-01T09:30:00Z, or "head" (the newest revision)',
@@ -89,16 +95,25 @@ export function register(command: Command): void {
     )
     .option('--all-hashes', `Check every recorded hash instead of a sample of ${HASHES_MAX}`)
     .option('--accept-mismatch', 'Keep the restored data even if a hash does not match')
+    .optionsGroup(CLUSTER_OPTIONS)
+    .option('--into-cluster', 'Take the cluster back to --to, using the scheduler’s archive');
+  addApprovalOptions(command)
     .addHelpText(
       'after',
       `
 If clients may have seen revisions after the restore point, use
 --raise-by 1000000000. Otherwise they will treat stale data as current.
+--into-cluster always raises the revision.
 
-Exit code: 0 on success, 1 if the target is not in the archive, 2 for invalid
-input, 7 if there is no suitable etcdutl.`,
+Exit code: 0 on success, 1 if the target is not in the archive or the restore
+is declined or cancelled, 2 for invalid input, 7 if there is no suitable etcdutl.`,
     )
     .action(async (flags: Flags) => {
+      checkOptions(command, flags);
+      if (flags.intoCluster === true) {
+        await (await import('../recovery/restore-cluster.ts')).restoreIntoCluster(flags);
+        return;
+      }
       const output = outputOf(flags);
       if (output === null) command.error('error: --snapshot-file or --data-dir is required');
       if (output.kind === 'data-directory' && !`,${output.initialCluster}`.includes(`,${output.name}=`)) {
@@ -115,6 +130,29 @@ input, 7 if there is no suitable etcdutl.`,
           : renderRestore(outcome, paintFor(process.stdout, process.env));
       process.stdout.write(text);
     });
+}
+
+/** Rejects options of the other kind of restore. Ignoring one could restore the wrong archive or the wrong service. */
+function checkOptions(command: Command, { intoCluster }: Flags): void {
+  const given = command.options.filter(
+    (option) => command.getOptionValueSource(option.attributeName()) === 'cli',
+  );
+  const misplaced = given.findLast(
+    (option) =>
+      !SHARED_OPTIONS.includes(option.name()) &&
+      (option.helpGroupHeading === CLUSTER_OPTIONS) !== (intoCluster === true),
+  )?.long;
+  if (intoCluster !== true) {
+    if (misplaced !== undefined) command.error(`error: ${misplaced} needs --into-cluster`);
+    if (command.getOptionValue('archive') === undefined)
+      command.error("error: required option '--archive <place>' not specified (or use --into-cluster)");
+    return;
+  }
+  if (misplaced === '--name' && dcosMode() !== null)
+    command.error('error: to select a service, put --name first: dcos etcd --name=<service> restore');
+  if (misplaced !== undefined) command.error(`error: ${misplaced} cannot be used with --into-cluster`);
+  if (!given.some(({ long }) => long === '--to'))
+    command.error('error: --into-cluster needs --to, such as --to 2026-03-01T09:30:00Z');
 }
 
 async function restore(flags: Flags, output: RestoreRequest['output']): Promise<RestoreOutcome> {

@@ -41,15 +41,18 @@ export function becomeSubcommand(
     .addOption(new Option('--config-schema').hideHelp())
     .on('option:info', () => answer(SUMMARY))
     .on('option:config-schema', () => answer(prettyJson(CONFIG_SCHEMA)));
-  // `restore` does not contact a service, and has its own --name for the restored member.
+  // `restore` has its own --name for the restored member, so the service's --name must come before it.
   if (typed === 'restore') program.enablePositionalOptions();
   else program.configureHelp({ showGlobalOptions: true });
 
   const givenService = (): string | null => program.opts<{ name?: string }>().name ?? null;
   const chosenService = async (): Promise<string | null> =>
     givenService() ?? (await configuredService(process.env));
-  if (typed === 'permissions') {
-    program.hook('preAction', async (_program, { args }) => {
+  if (typed === 'permissions' || typed === 'status') {
+    program.hook('preAction', async (_program, command) => {
+      // Only `permissions` and `status --direct` take the scheduler's options.
+      if (typed === 'status' && command.getOptionValue('direct') !== true) return;
+      const { args } = command;
       // The default service must not override the name in an options file.
       const hasOwnName = args.some((word) => /^--(config|framework-name)(=|$)/.test(word));
       const service = hasOwnName ? givenService() : await chosenService();

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { printable } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
@@ -76,7 +77,8 @@ export async function operate<R extends ApiResponse>(
   }
 }
 
-async function waitFor(
+/** Prints the progress of an operation until it has a result, and sets the exit code. */
+export async function waitFor(
   client: SchedulerClient,
   options: Followed & {
     /** The state of the cluster before the request was sent. */
@@ -113,7 +115,7 @@ async function waitFor(
     }
     const result = resultIn(view);
     if (result !== null) {
-      if (!result.isDone) process.stderr.write(`${withOwnCommands(result.text)}\n`);
+      if (!result.isDone) process.stderr.write(`${printable(withOwnCommands(result.text))}\n`);
       else if (!isQuiet) printLine(result.text);
       process.exitCode = result.isDone ? 0 : 1;
       return;

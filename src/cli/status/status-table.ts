@@ -48,7 +48,7 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
   const membersAndWork = [
     '',
     ...memberTable(view.members.map(memberRow), paint, columns),
-    ...workSections(view).flatMap((work) => paintSection(work, paint)),
+    ...workSections(view, dcosMode() !== null).flatMap((work) => paintSection(work, paint)),
   ];
   if (brief) return linesOf([headline, ...membersAndWork]);
   const summary = [...summaryLines(view), statusLine('archive', ...archiveSummary(view.archive))];

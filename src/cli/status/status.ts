@@ -1,14 +1,42 @@
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { baseOf, hasPort, parseHttpAddress } from '../../base/http-address.ts';
 import { paintFor } from '../common/colours.ts';
 import { prettyJson } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
+interface Flags extends QueryFlags {
+  readonly warnings?: true;
+  readonly direct?: true;
+  readonly member?: readonly string[];
+}
+
+const HELP = `
+--direct takes the scheduler's options from flags, the environment and --config.
+It finds the members through --master, --state-dir or --zk-framework-persist,
+and reads --archive. It changes nothing.
+
+Exit code: 0 if the cluster is healthy (with --direct: if it has a quorum),
+1 if not.`;
+
 export function register(command: Command): void {
   addQueryOptions(command)
     .option('--warnings', 'Explain the warnings')
-    .addHelpText('after', '\nExit code: 0 if the cluster is healthy, 1 if not.')
-    .action(async (flags: QueryFlags & { readonly warnings?: true }) => {
+    .addOption(
+      new Option('--direct', 'Ask the members and the archive instead of the scheduler').conflicts(
+        'warnings',
+      ),
+    )
+    .option(
+      '--member <host:port>',
+      'With --direct: the address of a supervisor; can be repeated',
+      addSupervisor,
+    )
+    .on('option:direct', () => command.allowUnknownOption().allowExcessArguments())
+    .addHelpText('after', HELP)
+    .action(async (flags: Flags) => {
+      if (flags.direct === true) return await printDirectStatus(command, flags);
+      if (flags.member !== undefined) command.error('error: --member needs --direct');
       const view = await (await connect(flags)).view();
       const { renderStatus } = await import('./status-table.ts');
       const text =
@@ -22,4 +50,23 @@ export function register(command: Command): void {
       process.stdout.write(text);
       process.exitCode = view.health.state === 'healthy' ? 0 : 1;
     });
+}
+
+async function printDirectStatus(command: Command, { json, member = [] }: Flags): Promise<void> {
+  if (command.getOptionValueSource('scheduler') === 'cli')
+    command.error('error: --scheduler cannot be used with --direct');
+  const [{ readDirectStatus }, { renderDirectStatus }] = await Promise.all([
+    import('../../runtime/direct/direct-status.ts'),
+    import('./direct-table.ts'),
+  ]);
+  const found = await readDirectStatus({ argv: command.args, environment: process.env }, member);
+  const paint = paintFor(process.stdout, process.env);
+  process.stdout.write(json === true ? `${prettyJson(found)}\n` : renderDirectStatus(found, paint));
+  process.exitCode = found.quorum === 'confirmed' ? 0 : 1;
+}
+
+function addSupervisor(text: string, others: readonly string[] = []): readonly string[] {
+  const url = hasPort(text) ? parseHttpAddress(text, 0) : null;
+  if (url !== null) return [...others, baseOf(url)];
+  throw new InvalidArgumentError('It must be a host and a supervisor’s port, such as 10.0.0.1:31002.');
 }

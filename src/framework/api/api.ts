@@ -14,12 +14,13 @@ import { endpointRoutes } from './api-endpoints.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
 import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
+import { type RecoverySource, recoveryRoutes } from './api-recovery.ts';
 import { rootRoute } from './api-root.ts';
 import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } from './api-routes.ts';
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 
-export interface ApiOptions extends SpaceSource, BackupSource {
+export interface ApiOptions extends SpaceSource, BackupSource, RecoverySource {
   /** Reports why recent offers were accepted or rejected. */
   readonly offers: () => OfferReport;
   readonly metrics: Metrics;
@@ -42,6 +43,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     scaleRoute(options),
     ...spaceRoutes(options),
     ...backupRoutes(options),
+    ...recoveryRoutes(options),
     livenessRoute(options.liveness),
     ...viewRoutes(options),
     artifactRoute(options.artifacts),

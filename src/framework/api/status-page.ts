@@ -24,6 +24,7 @@ const API_LINKS = [
   'v1/endpoints',
   'v1/pod/status',
   'v1/plans',
+  'v1/recoveries',
   'v1/debug/offers',
   'v1/metrics/prometheus',
 ];

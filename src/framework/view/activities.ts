@@ -5,6 +5,7 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import { describeDisruption, HANDOVER_MS_MAX } from '../../reconcile/cluster/disruption.ts';
 import type { ClusterHealth, Decision } from '../../reconcile/decision.ts';
 import type { Observation, TaskEvidence } from '../../reconcile/observation.ts';
+import { recoveryChanges } from './recovery-activities.ts';
 import { concentrationsOf } from './warnings.ts';
 
 /** Pure functions that turn the changes between two scheduler passes into activity log entries. */
@@ -33,6 +34,7 @@ export function changesInPass(pass: ChangedPass, last: PreviousPass): readonly A
 export function recordChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
   return [
     ...epochChanges(before, after),
+    ...recoveryChanges(before, after),
     ...sizeChanges(before, after),
     ...after.seats.flatMap((seat) =>
       seatChanges(
@@ -60,6 +62,8 @@ function sizeChanges(before: ClusterRecord, after: ClusterRecord): readonly Acti
 
 function epochChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
   const { epoch } = after;
+  // A recovery announces its own epoch.
+  if (after.recoveries.at(-1)?.id !== before.recoveries.at(-1)?.id) return [];
   if (before.epoch.attempt !== epoch.attempt || before.epoch.number !== epoch.number) {
     return [
       {

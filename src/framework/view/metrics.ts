@@ -5,6 +5,7 @@ import {
   type PublishedArchive,
 } from '../../protocol/api/archive-view.ts';
 import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from '../../protocol/api/view.ts';
+import { outlookSchema } from '../../protocol/recovery/outlook.ts';
 
 /** The scheduler's metrics. Every scrape computes them from the latest published cluster status. */
 export interface Metrics {
@@ -146,6 +147,47 @@ export const SERIES: readonly Series[] = [
     'cluster_quorum_losses_total',
     'Number of times the cluster lost quorum.',
     (view) => view.counters.quorumLosses,
+  ),
+  one(
+    'gauge',
+    'recovery_running',
+    '1 while a recovery or restore is preparing or starting a new epoch.',
+    ({ recovery }) => Number(recovery.running !== null || recovery.last?.state === 'starting'),
+  ),
+  labelled(
+    'gauge',
+    'recovery_outage',
+    '1 for the state of the current outage. The states `asking` and `stuck` need an operator.',
+    ['state'],
+    ({ recovery }) =>
+      outlookSchema.shape.state.options.map((state) => [
+        { state },
+        Number(recovery.outlook?.state === state),
+      ]),
+  ),
+  one(
+    'gauge',
+    'recovery_last_timestamp_seconds',
+    'Unix time at which the last recovery started its epoch or was cancelled, or 0 if there was none.',
+    ({ recovery }) => secondsOf(recovery.last?.decidedAtMs),
+  ),
+  one('gauge', 'recovery_last_duration_seconds', 'Duration of the last recovery.', ({ recovery }) =>
+    secondsOf(recovery.last?.tookMs),
+  ),
+  one(
+    'gauge',
+    'recovery_last_loss_bound_seconds',
+    'Period of writes that the last recovery may have lost, or -1 if no bound is known.',
+    ({ recovery: { last } }) => {
+      if (last?.loss?.kind !== 'possible') return 0;
+      return last.loss.boundMs === null ? -1 : last.loss.boundMs / 1000;
+    },
+  ),
+  one(
+    'gauge',
+    'recovery_old_disks',
+    'Volumes of earlier epochs that are still reserved.',
+    ({ recovery }) => recovery.oldDisks.length,
   ),
   one('gauge', 'intent_open', '1 while a membership change is in progress.', (view) =>
     Number(view.intent !== null),

@@ -9,6 +9,7 @@ import type { SchedulerConfig } from '../config.ts';
 import { plansOf } from './plans.ts';
 import { endpointsOf } from './published-endpoints.ts';
 import { membersOf } from './published-members.ts';
+import { recoveryOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { warningsOf } from './warnings.ts';
 
@@ -47,6 +48,7 @@ export function publishedViewOf(
     space: record?.space == null ? null : spaceWorkOf(record.space),
     archive: snapshot.archive,
     comparison: snapshot.comparison,
+    recovery: recoveryOf(snapshot),
     blocked: [...snapshot.blocked],
     warnings: warningsOf(snapshot, members),
     plans: plansOf(snapshot, config.spec),

@@ -1,20 +1,60 @@
 import type { PlanStatus } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { RECOVERY_STEPS } from '../../protocol/record/recovery.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import { describeJob, describeStep } from '../../protocol/status/recovery-status.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import { isPaused } from '../../reconcile/paused-plans.ts';
 import { type Phase, phaseOf, type Step, step } from './plan-parts.ts';
+import { runningRecoveryOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
 
-/** Builds the DC/OS `recovery` plan, with one phase for each slot whose member has failed. */
+/**
+ * Builds the DC/OS `recovery` plan. It has a phase for each slot whose member has failed, and the phase `cluster` while
+ * the cluster as a whole needs recovery.
+ */
 export function recoveryPhases(record: ClusterRecord, known: Known): Phase[] {
-  if (record.epoch.phase !== 'formed') return [];
-  return slotsOf(record.size)
+  const whole = clusterSteps(record, known);
+  const cluster = whole.length === 0 ? [] : [phaseOf('cluster', 'serial', whole)];
+  // A running recovery has stopped the members on purpose.
+  if (record.epoch.phase !== 'formed' || record.recovery !== null) return cluster;
+  const members = slotsOf(record.size)
     .map((slot) => ({ slot, steps: stepsOf(record, known, slot) }))
     .filter(({ steps }) => steps.length > 0)
     .map(({ slot, steps }) => phaseOf(slot, 'serial', steps));
+  return [...cluster, ...members];
+}
+
+const OUTAGE_STATUSES: Readonly<Record<RecoveryOutlook['state'], PlanStatus>> = {
+  waiting: 'PENDING',
+  asking: 'WAITING',
+  recovering: 'STARTED',
+  stuck: 'ERROR',
+};
+
+function clusterSteps(record: ClusterRecord, { observation, decision }: Known): Step[] {
+  const running = runningRecoveryOf(record, observation);
+  if (running !== null) {
+    const details = running.jobs.map((job) => `${job.slot}: ${describeJob(job)}`);
+    return newEpochSteps(running.kind, running.step, details);
+  }
+  const outlook = decision?.outlook ?? null;
+  if (outlook !== null) return [step('detect', OUTAGE_STATUSES[outlook.state], outlook.message)];
+  const last = record.recoveries.at(-1);
+  return last?.state === 'starting' ? newEpochSteps(last.kind, 'start', []) : [];
+}
+
+/** @param details the progress of the current step */
+function newEpochSteps(kind: string, current: string, details: readonly string[]): Step[] {
+  const names = [...RECOVERY_STEPS.filter((name) => name !== 'archive-disks' || kind === 'restore'), 'start'];
+  return names.map((name, at) =>
+    name === current
+      ? step(name, 'STARTED', [describeStep(name), ...details].join('; '))
+      : step(name, at < names.indexOf(current) ? 'COMPLETE' : 'PENDING', describeStep(name)),
+  );
 }
 
 function stepsOf(record: ClusterRecord, known: Known, slot: string): Step[] {

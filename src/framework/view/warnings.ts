@@ -6,6 +6,7 @@ import { quorumOf } from '../../reconcile/quorum.ts';
 import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
 import { describeDifference } from '../members/data-comparison.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
+import { recoveryWarningsOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 /** Returns warnings about conditions that could lead to a failure. */
@@ -13,6 +14,7 @@ export function warningsOf(snapshot: SchedulerSnapshot, members: readonly Publis
   const { record } = snapshot;
   return [
     ...storeWarnings(snapshot),
+    ...(record === null ? [] : recoveryWarningsOf(record, snapshot.atMs)),
     ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
     ...quotaWarningsOf(members, snapshot.uncompactedMs),
     ...defectiveMembersOf(members),

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { wallMs } from '../identifiers.ts';
 import { SUPERVISOR_PHASES } from '../member-status.ts';
 import { archiveViewSchema } from './archive-view.ts';
+import { NO_RECOVERY, recoveryViewSchema } from './recoveries.ts';
 
 /*
  * `GET /v1/view` returns the cluster's complete status as one JSON document, which the HTTP API and the CLI use for
@@ -269,6 +270,7 @@ export const publishedViewSchema = z.object({
   archive: archiveViewSchema.nullable().default(null),
   /** The result of the last consistency check between members, or `null` if no check has run yet. */
   comparison: comparedDataSchema.nullable().default(null),
+  recovery: recoveryViewSchema.default(NO_RECOVERY),
   blocked: z.array(blockedViewSchema),
   warnings: z.array(viewWarningSchema),
   plans: z.array(publishedPlanSchema),

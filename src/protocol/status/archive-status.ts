@@ -69,5 +69,5 @@ function lastTestOf({ lastVerification }: PublishedArchive, atMs: number): Phras
   return [`${ageOf(atMs, lastVerification.atMs)}: `, result];
 }
 
-const timeOf = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
+export const timeOf = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
 const ageOf = (atMs: number, ms: number): string => `${formatAge(atMs - ms)} ago`;

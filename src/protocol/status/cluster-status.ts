@@ -2,6 +2,7 @@ import { formatDuration } from '../../base/duration.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { PublishedMember, PublishedPlan, PublishedView } from '../api/view.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
+import { lastRecoveryLines, markGoneLines, outageLines, runningRecoveryLines } from './recovery-status.ts';
 
 /* What `etcd-mesos status` and the status page say about a cluster. They differ only in layout. */
 
@@ -59,6 +60,7 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
       subscription,
       `; Mesos kills the members if no scheduler is connected for ${timeout}`,
     ),
+    ...lastRecoveryLines(view),
   ];
 }
 
@@ -107,11 +109,16 @@ export interface StatusSection {
   readonly lines: readonly StatusLine[];
 }
 
-/** What is wrong, what the scheduler is doing, and what it is waiting for. A section may have no lines. */
-export function workSections(view: PublishedView): readonly StatusSection[] {
+/**
+ * What is wrong, what the scheduler is doing, and what it is waiting for. A section may have no lines.
+ * @param isDcos whether the reader uses the DC/OS CLI
+ */
+export function workSections(view: PublishedView, isDcos = false): readonly StatusSection[] {
   return [
+    { title: 'no quorum', lines: outageLines(view) },
+    { title: 'unreachable hosts', lines: markGoneLines(view, isDcos) },
     { title: 'problems', lines: view.members.flatMap(problemLines) },
-    { title: 'in progress', lines: progressLines(view) },
+    { title: 'in progress', lines: [...runningRecoveryLines(view), ...progressLines(view)] },
     { title: 'plans', lines: view.plans.filter(needsAttention).map(planLine) },
     {
       title: 'blocked',

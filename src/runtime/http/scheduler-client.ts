@@ -20,6 +20,8 @@ export interface SchedulerClient {
   offers(): Promise<DebugOffers>;
   /** Sends a GET request and returns the response body. */
   text(path: string): Promise<string>;
+  /** Sends a GET request and parses the JSON response. */
+  read<T>(path: string, schema: z.ZodType<T>): Promise<T>;
   /** Sends a POST request and returns the response body. */
   post(path: string, body: unknown): Promise<string>;
 }
@@ -110,6 +112,7 @@ export function createSchedulerClient(
   };
   return {
     text,
+    read,
     post: (path, body) => send({ method: 'POST', path, token, body: JSON.stringify(body) }),
     view: async () => await read(VIEW_PATH, publishedViewSchema),
     offers: async () => await read('/v1/debug/offers', debugOffersSchema),

@@ -93,6 +93,12 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
           throw new ArchiveError('missing', 'the scheduler is starting');
         },
       }),
+      reports: async () => (await source?.scheduler()?.reports()) ?? [],
+      resolveRestore: async (query) => {
+        const scheduler = source?.scheduler();
+        if (scheduler != null) return await scheduler.resolveRestore(query);
+        throw new ArchiveError('missing', 'the scheduler is starting');
+      },
       metrics,
       liveness,
       artifacts: source?.artifacts ?? [],

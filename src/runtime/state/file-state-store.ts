@@ -96,6 +96,11 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
   };
 }
 
+/** Reads the cluster record without the lock. This is safe because the file is only ever replaced atomically. */
+export async function readRecordIn(directory: string): Promise<StateFile | null> {
+  return await readRecord(join(directory, 'record'));
+}
+
 async function readRecord(path: string): Promise<StateFile | null> {
   const content = await readIfExists(path);
   return content === null ? null : decodeStateFile(content, path);

@@ -22,7 +22,7 @@ import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { createSockets } from '../machine/sockets.ts';
-import { openFileStateStore } from './file-state-store.ts';
+import { openFileStateStore, readRecordIn } from './file-state-store.ts';
 import { findOldNodes } from './old-nodes.ts';
 import { openOrderKey } from './order-key-file.ts';
 import { createOrderKeyNode } from './order-key-node.ts';
@@ -94,6 +94,38 @@ export async function openSchedulerState(options: SchedulerOptions, log: Logger)
     await ensembles.close();
     throw error;
   }
+}
+
+/** Read-only access to the state, which does not disturb a running scheduler. */
+export interface StateReader {
+  /** `null` if no cluster record is stored. */
+  recordBytes(): Promise<Uint8Array | null>;
+  /** `null` if the options name no master. */
+  readonly masters: MasterSource | null;
+  close(): Promise<void>;
+}
+
+export async function openStateToRead(options: SchedulerOptions, log: Logger): Promise<StateReader> {
+  const { zkAuthFile, zkState, stateDir, frameworkName, masterUrls } = options;
+  const credentials = zkAuthFile === null ? null : await readZooKeeperCredentials(zkAuthFile);
+  const ensembles = createEnsembles(options, credentials, log);
+  return {
+    masters: masterUrls.length === 0 ? null : mastersOf(options, ensembles, log),
+    recordBytes: async () => {
+      if (zkState === null) return (await readRecordIn(stateDir))?.bytes ?? null;
+      const url = parseUrl(zkState);
+      const store = await openZooKeeperStateStore({
+        zooKeeper: ensembles.at(url),
+        // Opening the nodes as protected would rewrite their ACLs.
+        nodes: frameworkNodes(url.path, flattenFrameworkName(frameworkName), false),
+        clock: createSystemClock(),
+        ids: createSystemIds(),
+        log,
+      });
+      return (await store.load())?.bytes ?? null;
+    },
+    close: () => ensembles.close(),
+  };
 }
 
 type StoredState = Omit<SchedulerState, 'masters' | 'findOldNodes'>;

@@ -1,6 +1,7 @@
 import { createApi } from '../../../src/framework/api/api.ts';
 import type { BackupSource } from '../../../src/framework/api/api-backup.ts';
 import type { SubmitCommand } from '../../../src/framework/api/api-commands.ts';
+import type { RecoverySource } from '../../../src/framework/api/api-recovery.ts';
 import { createMetrics } from '../../../src/framework/view/metrics.ts';
 import type { OfferReport } from '../../../src/protocol/api/offer-report.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
@@ -22,6 +23,12 @@ export const REPORT: PrefixReport = {
 };
 
 export const NO_FULLS: BackupSource['fulls'] = { ask: () => null, outcome: () => Promise.resolve(null) };
+type Recoveries = Pick<RecoverySource, 'reports' | 'resolveRestore'>;
+export const NO_RECOVERIES: Recoveries = {
+  reports: () => Promise.resolve([]),
+  resolveRestore: ({ to, epoch }) =>
+    Promise.resolve({ point: { epoch: epoch ?? 1, target: to }, revision: '17', atMs: null }),
+};
 export const ACCEPTED: SubmitCommand = () => Promise.resolve({ outcome: 'done', message: 'accepted' });
 
 export function apiOf(
@@ -29,7 +36,8 @@ export function apiOf(
   {
     offers = { summaries: [], explanations: [] },
     submit = ACCEPTED,
-  }: { offers?: OfferReport; submit?: SubmitCommand } = {},
+    ...recoveries
+  }: { offers?: OfferReport; submit?: SubmitCommand } & Partial<Recoveries> = {},
 ) {
   return createApi({
     view: () => view,
@@ -38,6 +46,8 @@ export function apiOf(
     submit,
     measure: () => Promise.resolve({ slot: 'etcd-1', report: REPORT }),
     fulls: NO_FULLS,
+    ...NO_RECOVERIES,
+    ...recoveries,
     liveness: () => LEADS,
     artifacts: [
       {

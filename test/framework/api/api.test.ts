@@ -6,7 +6,18 @@ import { spaceAnswerSchema } from '../../../src/protocol/api/answers.ts';
 import { debugOffersSchema, type OfferReport } from '../../../src/protocol/api/offer-report.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { sampleMember, sampleView } from '../sample-view.ts';
-import { apiOf, bodyOf, FAR, FORMING, get, LEADS, NEAR, NO_FULLS, REPORT } from './api-fixture.ts';
+import {
+  apiOf,
+  bodyOf,
+  FAR,
+  FORMING,
+  get,
+  LEADS,
+  NEAR,
+  NO_FULLS,
+  NO_RECOVERIES,
+  REPORT,
+} from './api-fixture.ts';
 
 describe('endpoints', () => {
   test('are listed, and each has its addresses', async () => {
@@ -233,6 +244,7 @@ describe('the API', () => {
       submit: () => Promise.resolve({ outcome: 'done', message: 'accepted' }),
       measure: () => Promise.resolve({ slot: null, problem: 'none' }),
       fulls: NO_FULLS,
+      ...NO_RECOVERIES,
       liveness: () => LEADS,
       artifacts: [],
       token: null,

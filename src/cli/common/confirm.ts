@@ -1,0 +1,27 @@
+import { createInterface } from 'node:readline';
+
+/**
+ * Asks a question on stderr and reads the answer from stdin, which may be a pipe. Any answer but yes sets the exit code
+ * to 1.
+ */
+export async function confirm(question: string, flags: { readonly yes?: true }): Promise<boolean> {
+  if (flags.yes === true) return true;
+  process.stderr.write(`${question} [y/N] `);
+  const answer = await readLine();
+  // Only a terminal echoes the line break.
+  if (answer === null || !process.stdin.isTTY) process.stderr.write('\n');
+  if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true;
+  process.stderr.write(`Nothing was changed.${answer === null ? ' To skip the question, add --yes.' : ''}\n`);
+  process.exitCode = 1;
+  return false;
+}
+
+async function readLine(): Promise<string | null> {
+  try {
+    for await (const line of createInterface({ input: process.stdin })) return line;
+    return null;
+  } finally {
+    // An open pipe would keep the process alive.
+    process.stdin.destroy();
+  }
+}

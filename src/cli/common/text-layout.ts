@@ -1,0 +1,39 @@
+import { printable } from '../../base/printable-text.ts';
+import { wrap } from '../../protocol/options/option-help.ts';
+import type { StatusLine } from '../../protocol/status/phrase.ts';
+import { paintPhrase } from '../status/paint-phrase.ts';
+import { type Paint, plain } from './colours.ts';
+import { withOwnCommands } from './dcos-mode.ts';
+
+const COLUMNS = 80;
+
+/** Wraps untrusted text so that it fits a standard terminal after `indent` columns. */
+export function paragraph(text: string, indent = 0): readonly string[] {
+  return wrap(printable(withOwnCommands(text)), COLUMNS - indent);
+}
+
+/** Puts the labels in one column and wraps the phrases beside them. A highlight at the start of a phrase is coloured. */
+export function labelledLines(lines: readonly StatusLine[], paint: Paint, margin = ''): readonly string[] {
+  const width = margin.length + Math.max(0, ...lines.map(({ label }) => label?.length ?? 0)) + 2;
+  return lines.flatMap(({ label, phrase }) => {
+    const [first = '', ...rest] = paragraph(paintPhrase(phrase, plain), width);
+    const [lead] = phrase;
+    const isHighlighted = typeof lead === 'object' && first.startsWith(lead.text);
+    const text = isHighlighted ? paintPhrase([lead, first.slice(lead.text.length)], paint) : first;
+    return [
+      `${margin}${printable(label ?? '')}`.padEnd(width) + text,
+      ...rest.map((line) => ' '.repeat(width) + line),
+    ];
+  });
+}
+
+/** Returns no lines at all for an empty section. */
+export function labelledSection(
+  title: string,
+  lines: readonly StatusLine[],
+  paint: Paint,
+): readonly string[] {
+  return lines.length === 0 ? [] : ['', `${title}:`, ...labelledLines(lines, paint, '  ')];
+}
+
+export const textOf = (lines: readonly string[]): string => `${lines.join('\n')}\n`;

@@ -1,0 +1,135 @@
+import type { Command } from 'commander';
+import { quote } from '../../base/shell-quote.ts';
+import { recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { reportSchema } from '../../protocol/record/recovery.ts';
+import { describeJob } from '../../protocol/status/recovery-status.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { parseNonEmpty } from '../common/option-values.ts';
+import { printLine } from '../common/output.ts';
+import { schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
+import { paragraph, textOf } from '../common/text-layout.ts';
+import { addWaitOptions, type OperationFlags, type Result, waitFor } from '../operations/operation.ts';
+import { acrossRestart } from '../operations/scheduler-restart.ts';
+import { printReport } from './recovery.ts';
+import { RecoveryCommandError } from './recovery-error.ts';
+
+/* What `recover` and `restore --into-cluster` share: both approve a new epoch and follow it until it serves. */
+
+export interface ApprovalFlags extends OperationFlags {
+  readonly hostOff?: readonly string[];
+  readonly allowNoAuthentication?: true;
+  readonly yes?: true;
+}
+
+export function addApprovalOptions(command: Command): Command {
+  command
+    .option(
+      '--host-off <host>',
+      'Confirm that this unreachable host is switched off; can be repeated',
+      (host: string, others: readonly string[] = []) => [...others, parseNonEmpty(host)],
+    )
+    .option('--allow-no-authentication', 'Accept data in which etcd authentication is disabled')
+    .option('--yes', 'Do not ask for confirmation');
+  return addWaitOptions(command, { waits: true }).addOption(schedulerOption()).addOption(tokenFileOption());
+}
+
+/** With `--json`, stdout is reserved for the result. */
+export const previewStream = ({ json }: ApprovalFlags): NodeJS.WriteStream =>
+  json === true ? process.stderr : process.stdout;
+
+/** Prints what the operator is about to accept, one paragraph for each consequence. */
+export function printConsequences(flags: ApprovalFlags, consequences: readonly string[]): void {
+  const { hostOff = [], allowNoAuthentication = false } = flags;
+  const texts = [...consequences];
+  if (hostOff.length > 0) {
+    texts.push(
+      `You vouch that etcd is not running on ${hostOff.join(', ')}. Otherwise two clusters may accept writes.`,
+    );
+  }
+  if (allowNoAuthentication)
+    texts.push('If authentication is disabled in the data, anyone will be able to read and write all keys.');
+  previewStream(flags).write(textOf(texts.flatMap((text) => ['', ...paragraph(text)])));
+}
+
+/** Saves the operator from confirming a request that the scheduler would reject. */
+export function assertHostsOff(
+  { recovery: { outlook } }: PublishedView,
+  { hostOff = [] }: ApprovalFlags,
+): void {
+  const unreachable = outlook?.members.filter(({ fate }) => fate === 'unreachable') ?? [];
+  const hosts = [...new Set(unreachable.map(({ hostname }) => hostname))].filter(
+    (host) => !hostOff.includes(host),
+  );
+  if (hosts.length === 0) return;
+  const options = hosts.map((host) => `--host-off ${quote(host)}`).join(' ');
+  throw new RecoveryCommandError('host-may-run', `etcd may still be running on ${hosts.join(', ')}`, {
+    hint: `Make sure that each host is switched off, then repeat the command with\n${options}`,
+  });
+}
+
+/** Sends the approval. Unless `--no-wait` is set, also prints the progress and the report. */
+export async function approve(
+  client: SchedulerClient,
+  flags: ApprovalFlags,
+  request: { readonly path: string; readonly body: object },
+): Promise<void> {
+  const { hostOff: hostsOff, allowNoAuthentication } = flags;
+  const isQuiet = flags.json === true;
+  const before = await client.view();
+  const text = await client.post(request.path, { ...request.body, hostsOff, allowNoAuthentication });
+  const { message, recovery: id } = recoveryReceiptSchema.parse(JSON.parse(text));
+  if (!isQuiet) printLine(message);
+  if (flags.wait !== true || id === undefined) {
+    if (isQuiet) process.stdout.write(text);
+    return;
+  }
+  const printJobs = createJobPrinter();
+  let hasReport = false;
+  await waitFor(client, {
+    before,
+    isQuiet,
+    slots: null,
+    resultIn: (view) => {
+      if (!isQuiet) printJobs(view);
+      hasReport = view.recovery.last?.id === id;
+      return resultOf(id, view);
+    },
+  });
+  if (!hasReport) return;
+  const report = await acrossRestart(() =>
+    client.read(`/v1/recoveries/${encodeURIComponent(id)}`, reportSchema),
+  );
+  if (!isQuiet) printLine('');
+  printReport(report, flags);
+}
+
+function resultOf(id: string, { recovery: { running, last, outlook } }: PublishedView): Result {
+  if (running?.id === id) {
+    const needsOperator = outlook?.state === 'asking' || outlook?.state === 'stuck';
+    return needsOperator ? { isDone: false, text: `the recovery cannot continue: ${outlook.message}` } : null;
+  }
+  if (last?.id !== id)
+    return { isDone: false, text: `recovery ${id} is no longer running: see etcd-mesos recovery list` };
+  if (last.state === 'starting') return null;
+  if (last.state !== 'cancelled') return { isDone: true, text: 'the cluster is serving clients again' };
+  if (last.kind === 'restore') return { isDone: false, text: 'the restore was cancelled' };
+  return outlook === null
+    ? { isDone: true, text: 'the quorum has returned, so no recovery was needed' }
+    : { isDone: false, text: 'the recovery was cancelled' };
+}
+
+const JOB_LINE_INTERVAL_MS = 3_000;
+
+function createJobPrinter(): (view: PublishedView) => void {
+  let printed: readonly string[] = [];
+  let printedAtMs: number | null = null;
+  return ({ recovery, atMs }) => {
+    printedAtMs ??= atMs;
+    if (atMs - printedAtMs < JOB_LINE_INTERVAL_MS) return;
+    const lines = recovery.running?.jobs.map((job) => `${job.slot}: ${describeJob(job)}`) ?? [];
+    for (const line of lines) if (!printed.includes(line)) printLine(line);
+    printed = lines;
+    printedAtMs = atMs;
+  };
+}

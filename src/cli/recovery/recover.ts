@@ -1,0 +1,91 @@
+import { type Command, Option } from 'commander';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
+import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import { statusLine } from '../../protocol/status/phrase.ts';
+import { describeLoss, fateLines, verdictOf } from '../../protocol/status/recovery-status.ts';
+import { type Paint, paintFor } from '../common/colours.ts';
+import { confirm } from '../common/confirm.ts';
+import { connect } from '../common/scheduler-flags.ts';
+import { labelledSection, paragraph, textOf } from '../common/text-layout.ts';
+import {
+  type ApprovalFlags,
+  addApprovalOptions,
+  approve,
+  assertHostsOff,
+  previewStream,
+  printConsequences,
+} from './approval.ts';
+import { RecoveryCommandError } from './recovery-error.ts';
+
+interface Flags extends ApprovalFlags {
+  readonly source?: SourceChoice;
+}
+
+const HELP = `
+Shows what has become of each member and what each choice keeps, then asks.
+Nothing changes unless you answer yes. Details: docs/recovery.md
+
+Exit code: 0 if the cluster is serving again, 1 if you decline, if there is
+nothing to recover, or if the recovery fails.`;
+
+export function register(command: Command): void {
+  command.addOption(
+    new Option('--source <source>', 'The data to recover from; default: the best choice').choices(
+      SOURCE_CHOICES,
+    ),
+  );
+  addApprovalOptions(command)
+    .option('--json', 'Print only the report, as JSON')
+    .addHelpText('after', HELP)
+    .action(recover);
+}
+
+async function recover(flags: Flags): Promise<void> {
+  const client = await connect(flags);
+  const view = await client.view();
+  const outlook = outlookIn(view);
+  const stream = previewStream(flags);
+  stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
+  const { source, loss } = choose(outlook, flags.source);
+  assertHostsOff(view, flags);
+  printConsequences(flags, [
+    `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(loss)}.`,
+  ]);
+  if (!(await confirm('Recover now?', flags))) return;
+  await approve(client, flags, { path: '/v1/recover', body: { outage: outlook.outage, source } });
+}
+
+function outlookIn({ recovery, framework, health }: PublishedView): RecoveryOutlook {
+  if (recovery.outlook !== null) return recovery.outlook;
+  const message = `the scheduler has not detected a lost quorum: ${framework.name} is ${health.state}`;
+  throw new RecoveryCommandError('nothing-to-recover', message, {
+    hint: 'See etcd-mesos status.\nTo go back to an earlier state, use etcd-mesos restore --into-cluster.',
+  });
+}
+
+function choose({ choices }: RecoveryOutlook, wanted: SourceChoice | undefined): RecoveryChoice {
+  const choice = choices.find(({ source }) => wanted === undefined || source === wanted);
+  if (choice !== undefined) return choice;
+  if (choices.length === 0) {
+    throw new RecoveryCommandError('no-source', 'there is nothing to recover from at the moment', {
+      hint: 'Bring back a member’s host or the archive. See docs/recovery.md.',
+    });
+  }
+  throw new RecoveryCommandError('no-source', `--source ${wanted} is not available`, {
+    hint: `Use ${choices.map(({ source }) => source).join(' or ')}.`,
+  });
+}
+
+function renderOutlook(name: string, outlook: RecoveryOutlook, paint: Paint): string {
+  const choices = outlook.choices.flatMap(({ source, keeps, loss }) => [
+    statusLine(source, `keeps ${keeps}`),
+    statusLine(null, verdictOf(loss), `: ${describeLoss(loss)}`),
+  ]);
+  return textOf([
+    ...paragraph(`${name} has no quorum. Its last known revision is ${outlook.knownRevision}.`),
+    ...paragraph(`${outlook.state}: ${outlook.message}`),
+    ...labelledSection('members', fateLines(outlook), paint),
+    ...labelledSection('choices for --source, best first', choices, paint),
+  ]);
+}

@@ -1,0 +1,13 @@
+import { CodedError } from '../../base/errors.ts';
+
+/** A recovery command has stopped before it changed anything. */
+export class RecoveryCommandError extends CodedError<
+  /** The cluster has not lost its quorum, or has not been created yet. */
+  | 'nothing-to-recover'
+  /** The chosen source has no data, or no source has any. */
+  | 'no-source'
+  /** A member on an unreachable host may still be running. */
+  | 'host-may-run'
+  /** No report, or more than one, matches the ID. */
+  | 'not-found'
+> {}

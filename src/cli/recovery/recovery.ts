@@ -1,0 +1,116 @@
+import type { Command } from 'commander';
+import { describeError } from '../../base/errors.ts';
+import { printable } from '../../base/printable-text.ts';
+import { recoveriesAnswerSchema, recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
+import { type RecoveryReport, reportSchema } from '../../protocol/record/recovery.ts';
+import { type ArchiveFlags, addArchiveOptions } from '../backup/archive-flags.ts';
+import { paintFor } from '../common/colours.ts';
+import { confirm } from '../common/confirm.ts';
+import { parseNonEmpty } from '../common/option-values.ts';
+import { prettyJson } from '../common/output.ts';
+import {
+  addQueryOptions,
+  connect,
+  type QueryFlags,
+  schedulerOption,
+  tokenFileOption,
+} from '../common/scheduler-flags.ts';
+import { paragraph, textOf } from '../common/text-layout.ts';
+import { operate } from '../operations/operation.ts';
+import { RecoveryCommandError } from './recovery-error.ts';
+import { type Recoveries, renderRecoveries, renderReport } from './report-table.ts';
+
+type ReadFlags = QueryFlags & ArchiveFlags;
+
+const ARCHIVE_HELP = '\nWith --archive, the reports are read from the archive, without a scheduler.';
+
+export function register(command: Command): void {
+  const reader = (name: string): Command =>
+    addArchiveOptions(command.command(name).addOption(schedulerOption()), { isOptional: true }).addHelpText(
+      'after',
+      ARCHIVE_HELP,
+    );
+  reader('list')
+    .description('List the recoveries, and the volumes that they have left behind')
+    .action(async (flags: ReadFlags, list: Command) => {
+      const found = await readRecoveries(flags, list);
+      const paint = paintFor(process.stdout, process.env);
+      process.stdout.write(flags.json === true ? `${prettyJson(found)}\n` : renderRecoveries(found, paint));
+    });
+  reader('show')
+    .description('Show what a recovery has kept, and what may be lost')
+    .argument('[id]', 'The ID from `recovery list`; default: the newest', parseNonEmpty)
+    .addOption(tokenFileOption())
+    .action(async (id: string | undefined, flags: ReadFlags, show: Command) => {
+      const report = findReport((await readRecoveries(flags, show)).reports, id);
+      printReport(usesArchive(show) ? report : await withKeyNames(report, flags), flags);
+    });
+  addQueryOptions(command.command('discard'))
+    .description('Destroy a volume that a recovery has left behind')
+    .argument('<seat>', 'The seat from `recovery list`', parseNonEmpty)
+    .option('--yes', 'Do not ask for confirmation')
+    .addOption(tokenFileOption())
+    .action(discard);
+}
+
+/** ETCD_MESOS_ARCHIVE does not count, because it is also set next to a running scheduler, which knows more. */
+const usesArchive = (command: Command): boolean => command.getOptionValueSource('archive') === 'cli';
+
+async function readRecoveries(flags: ReadFlags, command: Command): Promise<Recoveries> {
+  if (!usesArchive(command))
+    return await (await connect(flags)).read('/v1/recoveries', recoveriesAnswerSchema);
+  const { openArchiveToRead, readReports } = await import('../../runtime/archive/archive-place.ts');
+  const never = new AbortController().signal;
+  const { reports, damaged } = await readReports(await openArchiveToRead(flags, never), never);
+  for (const { object, problem } of damaged)
+    process.stderr.write(`${printable(`${object} was skipped: ${problem}`)}\n`);
+  return { reports };
+}
+
+function findReport(reports: readonly RecoveryReport[], id: string | undefined): RecoveryReport {
+  const [report, ...others] =
+    id === undefined ? reports.slice(-1) : reports.filter((one) => one.id.startsWith(id));
+  if (report !== undefined && others.length === 0) return report;
+  if (report !== undefined) {
+    throw new RecoveryCommandError('not-found', `several reports begin with ${id}`, {
+      hint: `Use one of ${[report, ...others].map((one) => one.id).join(', ')}.`,
+    });
+  }
+  const message = id === undefined ? 'there are no recovery reports' : `there is no recovery report ${id}`;
+  throw new RecoveryCommandError('not-found', message, {
+    hint: 'See etcd-mesos recovery list. Older reports are only in the archive (--archive).',
+  });
+}
+
+/** Only the key names need the API token, so the rest of the report is shown even without it. */
+async function withKeyNames(report: RecoveryReport, flags: QueryFlags): Promise<RecoveryReport> {
+  if (report.lateDisks.every(({ found }) => found === null || found.changes === 0)) return report;
+  try {
+    return await (await connect(flags)).read(`/v1/recoveries/${encodeURIComponent(report.id)}`, reportSchema);
+  } catch (error) {
+    process.stderr.write(`Key names are not shown: ${printable(describeError(error))}\n`);
+    return report;
+  }
+}
+
+export function printReport(report: RecoveryReport, { json }: QueryFlags): void {
+  const paint = paintFor(process.stdout, process.env);
+  process.stdout.write(json === true ? `${prettyJson(report)}\n` : renderReport(report, paint));
+}
+
+async function discard(seat: string, flags: QueryFlags & { readonly yes?: true }): Promise<void> {
+  const { recovery } = await (await connect(flags)).view();
+  const disk = recovery.oldDisks.find((one) => one.seat === seat);
+  // For any other seat, the scheduler explains why there is nothing to discard.
+  if (disk !== undefined && flags.yes !== true) {
+    const volume = `the old volume of ${disk.slot} on ${disk.hostname}`;
+    process.stderr.write(textOf(paragraph(`Any writes that exist only on ${volume} will be lost for good.`)));
+    if (!(await confirm('Destroy the volume?', flags))) return;
+  }
+  await operate(flags, {
+    path: `/v1/old-disks/${encodeURIComponent(seat)}/discard`,
+    body: {},
+    parse: (text) => recoveryReceiptSchema.parse(JSON.parse(text)),
+    follow: () => null,
+  });
+}

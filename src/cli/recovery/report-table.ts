@@ -1,0 +1,165 @@
+import { formatAge } from '../../base/duration.ts';
+import { printable } from '../../base/printable-text.ts';
+import { countOf, formatBytes } from '../../base/quantities.ts';
+import type { RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
+import type { MemberEvidence, OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
+import type { DataFile } from '../../protocol/recovery/jobs.ts';
+import { timeOf } from '../../protocol/status/archive-status.ts';
+import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
+import {
+  describeKind,
+  describeLoss,
+  describeRequester,
+  describeStep,
+  totalMsOf,
+  verdictOf,
+} from '../../protocol/status/recovery-status.ts';
+import type { Paint } from '../common/colours.ts';
+import { alignColumns } from '../common/output.ts';
+import { labelledLines, labelledSection, paragraph, textOf } from '../common/text-layout.ts';
+
+/** An archive has only the reports. */
+export type Recoveries = Partial<Omit<RecoveriesAnswer, 'reports'>> & {
+  readonly reports: readonly RecoveryReport[];
+};
+
+const STATES: Readonly<Record<RecoveryReport['state'], string>> = {
+  starting: 'the new cluster is starting',
+  serving: 'the new cluster is serving clients; the old data is still kept',
+  finished: 'finished',
+  cancelled: 'the members’ data was not changed',
+};
+
+const DISK_STATES: Readonly<Record<OldDisk['state'], string>> = {
+  unread: 'will be examined if it returns',
+  recovered: 'has nothing new, and will be released',
+  kept: 'kept, because it may hold writes that were not recovered',
+};
+
+/** `recovery show` accepts the beginning of an ID. */
+const SHORT_ID_LENGTH = 8;
+
+/** The output of `etcd-mesos recovery list`. */
+export function renderRecoveries(
+  { reports, outlook, running, oldDisks = [] }: Recoveries,
+  paint: Paint,
+): string {
+  const rows = reports.map(({ id, decidedAtMs, kind, result }) => [
+    printable(id.slice(0, SHORT_ID_LENGTH)),
+    timeOf(decidedAtMs),
+    kind,
+    String(result?.epoch ?? '-'),
+    verdictOf(result?.loss ?? null).text,
+  ]);
+  const now =
+    running == null ? outlook?.message : `${describeKind(running.kind)}: ${describeStep(running.step)}`;
+  const disks = oldDisks.flatMap(({ slot, hostname, seat, state }) => [
+    statusLine(slot, `seat ${seat} on ${hostname}`),
+    statusLine(null, DISK_STATES[state]),
+  ]);
+  return textOf([
+    ...(rows.length === 0
+      ? ['there are no recovery reports']
+      : alignColumns([['ID', 'TIME', 'KIND', 'EPOCH', 'RESULT'], ...rows])),
+    ...(now === undefined ? [] : ['', ...paragraph(`now: ${now}`)]),
+    ...labelledSection('old disks', disks, paint),
+  ]);
+}
+
+/** The output of `etcd-mesos recovery show`. */
+export function renderReport(report: RecoveryReport, paint: Paint): string {
+  const { id, kind, by, state, openedAtMs, reason, result, members, times, lateDisks } = report;
+  const outcome = result === null ? reason : describeLoss(result.loss);
+  const summary = [
+    statusLine('result', verdictOf(result?.loss ?? null), `: ${outcome}`),
+    ...riskLines(report),
+    statusLine('report', id),
+    statusLine('kind', `${describeKind(kind)} (${describeRequester(by)})`),
+    statusLine('began', timeOf(openedAtMs)),
+    statusLine('state', STATES[state]),
+    ...epochLines(report),
+  ];
+  const steps = times.map(({ step, tookMs }) => statusLine(durationText(tookMs), describeStep(step)));
+  return textOf([
+    ...labelledLines(summary, paint),
+    ...labelledSection('evidence', members.flatMap(evidenceLines), paint),
+    ...labelledSection(`steps (${durationText(totalMsOf(report))} in total)`, steps, paint),
+    ...labelledSection('disks that returned later', lateDisks.flatMap(lateDiskLines), paint),
+  ]);
+}
+
+const durationText = (ms: number): string => (ms < 60_000 ? `${(ms / 1000).toFixed(2)}s` : formatAge(ms));
+
+/** Tells the operator which period to check in the clients' logs. */
+function riskLines({ result }: RecoveryReport): readonly StatusLine[] {
+  if (result?.loss.kind !== 'possible' || result.loss.boundMs === null) return [];
+  const from = timeOf(result.servedUntilMs - result.loss.boundMs);
+  const until = timeOf(Math.ceil(result.servedUntilMs / 1000) * 1000);
+  return [statusLine('at risk', `writes from ${from} to ${until}`)];
+}
+
+function epochLines({ oldEpoch, reason, result }: RecoveryReport): readonly StatusLine[] {
+  if (result === null) return [];
+  const { epoch, clusterId, founders, knownRevision, file } = result;
+  const old =
+    oldEpoch === null
+      ? []
+      : [
+          statusLine('old cluster', `epoch ${oldEpoch.number}, ID ${oldEpoch.clusterId}`),
+          statusLine('known', `the old cluster reached at least revision ${knownRevision}`),
+        ];
+  return [
+    statusLine('source', reason),
+    ...old,
+    ...fileLines(file),
+    statusLine('new cluster', `epoch ${epoch}, ID ${clusterId}, started with ${founders.join(', ')}`),
+  ];
+}
+
+function fileLines(file: DataFile): readonly StatusLine[] {
+  const { revision, headRevision, diskRevision, archiveRevision, forkRevision, provenRevision } = file;
+  const origins = [
+    ...(diskRevision === null ? [] : [`disk up to ${diskRevision}`]),
+    ...(archiveRevision === null ? [] : [`archive up to ${archiveRevision}`]),
+    formatBytes(file.sizeBytes),
+  ];
+  const raised = `to revision ${headRevision}; earlier revisions are compacted, so watchers must list again`;
+  const fork = `the disk and the archive disagreed from revision ${forkRevision}, so the archive was used`;
+  return [
+    statusLine('recovered', `revision ${revision} (${origins.join(', ')})`),
+    ...(headRevision === revision ? [] : [statusLine('raised', raised)]),
+    ...(forkRevision === null ? [] : [statusLine('fork', fork)]),
+    provenRevision === null
+      ? statusLine('hash', highlight('unproven', 'warning'), ': no hash from the old cluster was comparable')
+      : statusLine('hash', highlight('matches', 'good'), ` the old cluster’s at revision ${provenRevision}`),
+    ...file.notes.map((note) => statusLine('note', note)),
+  ];
+}
+
+function evidenceLines({ slot, hostname, evidence, log }: MemberEvidence): readonly StatusLine[] {
+  return [statusLine(slot, `on ${hostname}: ${evidence}`), statusLine(null, describeLog(log))];
+}
+
+function describeLog(log: MemberEvidence['log']): string {
+  if (log === null) return 'its log was not read';
+  const { last, damage } = log;
+  const end =
+    last === null ? 'it has no usable log' : `its log ends at term ${last.term}, index ${last.index}`;
+  return damage === null ? end : `${end}; ${damage}`;
+}
+
+function lateDiskLines(disk: RecoveryReport['lateDisks'][number]): readonly StatusLine[] {
+  const { slot, seat, hostname, volumeId, atMs, kept, message, found } = disk;
+  const details = kept ? [`seat: ${seat}`, `volume: ${volumeId}`] : [];
+  if (kept && found !== null) {
+    details.push(
+      `snapshot on the volume: ${found.snapshot}`,
+      `${countOf(found.changes, 'change')}, up to revision ${found.revision}`,
+      ...found.keys.map((key) => `key: ${key}`),
+    );
+  }
+  return [
+    statusLine(slot, `on ${hostname}, ${timeOf(atMs)}: ${message}`),
+    ...details.map((text) => statusLine(null, text)),
+  ];
+}

@@ -1,0 +1,63 @@
+import { type RestorePreview, restorePreviewSchema } from '../../protocol/api/recoveries.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
+import { parseTarget, timeText } from '../../runtime/restore/run-restore.ts';
+import { paintFor } from '../common/colours.ts';
+import { confirm } from '../common/confirm.ts';
+import { connect } from '../common/scheduler-flags.ts';
+import { labelledLines, textOf } from '../common/text-layout.ts';
+import { type ApprovalFlags, approve, assertHostsOff, previewStream, printConsequences } from './approval.ts';
+import { RecoveryCommandError } from './recovery-error.ts';
+
+const CONSEQUENCE =
+  'All members will be stopped, and clients will get errors until the restore has finished. The members’ current ' +
+  'data is archived first. The revision is then raised, so watchers must list again.';
+
+/** Runs `etcd-mesos restore --into-cluster`. */
+export async function restoreIntoCluster(
+  flags: ApprovalFlags & { readonly to: string; readonly epoch?: number },
+): Promise<void> {
+  // An invalid target gets the same error and exit code as in an offline restore.
+  parseTarget(flags.to);
+  const client = await connect(flags);
+  const query = new URLSearchParams({ to: flags.to });
+  if (flags.epoch !== undefined) query.set('epoch', String(flags.epoch));
+  const preview = await client.read(`/v1/restore?${query}`, restorePreviewSchema);
+  const view = await client.view();
+  if (view.epoch === null) {
+    throw new RecoveryCommandError('nothing-to-recover', 'the cluster has not been created yet', {
+      hint: 'To create a cluster from its archive, start the scheduler with --bootstrap=restore.',
+    });
+  }
+  const replaces = view.epoch.number;
+  const stream = previewStream(flags);
+  stream.write(textOf(labelledLines(previewLines(view, replaces, preview), paintFor(stream, process.env))));
+  assertHostsOff(view, flags);
+  printConsequences(flags, [CONSEQUENCE]);
+  if (!(await confirm('Restore now?', flags))) return;
+  const { target: to, epoch } = preview.point;
+  await approve(client, flags, { path: '/v1/restore', body: { to, epoch, replaces } });
+}
+
+function previewLines(
+  view: PublishedView,
+  epoch: number,
+  { point, revision, atMs }: RestorePreview,
+): readonly StatusLine[] {
+  const current = [...view.members.map((member) => member.revision), view.recovery.outlook?.knownRevision]
+    .map((text) => BigInt(text ?? 0))
+    .reduce((highest, next) => (next > highest ? next : highest));
+  const time = atMs === null ? '' : ` of ${timeText(atMs)}`;
+  return [
+    statusLine(
+      'cluster',
+      `${view.framework.name}, epoch ${epoch}, revision ${current === 0n ? 'unknown' : current}`,
+    ),
+    statusLine('back to', `epoch ${point.epoch}, revision ${revision}${time}`),
+    statusLine(
+      'discards',
+      highlight(`every write after revision ${revision}`, 'bad'),
+      ', including those that clients make until the members stop',
+    ),
+  ];
+}

@@ -1,0 +1,144 @@
+import type * as z from 'zod';
+import { jsonOf } from '../../base/body.ts';
+import { CodedError, hintOf } from '../../base/errors.ts';
+import { excerpt } from '../../base/printable-text.ts';
+import {
+  type RecoveriesAnswer,
+  type RestorePreview,
+  type RestoreQuery,
+  recoverRequestSchema,
+  restoreQuerySchema,
+  restoreRequestSchema,
+} from '../../protocol/api/recoveries.ts';
+import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import { type CommandSource, operatorOf, submitAndRespond } from './api-commands.ts';
+import { type ApiContext, type ApiRoute, change, json, problem, status, withView } from './api-routes.ts';
+
+export interface RecoverySource extends CommandSource {
+  /** The stored reports, oldest first. */
+  readonly reports: () => Promise<readonly RecoveryReport[]>;
+  /** Finds a restore target in the archive. Rejects with a `CodedError` if the target cannot be restored. */
+  readonly resolveRestore: (query: RestoreQuery) => Promise<RestorePreview>;
+}
+
+export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
+  const { view, reports } = source;
+  return [
+    status(
+      '/v1/recoveries',
+      'the recovery choices during an outage, the running recovery, old disks and recent reports',
+      withView(view, async (context, { recovery: { last: _, ...current } }) =>
+        json(context, { ...current, reports: (await reports()).map(withoutKeys) } satisfies RecoveriesAnswer),
+      ),
+    ),
+    {
+      method: 'get',
+      path: '/v1/recoveries/:id',
+      access: 'data',
+      about: 'one recovery report, including the names of keys that were found on old disks',
+      handler: withView(view, async (context) => {
+        const id = context.req.param('id') ?? '';
+        const report = (await reports()).find((one) => one.id === id);
+        return report === undefined
+          ? problem(
+              context,
+              404,
+              `there is no report ${excerpt(id)}`,
+              'GET /v1/recoveries lists the reports.',
+            )
+          : json(context, report);
+      }),
+    },
+    change('/v1/recover', 'approve a recovery from a lost quorum', (context) => recover(context, source)),
+    {
+      method: 'get',
+      path: '/v1/restore',
+      access: 'data',
+      about: 'the revision that a restore would go back to; ?to=…, optional &epoch=…',
+      handler: withView(view, (context) => previewRestore(context, source)),
+    },
+    change(
+      '/v1/restore',
+      'take the cluster back to a point in the archive; body {"to": …, "replaces": <current epoch>}',
+      withView(view, (context) => restore(context, source)),
+    ),
+    change('/v1/old-disks/:seat/discard', 'destroy a volume of an earlier epoch', (context) => {
+      const seat = context.req.param('seat') ?? '';
+      return submitAndRespond(context, source, { kind: 'discard-disk', seat, by: operatorOf(context) });
+    }),
+  ];
+}
+
+/** Key names are the users' data, so they are not served without the token. */
+function withoutKeys(report: RecoveryReport): RecoveryReport {
+  const lateDisks = report.lateDisks.map((disk) =>
+    disk.found === null ? disk : { ...disk, found: { ...disk.found, keys: [] } },
+  );
+  return { ...report, lateDisks };
+}
+
+async function recover(context: ApiContext, source: RecoverySource): Promise<Response> {
+  const example = '{"source": "all", "hostsOff": ["agent-1"]}';
+  const body = validated(context, recoverRequestSchema, await bodyOf(context), example);
+  if (body instanceof Response) return body;
+  const { allowNoAuthentication: mayDropAuthentication, ...request } = body;
+  const by = operatorOf(context);
+  return await submitAndRespond(context, source, { kind: 'recover', ...request, mayDropAuthentication, by });
+}
+
+async function previewRestore(context: ApiContext, source: RecoverySource): Promise<Response> {
+  const { epoch, ...rest } = context.req.query();
+  const given = { ...rest, epoch: /^\d+$/.test(epoch ?? '') ? Number(epoch) : epoch };
+  const query = validated(context, restoreQuerySchema, given, '?to=2026-03-01T09:30:00Z');
+  if (query instanceof Response) return query;
+  const preview = await resolveOrExplain(context, source, query);
+  return preview instanceof Response ? preview : json(context, preview);
+}
+
+async function restore(context: ApiContext, source: RecoverySource): Promise<Response> {
+  const example = '{"to": "2026-03-01T09:30:00Z", "replaces": 1}, where 1 is the current epoch';
+  const body = validated(context, restoreRequestSchema, await bodyOf(context), example);
+  if (body instanceof Response) return body;
+  const { to, epoch, allowNoAuthentication: mayDropAuthentication, ...request } = body;
+  const preview = await resolveOrExplain(context, source, { to, epoch });
+  if (preview instanceof Response) return preview;
+  return await submitAndRespond(context, source, {
+    kind: 'restore',
+    ...request,
+    point: preview.point,
+    mayDropAuthentication,
+    by: operatorOf(context),
+  });
+}
+
+async function resolveOrExplain(
+  context: ApiContext,
+  { resolveRestore }: RecoverySource,
+  query: RestoreQuery,
+): Promise<RestorePreview | Response> {
+  try {
+    return await resolveRestore(query);
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    const hint = hintOf(error, 'See etcd-mesos backup status. Nothing was changed.');
+    return problem(context, error.code === 'bad-target' ? 400 : 409, error.message, hint);
+  }
+}
+
+async function bodyOf(context: ApiContext): Promise<unknown> {
+  const text = await context.req.text();
+  return text.trim() === '' ? {} : (jsonOf(text) ?? text);
+}
+
+function validated<T>(
+  context: ApiContext,
+  schema: z.ZodType<T>,
+  given: unknown,
+  example: string,
+): T | Response {
+  const parsed = schema.safeParse(given);
+  if (parsed.success) return parsed.data;
+  const reasons = parsed.error.issues.map(({ path, message }) => [...path, message].join(': ')).join('; ');
+  const message = `the request ${excerpt(JSON.stringify(given))} is not valid: ${excerpt(reasons)}`;
+  return problem(context, 400, message, `Nothing was changed. Example: ${example}.`);
+}

@@ -1,0 +1,59 @@
+import { formatAge } from '../../base/duration.ts';
+import { NO_RECOVERY, type PublishedRecovery, type RunningRecovery } from '../../protocol/api/recoveries.ts';
+import type { ViewWarning } from '../../protocol/api/view.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import { describeLoss, totalMsOf } from '../../protocol/status/recovery-status.ts';
+import type { Observation } from '../../reconcile/observation.ts';
+import type { SchedulerSnapshot } from './snapshot.ts';
+
+export function recoveryOf({ record, observation, decision }: SchedulerSnapshot): PublishedRecovery {
+  if (record === null) return NO_RECOVERY;
+  const last = record.recoveries.at(-1);
+  return {
+    outlook: decision?.outlook ?? null,
+    running: runningRecoveryOf(record, observation),
+    oldDisks: record.oldDisks.map(({ seat: { id, slot, hostname }, ...disk }) => ({
+      seat: id,
+      slot,
+      hostname,
+      ...disk,
+    })),
+    last: last === undefined ? null : summaryOf(last),
+  };
+}
+
+export function runningRecoveryOf(record: ClusterRecord, seen: Observation | null): RunningRecovery | null {
+  if (record.recovery === null) return null;
+  const { id, kind, by, openedAtMs, attempt, step } = record.recovery;
+  const jobs = record.seats.flatMap((seat) => {
+    const job = seen?.members.get(seat.id)?.status?.recovery?.job ?? null;
+    if (job === null || job.state === 'done' || seat.taskEnd !== null) return [];
+    return [{ slot: seat.slot, state: job.state, progress: job.progress, problem: job.problem }];
+  });
+  return { id, kind, by, openedAtMs, attempt, step, jobs };
+}
+
+function summaryOf(report: RecoveryReport): PublishedRecovery['last'] {
+  const { id, kind, state, decidedAtMs, result } = report;
+  return { id, kind, state, decidedAtMs, tookMs: totalMsOf(report), loss: result?.loss ?? null };
+}
+
+/** Long enough that a loss on Friday evening is still shown on Monday morning. */
+const LOSS_WARNING_MS = 3 * 86_400_000;
+
+export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonly ViewWarning[] {
+  const losses = record.recoveries.flatMap(({ id, decidedAtMs, result }) => {
+    const ageMs = atMs - decidedAtMs;
+    if (result?.loss.kind !== 'possible' || ageMs >= LOSS_WARNING_MS) return [];
+    const message = `the cluster was recovered ${formatAge(ageMs)} ago, and ${describeLoss(result.loss)}. See etcd-mesos recovery show ${id}`;
+    return [{ code: 'loss-possible', message }];
+  });
+  const kept = record.oldDisks
+    .filter(({ state }) => state === 'kept')
+    .map(({ seat }) => ({
+      code: 'old-disk-kept',
+      message: `the old volume of ${seat.slot} on ${seat.hostname} may hold writes that were not recovered. Copy what you need, then run etcd-mesos recovery discard ${seat.id}`,
+    }));
+  return [...losses, ...kept];
+}

@@ -1,0 +1,68 @@
+import type { Activity } from '../../protocol/api/view.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import {
+  describeKind,
+  describeLoss,
+  describeRequester,
+  describeStep,
+} from '../../protocol/status/recovery-status.ts';
+
+/** Returns the activity log entries for the progress that a recovery has made between two cluster records. */
+export function recoveryChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
+  return [
+    ...vouchedHosts(before, after),
+    ...after.recoveries.flatMap((report) => {
+      const old = before.recoveries.find(({ id }) => id === report.id);
+      const lateDisks = report.lateDisks
+        .filter(({ seat }) => old?.lateDisks.some((disk) => disk.seat === seat) !== true)
+        .map(({ slot, hostname, message }) => ({
+          slot,
+          text: `its old volume on ${hostname} has returned`,
+          reason: message,
+        }));
+      return old?.state === report.state ? lateDisks : [stateChange(report), ...lateDisks];
+    }),
+    ...stepChanges(before, after),
+  ];
+}
+
+function vouchedHosts(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
+  return after.seats.flatMap(({ slot, hostname, task }) => {
+    const [old, vouched] = [before, after].map(({ outage }) =>
+      outage?.vouched.find((one) => one.task === task),
+    );
+    if (vouched === undefined || old !== undefined) return [];
+    return [{ slot, text: `${hostname} counts as switched off`, reason: `confirmed by ${vouched.by}` }];
+  });
+}
+
+function stepChanges(before: ClusterRecord, { recovery, seats }: ClusterRecord): readonly Activity[] {
+  if (recovery === null) return [];
+  const { id, kind, by, step, attempt, rejected } = recovery;
+  const old = before.recovery?.id === id ? before.recovery : null;
+  const parts: Activity[] = [];
+  if (old === null)
+    parts.push({ slot: null, text: `the ${describeKind(kind)} has begun`, reason: describeRequester(by) });
+  for (const { source, problem } of rejected.slice(old?.rejected.length ?? 0)) {
+    const slot = seats.find((seat) => seat.id === source)?.slot ?? null;
+    parts.push({
+      slot,
+      text: `${slot === null ? `the ${source}` : 'its disk'} cannot be used`,
+      reason: problem,
+    });
+  }
+  if (old?.step !== step || old.attempt !== attempt)
+    parts.push({ slot: null, text: describeStep(step), reason: `${describeKind(kind)}, attempt ${attempt}` });
+  return parts;
+}
+
+function stateChange({ kind, state, reason, result }: RecoveryReport): Activity {
+  const name = describeKind(kind);
+  if (result === null) return { slot: null, text: `the ${name} was cancelled`, reason };
+  const { epoch, founders, loss } = result;
+  if (state === 'starting')
+    return { slot: null, text: `starting epoch ${epoch} with ${founders.join(', ')}`, reason };
+  const text = state === 'serving' ? `epoch ${epoch} is serving clients` : `the ${name} has finished`;
+  return { slot: null, text, reason: describeLoss(loss) };
+}

@@ -1,0 +1,95 @@
+import * as z from 'zod';
+import { uint64Text, wallMs } from '../identifiers.ts';
+import { lossSchema, oldDiskSchema, reportSchema, SOURCE_CHOICES } from '../record/recovery.ts';
+import { archivePointSchema } from '../recovery/jobs.ts';
+import { outlookSchema } from '../recovery/outlook.ts';
+
+/** A recovery that has not started its new epoch yet. */
+const runningRecoverySchema = z.object({
+  id: z.string(),
+  kind: z.string(),
+  /** Who requested or approved the recovery, or `null` if it is automatic. */
+  by: z.string().nullable(),
+  openedAtMs: wallMs,
+  attempt: z.number().int().min(1),
+  step: z.string(),
+  /** The members' jobs that are running or have failed. */
+  jobs: z.array(
+    z.object({
+      slot: z.string(),
+      state: z.string(),
+      progress: z
+        .object({ step: z.string(), doneBytes: z.number(), totalBytes: z.number().nullable() })
+        .nullable(),
+      problem: z.string().nullable(),
+    }),
+  ),
+});
+export type RunningRecovery = z.infer<typeof runningRecoverySchema>;
+
+/** The `recovery` field of `GET /v1/view`. */
+export const recoveryViewSchema = z.object({
+  /** `null` while the cluster has a quorum. */
+  outlook: outlookSchema.nullable(),
+  running: runningRecoverySchema.nullable(),
+  /** The volumes of earlier epochs that are still reserved. */
+  oldDisks: z.array(
+    z.object({ ...oldDiskSchema.shape, seat: z.string(), slot: z.string(), hostname: z.string() }),
+  ),
+  /** A summary of the newest report. `loss` is `null` if that recovery was cancelled. */
+  last: z
+    .object({
+      id: z.string(),
+      kind: z.string(),
+      state: reportSchema.shape.state,
+      decidedAtMs: wallMs,
+      tookMs: z.number().min(0),
+      loss: lossSchema.nullable(),
+    })
+    .nullable(),
+});
+export type PublishedRecovery = z.infer<typeof recoveryViewSchema>;
+
+export const NO_RECOVERY: PublishedRecovery = { outlook: null, running: null, oldDisks: [], last: null };
+
+/** The response to `GET /v1/recoveries`. The reports are sorted oldest first, and contain no key names. */
+export const recoveriesAnswerSchema = recoveryViewSchema
+  .omit({ last: true })
+  .extend({ reports: z.array(reportSchema) });
+export type RecoveriesAnswer = z.infer<typeof recoveriesAnswerSchema>;
+
+const approval = {
+  hostsOff: z.array(z.string().min(1).max(255)).max(32).default([]),
+  allowNoAuthentication: z.boolean().default(false),
+};
+
+/** The body of `POST /v1/recover`. */
+export const recoverRequestSchema = z.strictObject({
+  outage: z.string().min(1).max(200).nullable().default(null),
+  source: z.enum(SOURCE_CHOICES).nullable().default(null),
+  ...approval,
+});
+
+/** The query of `GET /v1/restore`. An `epoch` of `null` selects the newest epoch. */
+export const restoreQuerySchema = z.strictObject({
+  to: archivePointSchema.shape.target,
+  epoch: archivePointSchema.shape.epoch.nullable().default(null),
+});
+export type RestoreQuery = z.infer<typeof restoreQuerySchema>;
+
+/** The body of `POST /v1/restore`. `replaces` is the current epoch, so that a repeated request does not restore twice. */
+export const restoreRequestSchema = restoreQuerySchema.extend({
+  replaces: archivePointSchema.shape.epoch,
+  ...approval,
+});
+
+/** The response to `GET /v1/restore`. `atMs` is when the revision was archived, or `null` if that is unknown. */
+export const restorePreviewSchema = z.object({
+  point: archivePointSchema,
+  revision: uint64Text,
+  atMs: z.number().nullable(),
+});
+export type RestorePreview = z.infer<typeof restorePreviewSchema>;
+
+/** The response to `POST /v1/recover` and `POST /v1/restore`. */
+export const recoveryReceiptSchema = z.object({ message: z.string(), recovery: z.string().optional() });

@@ -1,0 +1,99 @@
+import { describeError } from '../../base/errors.ts';
+import type { MemberStatus } from '../../protocol/member-status.ts';
+import { type OptionInputs, OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { FRESH_MS } from '../../reconcile/observation.ts';
+import { type ArchiveSurvey, openArchiveToRead, surveyArchive } from '../archive/archive-place.ts';
+import { placeOf } from '../archive/scheduler-archive.ts';
+import { createHttpTransport } from '../http/http-transport.ts';
+import { createMembersHttp } from '../http/members-http.ts';
+import { readConfigFile } from '../scheduler/config-file.ts';
+import { findMembers, type MemberAddress, type SourceResult } from './find-members.ts';
+
+/** The output of `etcd-mesos status --direct --json`. */
+export interface DirectStatus {
+  readonly name: string;
+  /** `unknown` if no supervisor responds. `unconfirmed` if none of those that respond can reach a quorum. */
+  readonly quorum: 'confirmed' | 'unconfirmed' | 'unknown';
+  readonly sources: readonly SourceResult[];
+  readonly members: readonly DirectMember[];
+  /** `null` if the options name no archive. */
+  readonly archive: ArchiveSurvey | { readonly problem: string } | null;
+}
+
+export interface DirectMember extends MemberAddress {
+  readonly hasQuorum: boolean;
+  /** `null` if the supervisor did not respond. */
+  readonly status: MemberStatus | null;
+  readonly problem: string | null;
+}
+
+const MEMBER_TIMEOUT_MS = 3_000;
+const ARCHIVE_TIMEOUT_MS = 30_000;
+
+/**
+ * Reads the state of a cluster without a scheduler. It writes nothing and takes no lock. A source that fails is
+ * reported in the result, because some of them are usually down when this is needed.
+ * @param inputs the scheduler's options
+ * @param supervisors the URLs of supervisors to ask in addition to those that are found
+ */
+export async function readDirectStatus(
+  inputs: Omit<OptionInputs, 'file'>,
+  supervisors: readonly string[],
+): Promise<DirectStatus> {
+  const options = withOptionalMaster({ ...inputs, file: await readConfigFile(inputs) });
+  const [{ sources, addresses }, archive] = await Promise.all([
+    findMembers(options, supervisors, inputs.environment['MESOS_SANDBOX']),
+    readArchive(options),
+  ]);
+  const members = await Promise.all(addresses.map(askMember));
+  const withoutQuorum = members.some(({ status }) => status !== null) ? 'unconfirmed' : 'unknown';
+  const quorum = members.some(({ hasQuorum }) => hasQuorum) ? 'confirmed' : withoutQuorum;
+  return { name: options.frameworkName, quorum, sources, members, archive };
+}
+
+/** Resolves the scheduler's options. `masterUrls` is empty if they name no master. */
+function withOptionalMaster(inputs: OptionInputs): SchedulerOptions {
+  try {
+    return resolveOptions(inputs).options;
+  } catch (error) {
+    const lacksMaster =
+      error instanceof OptionsError &&
+      error.problems.some(({ code, where }) => code === 'missing' && where === '--master');
+    if (!lacksMaster) throw error;
+    const { options } = resolveOptions({ ...inputs, argv: ['--master=unused.invalid', ...inputs.argv] });
+    return { ...options, masterUrls: [] };
+  }
+}
+
+async function askMember(address: MemberAddress): Promise<DirectMember> {
+  const failed = (problem: string): DirectMember => ({ ...address, hasQuorum: false, status: null, problem });
+  if (address.url === null) return failed('the Mesos master does not know its address');
+  const signal = AbortSignal.timeout(MEMBER_TIMEOUT_MS);
+  try {
+    const status = await createMembersHttp(createHttpTransport()).status(address.url, null, signal);
+    if (address.seat !== null && status.seat !== address.seat)
+      return failed(`${address.url} now belongs to another member`);
+    const { slot, seat, probe, needsUser, problem } = status;
+    const hasQuorum =
+      needsUser?.quorum === true || (probe?.confirmedMembers != null && probe.ageMs <= FRESH_MS);
+    return { ...address, slot, seat, hasQuorum, status, problem };
+  } catch (error) {
+    return failed(signal.aborted ? timedOut(address.url, MEMBER_TIMEOUT_MS) : describeError(error));
+  }
+}
+
+async function readArchive(options: SchedulerOptions): Promise<DirectStatus['archive']> {
+  const { archive, archiveKeyFile: keyFile } = options;
+  if (archive === null) return null;
+  const signal = AbortSignal.timeout(ARCHIVE_TIMEOUT_MS);
+  try {
+    const place = { ...placeOf(archive, options), ...(keyFile === null ? {} : { keyFile }) };
+    return await surveyArchive(await openArchiveToRead(place, signal), signal);
+  } catch (error) {
+    return { problem: signal.aborted ? timedOut(archive, ARCHIVE_TIMEOUT_MS) : describeError(error) };
+  }
+}
+
+const timedOut = (what: string, timeoutMs: number): string =>
+  `${what} did not respond within ${timeoutMs / 1000} s`;

@@ -1,0 +1,118 @@
+import { describeError } from '../../base/errors.ts';
+import { countOf } from '../../base/quantities.ts';
+import { findOurs, isVisible, portsOf } from '../../framework/adoption/found-seats.ts';
+import type { MasterSource } from '../../mesos/master-source.ts';
+import { createOperatorClient } from '../../mesos/operator-client.ts';
+import { supervisorUrlOf } from '../../protocol/launch.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { parseRecord } from '../../protocol/record/stored-record.ts';
+import { describeKind } from '../../protocol/status/recovery-status.ts';
+import { createHttpTransport } from '../http/http-transport.ts';
+import { createLogger } from '../log/logger.ts';
+import { createSystemClock } from '../machine/clock.ts';
+import { openMasterAccess } from '../scheduler/master-access.ts';
+import { openStateToRead, type StateReader } from '../state/scheduler-state.ts';
+
+export interface MemberAddress {
+  /** `slot` and `seat` are `null` if only the address is known. */
+  readonly slot: string | null;
+  readonly seat: string | null;
+  readonly hostname: string;
+  /** The supervisor's URL, or `null` if the master cannot reach the agent. */
+  readonly url: string | null;
+}
+
+export interface SourceResult {
+  readonly source: 'record' | 'mesos';
+  readonly failed: boolean;
+  readonly message: string;
+}
+
+interface Found {
+  readonly message: string;
+  readonly addresses: readonly MemberAddress[];
+}
+
+const MASTER_TIMEOUT_MS = 15_000;
+
+/** Combines the members in the stored cluster record, those that Mesos knows, and the given supervisor URLs. */
+export async function findMembers(
+  options: SchedulerOptions,
+  supervisors: readonly string[],
+  sandbox: string | undefined,
+): Promise<{ readonly sources: readonly SourceResult[]; readonly addresses: readonly MemberAddress[] }> {
+  const state = await openStateToRead(options, createLogger({ level: 'silent' }));
+  const results = await Promise.all([
+    settle('record', fromRecord(options, state)),
+    settle('mesos', fromMesos(options, state.masters, sandbox)),
+  ]);
+  await state.close();
+  const given = supervisors.map((url) => ({ slot: null, seat: null, hostname: new URL(url).host, url }));
+  const all = [...results.flatMap(({ addresses }) => addresses), ...given];
+  const isFirst = ({ seat, url }: MemberAddress, at: number): boolean =>
+    at === all.findIndex((other) => (seat === null ? other.url === url : other.seat === seat));
+  return {
+    sources: results.map(({ addresses: _, ...result }) => result),
+    addresses: all.filter(isFirst).sort((a, b) => (a.slot ?? '').localeCompare(b.slot ?? '')),
+  };
+}
+
+async function settle(source: SourceResult['source'], search: Promise<Found>): Promise<SourceResult & Found> {
+  try {
+    return { source, failed: false, ...(await search) };
+  } catch (error) {
+    return { source, failed: true, message: describeError(error), addresses: [] };
+  }
+}
+
+async function fromRecord({ zkState, stateDir }: SchedulerOptions, state: StateReader): Promise<Found> {
+  const bytes = await state.recordBytes();
+  if (bytes === null) return { message: `none in ${zkState ?? stateDir}`, addresses: [] };
+  const { epoch, seats, recovery } = parseRecord(bytes);
+  const work =
+    recovery === null
+      ? ''
+      : `; a ${describeKind(recovery.kind)} has begun, and only a scheduler can finish it`;
+  return {
+    message: `epoch ${epoch.number}, ${countOf(seats.length, 'member')}${work}`,
+    addresses: seats.map((seat) => ({
+      slot: seat.slot,
+      seat: seat.id,
+      hostname: seat.hostname,
+      url: supervisorUrlOf(seat),
+    })),
+  };
+}
+
+async function fromMesos(
+  options: SchedulerOptions,
+  masters: MasterSource | null,
+  sandbox: string | undefined,
+): Promise<Found> {
+  if (masters === null) return { message: 'not asked, because --master is not set', addresses: [] };
+  const access = await openMasterAccess(options, sandbox);
+  const ports = { transport: createHttpTransport({ ca: access.ca }), clock: createSystemClock() };
+  const masterHeaders = access.headers(ports);
+  const client = createOperatorClient({
+    ...ports,
+    masters,
+    ...(masterHeaders === undefined ? {} : { masterHeaders }),
+  });
+  const signal = AbortSignal.timeout(MASTER_TIMEOUT_MS);
+  const [frameworks, agents, tasks] = await Promise.all([
+    client.getFrameworks(signal),
+    client.getAgents(signal),
+    client.getTasks(signal),
+  ]);
+  const ours = findOurs({ frameworks, agents, tasks }, options.frameworkName);
+  const isConnected = ours.frameworks.some(({ connected }) => connected);
+  return {
+    message: `${countOf(ours.seats.length, 'member')}; ${isConnected ? 'a' : 'no'} scheduler is connected`,
+    addresses: ours.seats.map((found) => {
+      const { owner, host, hostname } = found;
+      const reserved = portsOf(found);
+      const url = reserved !== null && isVisible(found) ? supervisorUrlOf({ host, ports: reserved }) : null;
+      return { slot: owner.slot, seat: owner.seat, hostname, url };
+    }),
+  };
+}
