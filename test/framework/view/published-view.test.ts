@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { plain } from '../../../src/cli/common/colours.ts';
 import { renderStatus } from '../../../src/cli/status/status-table.ts';
+import { recordChanges } from '../../../src/framework/view/activities.ts';
 import { createMetrics } from '../../../src/framework/view/metrics.ts';
 import { publishedViewOf } from '../../../src/framework/view/published-view.ts';
 import type { SchedulerSnapshot } from '../../../src/framework/view/snapshot.ts';
@@ -9,11 +10,13 @@ import { peerUrlOf } from '../../../src/protocol/launch.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../../../src/protocol/member-status.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
+import { NO_RECOVERY_WORK } from '../../../src/protocol/recovery/jobs.ts';
 import { decide } from '../../../src/reconcile/decide.ts';
 import type { MemberView, Observation } from '../../../src/reconcile/observation.ts';
 import { NO_RESULTS } from '../../../src/reconcile/recovery/requests.ts';
 import { probe, status } from '../fake-master.ts';
 import { CONFIG, disruption, record, seat } from '../fixtures.ts';
+import { RECOVERY, RECOVERY_REPORT } from '../sample-recovery.ts';
 
 const BY = { build: 'test', scheduler: { url: 'http://10.0.0.8:23400', elected: false, terms: 1 } };
 
@@ -272,5 +275,62 @@ describe('the health of a member', () => {
     const metrics = await createMetrics().render(shown);
     expect(metrics).toContain(`etcd_mesos_cluster_healthy_voters ${healthy}\n`);
     expect(metrics.match(/^etcd_mesos_member_up\{.*\} 1$/gm)).toHaveLength(healthy);
+  });
+});
+
+describe('the published view of a recovery', () => {
+  const running: ClusterRecord = { ...formed, recovery: RECOVERY };
+  const recovered: ClusterRecord = {
+    ...formed,
+    epoch: { ...formed.epoch, number: 2 },
+    seats: seats.map((one, at) => ({
+      ...one,
+      data: { epoch: at === 1 ? 1 : 2, attempt: 1, started: true, memberId: `b${at}`, floor: null },
+    })),
+    recoveries: [{ ...RECOVERY_REPORT, state: 'starting' }],
+    oldDisks: [{ seat: seat({ id: 'old' }), recovery: RECOVERY.id, sinceMs: 1, state: 'kept' }],
+  };
+
+  test('shows the steps and the progress of the jobs in the recovery plan', () => {
+    const progress = { step: 'downloading', doneBytes: 1024, totalBytes: 4096 };
+    const job = { id: 'j', state: 'running', progress, problem: null, result: null } as const;
+    const views = { s1: view(status({ recovery: { ...NO_RECOVERY_WORK, job } })) };
+    const { plans } = published({ ...snapshot(null, views), record: running });
+    expect(plans.find(({ name }) => name === 'recovery')?.phases.flatMap(({ steps }) => steps)).toMatchObject(
+      [
+        { name: 'read-logs', status: 'COMPLETE' },
+        { name: 'build', status: 'COMPLETE' },
+        { status: 'STARTED', message: expect.stringContaining('etcd-1: downloading, 1.0 KiB of 4.0 KiB') },
+        { name: 'write-drafts', status: 'PENDING' },
+        { name: 'start', status: 'PENDING' },
+      ],
+    );
+  });
+
+  test('lists only members of the new epoch as endpoints, and no key names', () => {
+    const shown = publishedViewOf({ ...snapshot(null), record: recovered }, CONFIG, BY);
+    expect(shown.endpoints.client.map((url) => new URL(url).hostname)).toEqual(['10.0.0.1', '10.0.0.3']);
+    expect(JSON.stringify(shown)).not.toContain('/secret');
+  });
+
+  test('warns about a possible loss for three days, and about a kept disk until it is discarded', () => {
+    const codesAfter = (days: number): readonly string[] => {
+      const atMs = RECOVERY_REPORT.decidedAtMs + days * 86_400_000;
+      return published({ ...snapshot(null), record: recovered, atMs }).warnings.map(({ code }) => code);
+    };
+    expect(codesAfter(2)).toContain('loss-possible');
+    expect(codesAfter(3)).not.toContain('loss-possible');
+    expect(codesAfter(3)).toContain('old-disk-kept');
+  });
+
+  test('logs each event once', () => {
+    const history = [formed, running, running, recovered, recovered];
+    const lines = history.flatMap((after, at) => recordChanges(history[at - 1] ?? after, after));
+    expect(lines.map(({ text }) => text)).toEqual([
+      'the recovery from a lost quorum has begun',
+      'copy the database to the other members',
+      'starting epoch 2 with etcd-0, etcd-2',
+      'its old volume on agent-1 has returned',
+    ]);
   });
 });

@@ -40,6 +40,15 @@ describe('the client gateway', () => {
     expect(await text(client)).toBe('');
   });
 
+  it('disconnects the clients of a former member', async () => {
+    gateway.forwardTo([`http://${host}:${echoPort}`]);
+    const client = connect(port, host);
+    client.write('hello');
+    await once(client, 'data');
+    gateway.forwardTo([`http://${host}:${deadPort}`]);
+    expect(await text(client)).toBe('');
+  });
+
   it('reports an address that is in use', async () => {
     await expect(startClientGateway({ host, port })).rejects.toThrow(
       `--gateway ${host}:${port} cannot be used`,

@@ -1,0 +1,112 @@
+import { execFile, execFileSync } from 'node:child_process';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { plain } from '../../src/cli/common/colours.ts';
+import { renderReport } from '../../src/cli/recovery/report-table.ts';
+import { renderStatus } from '../../src/cli/status/status-table.ts';
+import type { PublishedView } from '../../src/protocol/api/view.ts';
+import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
+import type { OperatorCommand } from '../../src/reconcile/commands.ts';
+import { startApiServer } from '../../src/runtime/scheduler/api-server.ts';
+import { PROGRAM } from '../built-program.ts';
+import { apiOf } from '../framework/api/api-fixture.ts';
+import { OUTLOOK, RECOVERY_REPORT, viewWith } from '../framework/sample-recovery.ts';
+import type { CliResult } from './run-cli.ts';
+
+/** Runs a command against the real API. Any approval immediately results in `report`. Stdin is left open. */
+async function run(
+  args: string,
+  answer: string,
+  before: PublishedView,
+  report: RecoveryReport = RECOVERY_REPORT,
+): Promise<Omit<CliResult, 'signal'> & { readonly commands: readonly OperatorCommand[] }> {
+  const commands: OperatorCommand[] = [];
+  const after = viewWith({ last: { ...report, tookMs: 1, loss: report.result?.loss ?? null } });
+  const server = await startApiServer(
+    () =>
+      apiOf(commands.length === 0 ? before : after, {
+        reports: () => Promise.resolve([report]),
+        submit: (command) => {
+          commands.push(command);
+          return Promise.resolve({ outcome: 'done', message: 'approved', recovery: report.id });
+        },
+      }),
+    { listen: '127.0.0.1', port: 0 },
+  );
+  onTestFinished(() => server.close());
+  const options = { env: { ETCD_MESOS_SCHEDULER: `127.0.0.1:${server.port}` }, timeout: 60_000 };
+  return await new Promise((resolve) => {
+    const child = execFile(process.execPath, [PROGRAM, ...args.split(' ')], options, (_, stdout, stderr) =>
+      resolve({ code: child.exitCode, stdout, stderr, commands }),
+    );
+    child.stdin?.write(answer);
+  });
+}
+
+describe('recover', () => {
+  const outage = viewWith({ outlook: OUTLOOK });
+
+  test('shows the choices, and changes nothing if the operator declines', async () => {
+    const result = await run('recover --host-off agent-1', '\n', outage);
+    expect(result).toMatchObject({ code: 1, commands: [] });
+    await expect(result.stdout + result.stderr).toMatchFileSnapshot('golden/recover.txt');
+  });
+
+  test('approves the outage and the source that it has shown', async () => {
+    const result = await run('recover --host-off agent-1 --json', 'yes\n', outage);
+    expect(result).toMatchObject({
+      code: 0,
+      commands: [{ outage: 'outage-1', source: 'all', hostsOff: ['agent-1'] }],
+    });
+    expect(JSON.parse(result.stdout)).toEqual(RECOVERY_REPORT);
+  });
+
+  test('--yes does not vouch for a host', async () => {
+    const result = await run('recover --yes', '', outage);
+    expect(result).toMatchObject({
+      code: 1,
+      commands: [],
+      stderr: expect.stringContaining('--host-off agent-1'),
+    });
+  });
+});
+
+describe('restore --into-cluster', () => {
+  test('fails with the reason if the restore is cancelled', async () => {
+    const report = {
+      ...RECOVERY_REPORT,
+      kind: 'restore',
+      state: 'cancelled',
+      reason: 'no space',
+      result: null,
+    } as const;
+    const result = await run('restore --into-cluster --to 17', 'y\n', viewWith({}), report);
+    expect(result).toMatchObject({ code: 1, commands: [{ kind: 'restore', replaces: 1 }] });
+    expect(result.stdout).toMatch(/discards +every write after revision 17.*cancelled: no space/s);
+  });
+
+  test.for([
+    ['', 'needs --to'],
+    [' --to 17 --archive other', '--archive cannot be used'],
+  ] as const)('rejects the options "%s"', async ([options, message]) => {
+    const result = await run(`restore --into-cluster --yes${options}`, '', viewWith({}));
+    expect(result).toMatchObject({ code: 2, commands: [], stderr: expect.stringContaining(message) });
+  });
+});
+
+test('a report fits 80 columns and rounds the loss bound up', async () => {
+  const text = renderReport(RECOVERY_REPORT, plain);
+  expect(text).not.toMatch(/.{81}/);
+  expect(text).toContain('the last 2s');
+  await expect(text).toMatchFileSnapshot('golden/recovery-report.txt');
+});
+
+test('status quotes the agent ID in the command that marks it as gone', () => {
+  const agentId = `it's "$HOME"`;
+  const members = OUTLOOK.members.map((member) => ({ ...member, agentId }));
+  const text = renderStatus(viewWith({ outlook: { ...OUTLOOK, members } }), plain);
+  const [, body] = /curl .* -d (.*)/.exec(text) ?? [];
+  expect(JSON.parse(execFileSync('sh', ['-c', `printf %s ${body}`], { encoding: 'utf8' }))).toEqual({
+    type: 'MARK_AGENT_GONE',
+    mark_agent_gone: { agent_id: { value: agentId } },
+  });
+});

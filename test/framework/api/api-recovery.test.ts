@@ -1,0 +1,51 @@
+import { describe, expect, test, vi } from 'vitest';
+import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
+import { RECOVERY_REPORT } from '../sample-recovery.ts';
+import { sampleView } from '../sample-view.ts';
+import { ACCEPTED, apiOf, FAR, NEAR } from './api-fixture.ts';
+
+describe('the recovery routes', () => {
+  test('serve key names only to authorized clients', async () => {
+    const api = apiOf(sampleView(), { reports: () => Promise.resolve([RECOVERY_REPORT]) });
+    const list = await (await api.request('/v1/recoveries', {}, FAR)).text();
+    expect(list).toContain('salvaged.db');
+    expect(list).not.toContain('/secret');
+    expect((await api.request('/v1/recoveries/recovery-1', {}, FAR)).status).toBe(403);
+    expect(await (await api.request('/v1/recoveries/recovery-1', {}, NEAR)).json()).toEqual(RECOVERY_REPORT);
+    expect((await api.request('/v1/recoveries/other', {}, NEAR)).status).toBe(404);
+  });
+
+  test.for([
+    ['/v1/recover', '', { kind: 'recover', source: null, hostsOff: [], mayDropAuthentication: false }],
+    ['/v1/recover', '{"allowNoAuthentication":true}', { mayDropAuthentication: true }],
+    ['/v1/restore', '{"to":"17","replaces":2}', { point: { epoch: 1, target: '17' }, replaces: 2 }],
+    ['/v1/old-disks/s1/discard', '', { kind: 'discard-disk', seat: 's1' }],
+  ] as const)('POST %s %s submits a command if it is authorized', async ([path, body, command]) => {
+    const submit = vi.fn(ACCEPTED);
+    const api = apiOf(sampleView(), { submit });
+    expect((await api.request(path, { method: 'POST', body }, FAR)).status).toBe(403);
+    expect((await api.request(path, { method: 'POST', body }, NEAR)).status).toBe(200);
+    expect(submit.mock.calls).toMatchObject([[command]]);
+  });
+
+  test.for([
+    ['/v1/recover', '{"source":', 400, 'expected object'],
+    ['/v1/recover', '{"sorce":"disks"}', 400, 'sorce'],
+    ['/v1/recover', '{"source":"tape"}', 400, 'archive'],
+    ['/v1/restore', '{"to":"17"}', 400, 'replaces'],
+    ['/v1/restore', '{"to":"17","replaces":1}', 409, 'is in a gap'],
+  ] as const)('POST %s %s changes nothing', async ([path, body, status, reason]) => {
+    const submit = vi.fn(ACCEPTED);
+    const resolveRestore = () => Promise.reject(new RestoreError('unreachable', 'revision 17 is in a gap'));
+    const response = await apiOf(sampleView(), { submit, resolveRestore }).request(
+      path,
+      { method: 'POST', body },
+      NEAR,
+    );
+    expect([response.status, await response.json()]).toMatchObject([
+      status,
+      { error: expect.stringContaining(reason) },
+    ]);
+    expect(submit).not.toHaveBeenCalled();
+  });
+});
