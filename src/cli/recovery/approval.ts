@@ -86,6 +86,7 @@ export async function approve(
   }
   const printJobs = createJobPrinter();
   let hasReport = false;
+  let firstPass: number | null = null;
   await waitFor(client, {
     before,
     isQuiet,
@@ -93,7 +94,9 @@ export async function approve(
     resultIn: (view) => {
       if (!isQuiet) printJobs(view);
       hasReport = view.recovery.last?.id === id;
-      return resultOf(id, view);
+      // Until the scheduler's next pass, the view may not reflect the approval.
+      firstPass ??= view.counters.passes;
+      return hasReport || view.counters.passes !== firstPass ? resultOf(id, view) : null;
     },
   });
   if (!hasReport) return;

@@ -47,16 +47,36 @@ async function recover(flags: Flags): Promise<void> {
   const outlook = outlookIn(view);
   const stream = previewStream(flags);
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
-  const { source, loss } = choose(outlook, flags.source);
+  const choice = choose(outlook, flags.source);
+  const { source, loss } = choice;
+  if (flags.source === undefined && source === 'disks' && view.archive !== null) {
+    throw new RecoveryCommandError('no-source', 'the archive has not been read, and may hold later writes', {
+      hint: 'Try again in a moment. To recover without the archive, add --source disks.',
+    });
+  }
   assertHostsOff(view, flags);
   printConsequences(flags, [
     `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(loss)}.`,
   ]);
   if (!(await confirm('Recover now?', flags))) return;
+  assertUnchanged(choice, outlookIn(await client.view()));
   await approve(client, flags, { path: '/v1/recover', body: { outage: outlook.outage, source } });
 }
 
+/** Another disk can fail while the question is open, and the operator has not agreed to lose that one too. */
+function assertUnchanged(shown: RecoveryChoice, { choices }: RecoveryOutlook): void {
+  if (choices.some(({ keeps, loss }) => keeps === shown.keeps && loss.kind === shown.loss.kind)) return;
+  throw new RecoveryCommandError('no-source', 'the choices have changed since they were shown', {
+    hint: 'Nothing was changed. Run etcd-mesos recover again.',
+  });
+}
+
 function outlookIn({ recovery, framework, health }: PublishedView): RecoveryOutlook {
+  if (recovery.running?.kind === 'restore') {
+    throw new RecoveryCommandError('nothing-to-recover', 'the members are stopped for a restore', {
+      hint: 'Run etcd-mesos status to follow it.',
+    });
+  }
   if (recovery.outlook !== null) return recovery.outlook;
   const message = `the scheduler has not detected a lost quorum: ${framework.name} is ${health.state}`;
   throw new RecoveryCommandError('nothing-to-recover', message, {

@@ -4,7 +4,7 @@ import { CodedError } from '../../base/errors.ts';
 export class RecoveryCommandError extends CodedError<
   /** The cluster has not lost its quorum, or has not been created yet. */
   | 'nothing-to-recover'
-  /** The chosen source has no data, or no source has any. */
+  /** The data to recover from is not available. */
   | 'no-source'
   /** A member on an unreachable host may still be running. */
   | 'host-may-run'
