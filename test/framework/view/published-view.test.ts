@@ -291,7 +291,7 @@ describe('the published view of a recovery', () => {
     oldDisks: [{ seat: seat({ id: 'old' }), recovery: RECOVERY.id, sinceMs: 1, state: 'kept' }],
   };
 
-  test('shows the steps and the progress of the jobs in the recovery plan', () => {
+  it('shows the steps and the progress of the jobs in the recovery plan', () => {
     const progress = { step: 'downloading', doneBytes: 1024, totalBytes: 4096 };
     const job = { id: 'j', state: 'running', progress, problem: null, result: null } as const;
     const views = { s1: view(status({ recovery: { ...NO_RECOVERY_WORK, job } })) };
@@ -307,13 +307,13 @@ describe('the published view of a recovery', () => {
     );
   });
 
-  test('lists only members of the new epoch as endpoints, and no key names', () => {
+  it('lists only members of the new epoch as endpoints, and no key names', () => {
     const shown = publishedViewOf({ ...snapshot(null), record: recovered }, CONFIG, BY);
     expect(shown.endpoints.client.map((url) => new URL(url).hostname)).toEqual(['10.0.0.1', '10.0.0.3']);
     expect(JSON.stringify(shown)).not.toContain('/secret');
   });
 
-  test('warns about a possible loss for three days, and about a kept disk until it is discarded', () => {
+  it('warns about a possible loss for three days, and about a kept disk until it is discarded', () => {
     const codesAfter = (days: number): readonly string[] => {
       const atMs = RECOVERY_REPORT.decidedAtMs + days * 86_400_000;
       return published({ ...snapshot(null), record: recovered, atMs }).warnings.map(({ code }) => code);
@@ -323,7 +323,7 @@ describe('the published view of a recovery', () => {
     expect(codesAfter(3)).toContain('old-disk-kept');
   });
 
-  test('logs each event once', () => {
+  it('logs each event once', () => {
     const history = [formed, running, running, recovered, recovered];
     const lines = history.flatMap((after, at) => recordChanges(history[at - 1] ?? after, after));
     expect(lines.map(({ text }) => text)).toEqual([
