@@ -10,6 +10,7 @@ import { eventsOf } from './model-backend.ts';
 import type { EtcdProcess } from './model-etcd.ts';
 import type { Entry, RaftNode } from './model-raft.ts';
 import { applyToStore, type Change, createKeyStore, type KeyStore } from './model-store.ts';
+import { archivedRevision } from './recovery/archived-revision.ts';
 import type { ArchiveObserver } from './sim-archive.ts';
 
 /**
@@ -27,6 +28,10 @@ export interface ArchiveChecks extends ArchiveObserver {
   recordGone(): void;
   /** Called when the members have compacted the history before this revision. */
   compacted(revision: bigint): void;
+  /** Returns the last revision of a cluster that can be restored: 0 if there is none, `null` without an archive. */
+  archivedRevision(clusterId: string): Promise<number | null>;
+  /** Called when a restored cluster begins with this data. */
+  restored(clusterId: string, data: KeyStore): void;
   /** Returns the problems found in the archive's contents. */
   atEnd(): Promise<readonly string[]>;
 }
@@ -134,6 +139,12 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
       if (options.storage() === null || revision <= archived) return;
       onViolation(`revision ${revision} was compacted, but only ${archived} is archived`);
     },
+    archivedRevision: async (clusterId) => {
+      const storage = options.storage();
+      return storage === null ? null : await archivedRevision(storage, clusterId, damaged);
+    },
+    restored: (clusterId, data) =>
+      void histories.set(clusterId, { store: structuredClone(data), changes: new Map() }),
     atEnd: async () => {
       const storage = options.storage();
       if (storage === null) return [];

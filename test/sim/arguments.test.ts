@@ -14,8 +14,16 @@ describe('the arguments of the simulation', () => {
   });
 
   test('select one seed', () => {
-    const args = ['--seed', '7', '--story', '--storage', 'mount'];
-    const expected = { kind: 'one', seed: 7, storage: 'mount', mutant: null, story: true, trace: false };
+    const args = ['--seed', '7', '--story', '--storage', 'mount', '--scenario', 'disasters'];
+    const expected = {
+      kind: 'one',
+      seed: 7,
+      scenario: 'disasters',
+      storage: 'mount',
+      mutant: null,
+      story: true,
+      trace: false,
+    };
     expect(parseSimArguments(args)).toEqual(expected);
   });
 
@@ -37,6 +45,8 @@ describe('the arguments of the simulation', () => {
     [['--from', '4294967295', '--seeds', '2'], '--from takes an integer from 0 to 4294967294, not'],
     [['--jobs', '65'], "--jobs takes an integer from 1 to 64, not '65'"],
     [['--storage', 'floppy'], "--storage takes persistent, sandbox or mount, not 'floppy'"],
+    [['--scenario', 'flood'], "not 'flood'"],
+    [['--scenario', 'restore', '--storage', 'sandbox'], '--scenario restore needs volumes'],
     [['--mutant', 'none'], "not 'none'"],
     [['--mutants', '--seeds', '501'], "--seeds takes an integer from 1 to 500, not '501'"],
     [['--seed', '1', '--seeds', '2'], '--seeds cannot be combined with --seed'],

@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { MUTANTS } from './mutants.ts';
+import { SCENARIO_NAMES, type ScenarioName } from './scenario-names.ts';
 import type { SimStorage } from './sim-config.ts';
 
 /** The command line of `npm run sim`, parsed. */
@@ -8,6 +9,7 @@ export type SimCommand =
   | {
       readonly kind: 'one';
       readonly seed: number;
+      readonly scenario: ScenarioName;
       readonly storage: SimStorage;
       readonly mutant: string | null;
       /** Prints the story (the simulation's event log) during the run. */
@@ -17,6 +19,7 @@ export type SimCommand =
     }
   | {
       readonly kind: 'many';
+      readonly scenario: ScenarioName;
       readonly from: number;
       readonly seeds: number;
       readonly storage: SimStorage;
@@ -35,6 +38,7 @@ export type SimCommand =
 export const USAGE = `npm run sim -- [--seeds N] [--from M] [--until-failure]    run many seeds (200)
 npm run sim -- --seed N [--story] [--trace]               run one seed, and print what happens
 npm run sim -- --mutants [--mutant NAME]... [--seeds N]   plant bugs: each must be detected within N seeds (500)
+    --scenario NAME                      faults (default), disasters, or one fixed scenario such as forked-log
     --storage persistent|sandbox|mount   where members keep their data (persistent)
     --mutant NAME                        with --seed: plant this bug in the run
     --save-seeds                         with --mutants: save the seeds that detect them
@@ -56,6 +60,7 @@ export function parseSimArguments(args: readonly string[]): SimCommand {
   const given = parsed(args);
   const jobs = parseInteger('--jobs', given.jobs, 1, JOBS_MAX) ?? Math.min(availableParallelism(), JOBS_MAX);
   const storage = storageOf(given.storage);
+  const scenario = scenarioOf(given.scenario, storage);
   const names = (given.mutant ?? []).map(mutantOf);
   const seed = parseInteger('--seed', given.seed, 0, SEED_MAX);
   if (seed !== null) {
@@ -68,18 +73,31 @@ export function parseSimArguments(args: readonly string[]): SimCommand {
     ]);
     if (names.length > 1) throw new ArgumentsError('--seed takes only one --mutant');
     const { story = false, trace = false } = given;
-    return { kind: 'one', seed, storage, mutant: names[0] ?? null, story: story || trace, trace };
+    return { kind: 'one', seed, scenario, storage, mutant: names[0] ?? null, story: story || trace, trace };
   }
   assertAbsent(given, 'requires --seed', ['story', 'trace']);
   if (given.mutants === true || names.length > 0) {
-    assertAbsent(given, 'cannot be combined with --mutants', ['from', 'storage', 'until-failure']);
+    assertAbsent(given, 'cannot be combined with --mutants', [
+      'from',
+      'scenario',
+      'storage',
+      'until-failure',
+    ]);
     const seeds = parseInteger('--seeds', given.seeds, 1, HUNTED_SEEDS_MAX) ?? HUNTED_SEEDS_MAX;
     return { kind: 'hunt', names, seeds, jobs, saveSeeds: given['save-seeds'] ?? false };
   }
   assertAbsent(given, 'requires --mutants', ['save-seeds']);
   const seeds = parseInteger('--seeds', given.seeds, 1, SEEDS_MAX) ?? 200;
   const from = parseInteger('--from', given.from, 0, SEED_MAX - seeds + 1) ?? 1;
-  return { kind: 'many', from, seeds, storage, jobs, untilFailure: given['until-failure'] ?? false };
+  return {
+    kind: 'many',
+    scenario,
+    from,
+    seeds,
+    storage,
+    jobs,
+    untilFailure: given['until-failure'] ?? false,
+  };
 }
 
 type Given = ReturnType<typeof parsed>;
@@ -94,6 +112,7 @@ function parsed(args: readonly string[]) {
         from: { type: 'string' },
         story: { type: 'boolean' },
         trace: { type: 'boolean' },
+        scenario: { type: 'string' },
         storage: { type: 'string' },
         'until-failure': { type: 'boolean' },
         mutants: { type: 'boolean' },
@@ -124,6 +143,14 @@ function storageOf(text: string | undefined): SimStorage {
   const storage = STORAGES.find((known) => known === (text ?? 'persistent'));
   if (storage !== undefined) return storage;
   throw new ArgumentsError(`--storage takes persistent, sandbox or mount, not '${text}'`);
+}
+
+function scenarioOf(text: string | undefined, storage: SimStorage): ScenarioName {
+  const scenario = SCENARIO_NAMES.find((known) => known === (text ?? 'faults'));
+  if (scenario === undefined)
+    throw new ArgumentsError(`--scenario takes ${SCENARIO_NAMES.join(', ')}, not '${text}'`);
+  if (scenario === 'faults' || storage !== 'sandbox') return scenario;
+  throw new ArgumentsError(`--scenario ${scenario} needs volumes; use --storage persistent or mount`);
 }
 
 function mutantOf(name: string): string {

@@ -105,7 +105,7 @@ export function createCrashPoint(
       growing: store.growing === null ? null : growingAt(store.growing),
     }),
     members: (members) => ({
-      status: (url, wait, signal) => members.status(url, wait, signal),
+      ...members,
       order: (url, order, signal) => {
         const { kind } = orderSchema.parse(JSON.parse(order.order));
         return at(`order ${kind}`, () => members.order(url, order, signal));

@@ -69,7 +69,7 @@ export const POD_COMMANDS: readonly Fault[] = [
   },
 ];
 
-function sendRecoveryCommand(world: World, verb: 'interrupt' | 'continue'): void {
+export function sendRecoveryCommand(world: World, verb: 'interrupt' | 'continue'): void {
   world.send({ kind: 'plan', plan: 'recovery', verb, step: null, force: false, by: BY });
 }
 

@@ -40,7 +40,7 @@ export interface Hunter {
 export function createHunter(): Hunter {
   const runners = new Set<SeedRunner>();
   /** Control runs without a planted bug, cached by seed because one seed may expose several bugs. */
-  const controls = new Map<number, Promise<SeedReport>>();
+  const controls = new Map<string, Promise<SeedReport>>();
   const withRunner = async <T>(mutant: string | null, use: (runner: SeedRunner) => Promise<T>) => {
     const runner = createSeedRunner(mutant);
     runners.add(runner);
@@ -51,11 +51,10 @@ export function createHunter(): Hunter {
       runners.delete(runner);
     }
   };
-  const withoutBug = (seed: number): Promise<SeedReport> => {
-    const control =
-      controls.get(seed) ??
-      withRunner(null, (runner) => runner.run({ seed, storage: 'persistent', mutant: null }));
-    controls.set(seed, control);
+  const withoutBug = (spec: RunSpec): Promise<SeedReport> => {
+    const key = `${spec.scenario} ${spec.seed}`;
+    const control = controls.get(key) ?? withRunner(null, (runner) => runner.run({ ...spec, mutant: null }));
+    controls.set(key, control);
     return control;
   };
 
@@ -68,12 +67,14 @@ export function createHunter(): Hunter {
         let unclear = '';
         for (const seed of seedsFor(mutant, seedsMax)) {
           tried += 1;
-          const report = await reportOrProblem(runner, { seed, storage: 'persistent', mutant: mutant.name });
+          const { name, scenario = 'faults' } = mutant;
+          const spec: RunSpec = { seed, scenario, storage: 'persistent', mutant: name };
+          const report = await reportOrProblem(runner, spec);
           if (typeof report === 'string') return missed(mutant, tried, report);
           if (report.failure === null) continue;
           if (report.failure.includes(HANGS) || IS_BROKEN.test(report.failure))
             return missed(mutant, tried, `seed ${seed}: ${report.failure}`);
-          const control = await withoutBug(seed);
+          const control = await withoutBug(spec);
           if (control.failure === null) return { mutant, tried, seen: report, problem: null };
           unclear = `; seed ${seed} also fails without the bug: ${control.failure}`;
         }

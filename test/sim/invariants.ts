@@ -47,6 +47,8 @@ export interface Invariants {
   canLose(host: string): boolean;
   /** Lists all health problems and unfinished work. The list is empty once the cluster has settled. */
   atRest(): readonly string[];
+  /** Returns a cluster's state according to its committed entries. */
+  stateOf(clusterId: string): DataDirectory | undefined;
   readonly violations: readonly Violation[];
 }
 export interface Violation {
@@ -429,7 +431,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
       leader.data.log.flatMap(({ payload }) => (payload.kind === 'put' ? [payload.key] : [])),
     );
     for (const [key, { clusterId }] of options.acknowledged()) {
-      if (clusterId !== leader.data.clusterId || held.has(key)) continue;
+      if (clusterId !== leader.data.clusterId || held.has(key) || leader.data.store.values.has(key)) continue;
       violate('durability', `the new leader ${leader.data.memberId} lacks the acknowledged write ${key}`);
       return;
     }
@@ -458,8 +460,11 @@ export function createInvariants(options: InvariantsOptions): Invariants {
       require(!there || isRemovedOrphan(process), 'S8', () =>
         `the volume of ${nameOf(process)} is destroyed while it runs`);
     }
-    const data = options.etcd().dataUnder(host, path)[0];
-    if (data === undefined || !isProtected(data.clusterId) || isUninstallConfirmed()) return;
+    const data = options
+      .etcd()
+      .dataUnder(host, path)
+      .find(({ clusterId }) => isProtected(clusterId));
+    if (data === undefined || isUninstallConfirmed()) return;
     const state = clusters.get(data.clusterId);
     if (state === undefined) return;
     require(!state.members.has(data.memberId), 'S8', () =>
@@ -488,10 +493,13 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const { clusterId, memberId } = process.data;
     const state = clusters.get(clusterId);
     if (state === undefined || state.members.get(memberId)?.isLearner !== false) return;
-    if (isUninstallConfirmed()) return;
+    if (isUninstallConfirmed() || options.record()?.recovery?.kind === 'restore') return;
     if (options.record()?.epoch.clusterId !== clusterId || !isHealthy(clusterId, memberId)) return;
     if (options.record()?.disruption?.forced === true) return;
     const voters = votersOf(state);
+    // A recovery stops the survivors. It is not at fault if the quorum has returned too recently to be noticed.
+    const isQuorumKnown = seenHealthyAmong(clusterId, voters).length >= quorumOf(voters.length);
+    if (options.record()?.recovery != null && !isQuorumKnown) return;
     const others = voters.filter((id) => id !== memberId);
     require(healthyAmong(clusterId, others) >= quorumOf(voters.length), 'S9', () =>
       `${nameOf(process)} is stopped (${why}) while the others have no quorum`);
@@ -594,6 +602,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     schedulerGone,
     canLose,
     atRest,
+    stateOf: (clusterId) => clusters.get(clusterId),
     violations,
   };
 }

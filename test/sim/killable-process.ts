@@ -1,3 +1,5 @@
+import type { HttpTransport } from '../../src/base/ports.ts';
+
 /**
  * A simulated process that can be killed and paused. All its I/O goes through injected interfaces (ports). After the
  * process is killed, calls to a port have no effect and never return, so the calling code makes no more progress.
@@ -83,4 +85,25 @@ export function createKillableProcess(): KillableProcess {
         },
       }),
   };
+}
+
+/** Data that arrives while the process is paused is read after it is resumed. */
+export function pausableTransport(transport: HttpTransport, killable: KillableProcess): HttpTransport {
+  return {
+    request: async (request) => {
+      const response = await transport.request(request);
+      return { ...response, body: read(response.body, killable) };
+    },
+  };
+}
+
+async function* read(body: AsyncIterable<Uint8Array>, killable: KillableProcess): AsyncGenerator<Uint8Array> {
+  try {
+    for await (const chunk of body) {
+      await killable.awake();
+      yield chunk;
+    }
+  } finally {
+    await killable.awake();
+  }
 }

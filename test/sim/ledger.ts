@@ -8,6 +8,8 @@ export interface Ledger {
   readonly acknowledged: ReadonlyMap<string, Acknowledgement>;
   /** The longest time between two acknowledgements so far. */
   readonly longestPauseMs: number;
+  /** Called when a recovery has replaced the cluster. Forgets the writes that the new cluster did not inherit. */
+  carryOver(clusterId: string, inherited: ReadonlyMap<string, string>): void;
   stop(): void;
 }
 
@@ -28,12 +30,15 @@ export interface LedgerOptions {
   readonly everyMs: number;
 }
 
+export const LEDGER_PREFIX = 'key-';
+
 export function startLedger(options: LedgerOptions): Ledger {
   const { clock, random, etcd } = options;
   const acknowledged = new Map<string, Acknowledgement>();
   const stopped = new AbortController();
   let lastMs: number | null = null;
   let longestPauseMs = 0;
+  let restoredId: string | null = null;
 
   const write = async (key: string): Promise<void> => {
     const endpoints = options.endpoints();
@@ -42,6 +47,8 @@ export function startLedger(options: LedgerOptions): Ledger {
     try {
       await client.put(key, key, stopped.signal);
       const { clusterId } = await client.status(stopped.signal);
+      // The epoch checks deal with writes to a cluster that has been replaced.
+      if (restoredId !== null && clusterId !== restoredId) return;
       const nowMs = clock.monotonicMs();
       acknowledged.set(key, { clusterId, atMs: nowMs });
       if (lastMs !== null) longestPauseMs = Math.max(longestPauseMs, nowMs - lastMs);
@@ -56,7 +63,7 @@ export function startLedger(options: LedgerOptions): Ledger {
   const run = async (): Promise<void> => {
     for (let count = 0; !stopped.signal.aborted; count += 1) {
       await clock.sleep(options.everyMs * random.between(0.5, 1.5), stopped.signal);
-      if (!stopped.signal.aborted) await write(`key-${count}`);
+      if (!stopped.signal.aborted) await write(`${LEDGER_PREFIX}${count}`);
     }
   };
   void run();
@@ -64,6 +71,13 @@ export function startLedger(options: LedgerOptions): Ledger {
     acknowledged,
     get longestPauseMs() {
       return longestPauseMs;
+    },
+    carryOver: (clusterId, inherited) => {
+      restoredId = clusterId;
+      for (const [key, { atMs }] of acknowledged) {
+        if (inherited.has(key)) acknowledged.set(key, { clusterId, atMs });
+        else acknowledged.delete(key);
+      }
     },
     stop: () => stopped.abort(),
   };

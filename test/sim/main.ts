@@ -43,13 +43,13 @@ async function run(command: SimCommand): Promise<number> {
 }
 
 async function runOne(command: SimCommand & { kind: 'one' }): Promise<number> {
-  const { seed, storage, mutant, story, trace } = command;
+  const { seed, scenario, storage, mutant, story, trace } = command;
   process.once('SIGINT', () => process.exit(SIGNALS.SIGINT));
   if (mutant !== null) plant(mutantNamed(mutant));
   const { runSeed } = await import('./run-seed.ts');
   if (story) print(STORY_HEADER);
   const report = await runSeed(
-    { seed, storage, mutant },
+    { seed, scenario, storage, mutant },
     { debug: trace, ...(story ? { onLine: print } : {}) },
   );
   print(report.failure === null ? summary(report) : explain(story ? { ...report, tail: [] } : report));

@@ -85,7 +85,7 @@ export function createMemoryArchiveStore({ grows = true } = {}): MemoryArchiveSt
   };
 }
 
-async function gather(content: ObjectContent, signal: AbortSignal): Promise<Buffer> {
+export async function gather(content: ObjectContent, signal: AbortSignal): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   for await (const part of partsOf(content)) {
     throwIfAborted(signal);

@@ -85,6 +85,7 @@ export type DataCopy = ReadonlyMap<string, DataDirectory>;
 export interface EtcdProcess {
   readonly host: string;
   readonly pid: number;
+  readonly spec: ProcessSpec;
   readonly commandLine: EtcdCommandLine;
   readonly version: string;
   readonly mode: 'bootstrap' | 'join' | 'resume';
@@ -267,6 +268,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       current = {
         host,
         pid,
+        spec,
         commandLine,
         version,
         mode: opened.mode,

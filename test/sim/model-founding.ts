@@ -41,12 +41,6 @@ export function createFounding(): CreateFounder {
   };
 }
 
-/** Returns the data with which the member's cluster began, or `null` if the cluster was not restored. */
-export function restoredStoreOf({ log }: DataDirectory): KeyStore | null {
-  const payload = log[0]?.payload;
-  return payload?.kind === 'restore' ? payload.store : null;
-}
-
 /**
  * Computes a member ID as etcd does, from the first eight bytes of SHA-1(peer URL + salt). The salt is the cluster
  * token for a founding member, and the current time for a member that is added later.

@@ -1,6 +1,7 @@
 import type { Intent } from '../../src/protocol/record/open-changes.ts';
 import type { Membership } from '../../src/reconcile/members/membership.ts';
 import type { Draft, DraftSeat, Pass } from '../../src/reconcile/pass.ts';
+import type { ScenarioName } from './scenario-names.ts';
 
 /** A bug that can be planted in src. */
 export interface Mutant {
@@ -9,6 +10,8 @@ export interface Mutant {
   readonly about: string;
   /** The functions to replace, by module and name. */
   readonly replace: { readonly [Path in keyof Modules]?: Replacements<Modules[Path]> };
+  /** The scenario that exposes the bug. Default: `faults`. */
+  readonly scenario?: ScenarioName;
   /** If set, `./scripts/check` also tests this bug. Otherwise only `npm run sim -- --mutants` does. */
   readonly isQuick?: true;
 }

@@ -173,6 +173,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'unknown-reservations-kept',
     about: 'reservations that are not in the record are not released',
+    scenario: 'stray-reservation',
     replace: unknownReservationsKept,
   },
   {

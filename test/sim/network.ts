@@ -13,6 +13,8 @@ export interface Network {
   arrivalsOf(from: string, to: string): readonly number[];
   /** Cuts the host off from all others. */
   isolate(host: string): void;
+  /** Undoes {@link isolate}, but no other failure. */
+  reconnect(host: string): void;
   /** Breaks the connections between two hosts. */
   cut(left: string, right: string): void;
   /** Silently drops all messages from the first host to the second. */
@@ -129,6 +131,10 @@ export function createNetwork({ clock, random, latencyMs: base }: NetworkOptions
     },
     isolate: (host) => {
       isolated.add(host);
+      changed();
+    },
+    reconnect: (host) => {
+      isolated.delete(host);
       changed();
     },
     cut: (left, right) => {

@@ -1,3 +1,4 @@
+import type { ScenarioName } from './scenario-names.ts';
 import type { SimStorage } from './sim-config.ts';
 import { STORY_HEADER } from './story.ts';
 
@@ -21,14 +22,17 @@ export interface SeedReport {
 
 export interface RunSpec {
   readonly seed: number;
+  /** Default: `faults`. */
+  readonly scenario?: ScenarioName;
   readonly storage: SimStorage;
   /** The name of the planted bug. */
   readonly mutant: string | null;
 }
 
-export function replayOf({ seed, storage, mutant }: RunSpec): string {
+export function replayOf({ seed, scenario = 'faults', storage, mutant }: RunSpec): string {
   const flags = [
     `--seed ${seed}`,
+    ...(scenario === 'faults' ? [] : [`--scenario ${scenario}`]),
     ...(storage === 'persistent' ? [] : [`--storage ${storage}`]),
     ...(mutant === null ? [] : [`--mutant ${mutant}`]),
     '--story',

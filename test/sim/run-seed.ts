@@ -8,8 +8,8 @@ export async function runSeed(
   spec: RunSpec,
   output: { readonly debug?: boolean; readonly onLine?: (line: string) => void } = {},
 ): Promise<SeedReport> {
-  const { seed, storage } = spec;
-  const outcome = await runScenario({ seed, storage, ...output });
+  const { seed, storage, scenario = 'faults' } = spec;
+  const outcome = await runScenario({ seed, storage, scenario, ...output });
   const { hash, plan, failure, virtualMs, steps } = outcome;
   return {
     seed,

@@ -8,6 +8,7 @@ import { createSeedRunner, HANGS } from './seed-runner.ts';
 const range = (changes: Partial<SeedRange>): SeedRange => ({
   from: 1,
   seeds: 4,
+  scenario: 'faults',
   storage: 'persistent',
   jobs: 2,
   untilFailure: false,

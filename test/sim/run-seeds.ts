@@ -1,10 +1,12 @@
 import type { SeedReport } from './report.ts';
+import type { ScenarioName } from './scenario-names.ts';
 import { createSeedRunner } from './seed-runner.ts';
 import type { SimStorage } from './sim-config.ts';
 
 export interface SeedRange {
   readonly from: number;
   readonly seeds: number;
+  readonly scenario: ScenarioName;
   readonly storage: SimStorage;
   /** Number of processes. */
   readonly jobs: number;
@@ -34,7 +36,7 @@ const AHEAD_MAX = 64;
 
 /** Runs consecutive seeds. Rejects if a worker process exits unexpectedly. */
 export async function runSeeds(range: SeedRange): Promise<Tally> {
-  const { from, seeds, storage, signal } = range;
+  const { from, seeds, scenario, storage, signal } = range;
   const tally = createTally();
   const waiting = new Map<number, SeedReport>();
   const runners = Array.from({ length: Math.min(range.jobs, seeds) }, () => createSeedRunner(null));
@@ -74,7 +76,7 @@ export async function runSeeds(range: SeedRange): Promise<Tally> {
       }
       const seed = next;
       next += 1;
-      waiting.set(seed, await runner.run({ seed, storage, mutant: null }));
+      waiting.set(seed, await runner.run({ seed, scenario, storage, mutant: null }));
       reportInOrder();
     }
   };

@@ -2,17 +2,20 @@ import { describeCrash } from './crash-point.ts';
 import { faultsIn, losesData } from './faults.ts';
 import { ARCHIVE_THEME, startWithUnusableArchive } from './faults-of-archives.ts';
 import { startMessageFaults } from './faults-of-network.ts';
-import { resumeAll } from './faults-of-pods.ts';
-import { forceDefragmentation } from './faults-of-space.ts';
-import { loseMajority } from './majority-lost.ts';
-import { createChance, type RandomStream } from './prng.ts';
+import { type Chance, createChance, type RandomStream } from './prng.ts';
+import {
+  endWithDisaster,
+  runComplicatedDisaster,
+  runPlainDisaster,
+  worldFor,
+} from './recovery/disaster-run.ts';
+import { DISASTER_NAMES, type ScenarioName } from './scenario-names.ts';
+import { formCluster, isHealthy, settle } from './settling.ts';
 import type { SimStorage } from './sim-config.ts';
+import { leaveStrayReservation } from './stray-reservation.ts';
 import { createWorld, type World, type WorldOptions } from './world.ts';
 
-/**
- * The result of one seeded run. A cluster forms, faults are injected and undone, and the cluster must recover. At most
- * a minority of the voters permanently lose their data between two healthy states.
- */
+/** The result of one seeded run. A cluster forms, faults are injected and undone, and the cluster must recover. */
 export interface Outcome {
   readonly seed: number;
   /** Hash of everything that happened. */
@@ -34,6 +37,8 @@ export interface Outcome {
 
 export interface ScenarioOptions {
   readonly seed: number;
+  /** Default: `faults`. */
+  readonly scenario?: ScenarioName;
   /** Default: `persistent`. With `sandbox`, data does not outlive its task, so more faults count as data loss. */
   readonly storage?: SimStorage;
   /**
@@ -57,27 +62,18 @@ const UNUSABLE_ARCHIVE_FRACTION = 0.3;
 const MASTERS_FAIL_FRACTION = 0.25;
 /** The fraction of runs in which wall clocks jump. */
 const CLOCK_JUMP_FRACTION = 0.2;
-/** The fraction of runs that end by destroying a majority of the members. */
-const MAJORITY_LOST_FRACTION = 0.06;
+/** The fraction of runs that end with a disaster. */
+const DISASTER_FRACTION = 0.06;
 const FIRST_MESSAGE_FAULTS_MS = 60_000;
-const HEALTHY_WITHIN_MS = 15 * 60_000;
-const IDLE_MS = 15_000;
 const HOUR_MS = 3_600_000;
-/** Maximum number of scheduler passes in a virtual minute without faults, with a client that writes steadily. */
-const PASSES_PER_MINUTE_MAX = 150;
 
 export async function runScenario(options: ScenarioOptions): Promise<Outcome> {
   const chance = createChance(options.seed);
   const random = chance.stream('scenario');
-  const size = random.pick([1, 3, 3, 3, 5]);
+  const script = scriptOf(options, chance);
   const world = createWorld({
+    ...script.world,
     seed: options.seed,
-    size,
-    hosts: size + random.integer(1, 3),
-    latencyMs: random.pick([0.3, 1, 5]),
-    mastersFail: chance.stream('masters').chance(MASTERS_FAIL_FRACTION),
-    isElected: chance.stream('schedulers').chance(ELECTED_FRACTION),
-    isArchived: options.storage !== 'sandbox' && chance.stream('archived').chance(ARCHIVED_FRACTION),
     ...(options.storage === undefined ? {} : { storage: options.storage }),
     debug: options.debug === true,
     ...(options.onLine === undefined ? {} : { onLine: options.onLine }),
@@ -96,7 +92,10 @@ export async function runScenario(options: ScenarioOptions): Promise<Outcome> {
     };
     const storage = options.storage ?? 'persistent';
     const { theme = world.archive === null ? null : ARCHIVE_THEME } = options;
-    await runPhases({
+    const elected = world.zooKeeperHost === null ? '' : ', two schedulers';
+    const hasArchive = world.archive === null ? '' : ', an archive';
+    say(`${world.size} members on ${world.hosts.length} hosts${elected}${hasArchive}`);
+    await script.play({
       world,
       random,
       jumps: chance.stream('clock jumps'),
@@ -140,11 +139,37 @@ interface Run {
   say(text: string): void;
 }
 
-async function runPhases(run: Run): Promise<void> {
+interface Script {
+  readonly world: Omit<WorldOptions, 'seed' | 'debug'>;
+  play(run: Run): Promise<void>;
+}
+
+function scriptOf({ scenario = 'faults', seed, storage }: ScenarioOptions, chance: Chance): Script {
+  const random = chance.stream('scenario');
+  if (scenario === 'stray-reservation')
+    return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };
+  if (scenario === 'disasters') {
+    // Consecutive seeds take the disasters in turn, so that a few dozen seeds cover them all.
+    const name = DISASTER_NAMES[seed % DISASTER_NAMES.length] ?? 'disks-lost';
+    return { world: worldFor(name, random), play: (run) => runComplicatedDisaster(run, name) };
+  }
+  if (scenario !== 'faults')
+    return { world: worldFor(scenario, random), play: (run) => runPlainDisaster(run, scenario) };
+  const size = random.pick([1, 3, 3, 3, 5]);
+  const world = {
+    size,
+    hosts: size + random.integer(1, 3),
+    latencyMs: random.pick([0.3, 1, 5]),
+    mastersFail: chance.stream('masters').chance(MASTERS_FAIL_FRACTION),
+    isElected: chance.stream('schedulers').chance(ELECTED_FRACTION),
+    isArchived: storage !== 'sandbox' && chance.stream('archived').chance(ARCHIVED_FRACTION),
+  };
+  return { world, play: runFaults };
+}
+
+/** Until the final disaster, at most a minority of the voters lose their data between two healthy states. */
+async function runFaults(run: Run): Promise<void> {
   const { world, random, jumps, endings, archived, storage, say } = run;
-  const elected = world.zooKeeperHost === null ? '' : ', two schedulers';
-  const hasArchive = world.archive === null ? '' : ', an archive';
-  say(`${world.size} members on ${world.hosts.length} hosts${elected}${hasArchive}`);
   if (random.chance(0.5)) planCrash(world, random, say);
   const faultsEnded = new AbortController();
   if (jumps.chance(CLOCK_JUMP_FRACTION)) void jumpWallClocks(run, faultsEnded.signal);
@@ -154,10 +179,7 @@ async function runPhases(run: Run): Promise<void> {
   }
   if (world.archive !== null && archived.chance(UNUSABLE_ARCHIVE_FRACTION))
     await startWithUnusableArchive(world, archived, say);
-  world.startScheduler();
-  await world.runUntil('the cluster has formed and is healthy', () => isHealthy(world), HEALTHY_WITHIN_MS);
-  world.startWriter();
-  await world.run(random.between(0, 20_000));
+  await formCluster(world, random.between(0, 20_000));
   const budget = { lost: 0 };
   const times = random.integer(1, 4);
   for (let count = 0; count < times; count += 1) {
@@ -167,52 +189,10 @@ async function runPhases(run: Run): Promise<void> {
   }
   say('no more faults');
   faultsEnded.abort();
-  await heal(world);
-  let resumedAtMs = world.clock.monotonicMs();
-  const isHealthyAgain = () => {
-    // Commands may have been lost, so the operator repeats them.
-    if (world.clock.monotonicMs() - resumedAtMs > RESUME_AGAIN_MS && isAnythingPaused(world)) {
-      resumedAtMs = world.clock.monotonicMs();
-      resumeAll(world);
-    }
-    requestFittingSize(world);
-    forceDefragmentation(world);
-    world.forceUpdate();
-    return isHealthy(world);
-  };
-  if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain);
-  await world.runUntil('the cluster is healthy again', isHealthyAgain, HEALTHY_WITHIN_MS);
-  await checkIdle(world);
-  const problems = await world.archiveProblems();
-  if (problems.length > 0) throw new Error(`the archive is invalid: ${problems.join('; ')}`);
-  if (storage !== 'sandbox' && endings.chance(MAJORITY_LOST_FRACTION))
-    await loseMajority(world, endings, say);
+  await settle(run);
+  if (storage !== 'sandbox' && endings.chance(DISASTER_FRACTION))
+    await endWithDisaster({ ...run, random: endings });
 }
-
-/**
- * A scheduler may detect that its cluster record is stale and refuse to act. If the cluster does not recover, the
- * operator removes the framework and the record, so that the next scheduler adopts the cluster.
- */
-async function deleteRecord({ world, say }: Run, isHealthyAgain: () => boolean): Promise<void> {
-  const untilMs = world.clock.monotonicMs() + OPERATOR_WAITS_MS;
-  let isHealthyNow = false;
-  const isOver = () => {
-    isHealthyNow = isHealthyAgain();
-    return isHealthyNow || world.clock.monotonicMs() >= untilMs;
-  };
-  await world.runUntil(
-    'the cluster is healthy, or an operator gives up waiting',
-    isOver,
-    OPERATOR_WAITS_MS + 1_000,
-  );
-  if (isHealthyNow) return;
-  say('an operator deletes the record');
-  world.killScheduler('together with its record', 10_000, 'all');
-  await world.tearDown();
-  await world.run(5_000);
-  await world.wipeRecord();
-}
-const OPERATOR_WAITS_MS = 5 * 60_000;
 
 /** Makes the wall clocks jump at random times until the faults end. */
 async function jumpWallClocks({ world, jumps, say }: Run, signal: AbortSignal): Promise<void> {
@@ -223,63 +203,6 @@ async function jumpWallClocks({ world, jumps, say }: Run, signal: AbortSignal): 
     say(`the wall clocks jump by ${(jumpMs / 60_000).toFixed(1)} minutes`);
     world.clock.jumpWall(jumpMs);
   }
-}
-
-const RESUME_AGAIN_MS = 20_000;
-
-/** Whether any plan or pod is paused. */
-function isAnythingPaused(world: World): boolean {
-  const record = world.record();
-  return (
-    record !== null && (record.plans.paused.length > 0 || record.seats.some((seat) => seat.paused !== null))
-  );
-}
-
-/** Whether the cluster and the scheduler are healthy and have finished their work. */
-function isHealthy(world: World): boolean {
-  return world.schedulerRuns && world.problems().length === 0;
-}
-
-/** The cluster must stay healthy, and the scheduler must have nothing to do. */
-async function checkIdle(world: World): Promise<void> {
-  const before = world.passes();
-  const requestsBefore = world.masterRequests();
-  await world.run(IDLE_MS);
-  const problems = world.problems();
-  if (problems.length > 0) throw new Error(`the cluster did not stay healthy: ${problems.join('; ')}`);
-  const requests = world.masterRequests() - requestsBefore;
-  if (requests > IDLE_REQUESTS_MAX) throw new Error(`${requests} calls to the master while idle`);
-  const passes = ((world.passes() - before) * 60_000) / IDLE_MS;
-  // The limit scales with the cluster size, because each member's report of a write triggers a separate pass.
-  if (passes > PASSES_PER_MINUTE_MAX * (1 + world.size)) {
-    throw new Error(`the scheduler spins: ${Math.round(passes)} passes per minute while idle`);
-  }
-}
-
-/** The maximum number of calls to the master during {@link checkIdle}. Allows for a resubscription. */
-const IDLE_REQUESTS_MAX = 60;
-
-/** Undoes all faults that can be undone. */
-async function heal(world: World): Promise<void> {
-  world.planCrash(null);
-  await world.announceMaintenance([]);
-  for (const host of world.hosts) if (!world.isGone(host)) await world.reactivate(host);
-  world.network.healAll();
-  world.archive?.heal();
-  world.deny([]);
-  world.endAbandoned();
-  for (const host of world.hosts) world.slowDisk(host, 0);
-  for (const host of world.hosts) if (!world.isGone(host)) world.startAgent(host);
-  world.startScheduler();
-  resumeAll(world);
-  await world.run(1);
-}
-
-/** Retries an unanswered resize request. If there are too few hosts for that size, requests a size that fits. */
-function requestFittingSize(world: World): void {
-  const hosts = world.hosts.filter((host) => !world.isGone(host)).length;
-  const fits = world.requestedSize <= hosts ? undefined : ([5, 3, 1].find((size) => size <= hosts) ?? 1);
-  world.repeatSizeRequest(fits);
 }
 
 function planCrash(world: World, random: RandomStream, say: (text: string) => void): void {

@@ -50,7 +50,9 @@ export function describeAgent(host: string, index: number, storage: SimStorage):
 }
 
 /** Options with which a scheduler may be restarted. */
-export type SimOptions = Partial<Pick<Spec, 'artifact' | 'etcd' | 'resources' | 'updateStrategy'>>;
+export type SimOptions = Partial<
+  Pick<Spec, 'artifact' | 'etcd' | 'resources' | 'updateStrategy' | 'volumeTimeoutMs' | 'recovery'>
+>;
 
 export const KEEP_REVISIONS = 5;
 

@@ -1,6 +1,10 @@
-import type { MemberVolume } from '../../src/member/volume.ts';
+import type { DraftJob, RecoveryDisk } from '../../src/member/recovery/recovery-disk.ts';
+import { type MemberVolume, RECOVERY_LAYOUT } from '../../src/member/volume.ts';
+import { createMemoryRecoveryDisk } from './memory-recovery-disk.ts';
 import { createMemoryDisk, type MemoryDisk } from './memory-volume.ts';
 import type { ModelEtcd } from './model-etcd.ts';
+import type { DataDirectory } from './model-raft.ts';
+import { createModelData, type ModelDataOptions } from './recovery/model-data.ts';
 
 /** The persistent volumes of all hosts, with the files of the supervisors and etcd's data. */
 export interface SimDisk {
@@ -19,13 +23,37 @@ export interface SimDisk {
   setSuspect(host: string, path: string, suspect: boolean): void;
   /** Opens a volume for a new process. If no volume exists at this path, accesses fail with `missing`. */
   open(host: string, path: string): MemberVolume;
+  hasRecoveryFiles(host: string, path: string): boolean;
+  /** Opens the same volume for recovery jobs. */
+  openForJobs(
+    host: string,
+    path: string,
+    user: Pick<ModelDataOptions, 'clock' | 'random' | 'slot'>,
+  ): RecoveryDisk;
 }
 
-export function createSimDisk(etcd: ModelEtcd): SimDisk {
+/** Is told what supervisors do to etcd's data. */
+export interface DiskObserver {
+  drafted(job: DraftJob, data: DataDirectory): void;
+  adopted(data: DataDirectory): void;
+  /** Called just before the data of an epoch is deleted. */
+  deleting(host: string, data: DataDirectory): void;
+}
+
+export function createSimDisk(etcd: ModelEtcd, observer?: DiskObserver): SimDisk {
   const disks = new Map<string, MemoryDisk>();
   const keyOf = (host: string, path: string) => `${host}:${path}`;
   const make = (host: string, path: string) =>
     createMemoryDisk({ path, dataPresent: (directory) => etcd.hasData(host, directory) });
+  const diskAt = (host: string, path: string): MemoryDisk => {
+    const disk = disks.get(keyOf(host, path)) ?? make(host, path);
+    if (!disks.has(keyOf(host, path))) disk.lose();
+    return disk;
+  };
+  const deleteData = (host: string, directory: string) => {
+    for (const data of etcd.dataUnder(host, directory)) observer?.deleting(host, data);
+    etcd.erase(host, directory);
+  };
   return {
     create: (host, path) => {
       const key = keyOf(host, path);
@@ -58,20 +86,53 @@ export function createSimDisk(etcd: ModelEtcd): SimDisk {
       for (const [key, disk] of disks) if (key.startsWith(`${top}/`)) disk.setSuspect(suspect);
     },
     open: (host, path) => {
-      const disk = disks.get(keyOf(host, path));
-      if (disk === undefined) {
-        const missing = make(host, path);
-        missing.lose();
-        return missing.connect();
-      }
-      const volume = disk.connect();
+      const volume = diskAt(host, path).connect();
       return {
         ...volume,
         createData: async (identity) => {
-          etcd.erase(host, volume.dataDirectory(identity.epoch));
+          deleteData(host, volume.dataDirectory(identity.epoch));
+          etcd.erase(host, draftIn(path));
           await volume.createData(identity);
+        },
+        adoptDraft: async (identity) => {
+          await volume.adoptDraft(identity);
+          for (const data of etcd.dataUnder(host, draftIn(path))) {
+            observer?.adopted(data);
+            etcd.install(host, volume.dataDirectory(identity.epoch), data);
+          }
+          etcd.erase(host, draftIn(path));
+        },
+        removeWorkFiles: async () => {
+          await volume.removeWorkFiles();
+          etcd.erase(host, draftIn(path));
+        },
+        removeEpochsBefore: async (epoch) => {
+          await volume.removeEpochsBefore(epoch);
+          for (let old = 1; old < epoch; old += 1) deleteData(host, volume.dataDirectory(old));
         },
       };
     },
+    hasRecoveryFiles: (host, path) => {
+      const work = disks.get(keyOf(host, path))?.workFiles('read');
+      return (
+        work !== undefined &&
+        (work.dataFile !== null || work.hasDraftData || etcd.dataUnder(host, path).length > 1)
+      );
+    },
+    openForJobs: (host, path, user) => {
+      const disk = diskAt(host, path);
+      const model = createModelData({
+        ...user,
+        etcd,
+        dataOf: (epoch) => etcd.dataUnder(host, disk.connect().dataDirectory(epoch))[0],
+        saveDraft: (job, data) => {
+          observer?.drafted(job, data);
+          etcd.install(host, draftIn(path), data);
+        },
+      });
+      return createMemoryRecoveryDisk(disk, model);
+    },
   };
 }
+
+const draftIn = (volumePath: string): string => `${volumePath}/${RECOVERY_LAYOUT.draftData}`;

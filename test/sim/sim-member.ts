@@ -1,15 +1,18 @@
+import { assert } from '../../src/base/assert.ts';
 import type { Clock, Logger, ProcessExit, Processes, RunningProcess } from '../../src/base/ports.ts';
 import type { ContainerSpec } from '../../src/local/containers/container-runtime.ts';
+import { createJobWork } from '../../src/member/recovery/job-work.ts';
 import { createSupervisor, type Supervisor } from '../../src/member/supervisor.ts';
 import { parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
 import { LAUNCH_VARIABLE, type Launch, launchSchema } from '../../src/protocol/launch.ts';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { Receipt, SignedOrder } from '../../src/protocol/orders.ts';
 import { parsePublicOrderKey } from '../../src/protocol/signature.ts';
-import { createKillableProcess } from './killable-process.ts';
+import { createKillableProcess, pausableTransport } from './killable-process.ts';
 import type { EtcdProcess, ModelEtcd } from './model-etcd.ts';
 import { versionOfProgram } from './model-versions.ts';
 import type { RandomStream } from './prng.ts';
+import type { SimRecovery } from './recovery/sim-recovery.ts';
 import type { TaskProcess } from './sim-containers.ts';
 import type { SimDisk } from './sim-disk.ts';
 import { workDirectoryOf } from './sim-mesos.ts';
@@ -28,6 +31,12 @@ export interface SimMember extends TaskProcess {
   readonly reportsFailure: boolean;
   status(wait: { after: number; waitMs: number } | null, signal: AbortSignal): Promise<MemberStatus>;
   order(order: SignedOrder): Promise<Receipt>;
+  readonly dataFile: Supervisor['dataFile'];
+  /** Whether the volume holds files of a recovery job or the data of an earlier epoch. */
+  readonly hasRecoveryFiles: boolean;
+  readonly isFrozen: boolean;
+  /** Stops the supervisor with SIGSTOP until the returned function is called. */
+  freeze(): () => void;
   /** Kills the supervisor with SIGKILL. Also kills its etcd unless `orphan` is set. */
   kill(options: { readonly orphan: boolean }): void;
   /** Listeners that are called when the supervisor exits. */
@@ -42,6 +51,8 @@ export interface SimMemberOptions {
   readonly etcd: ModelEtcd;
   readonly disk: SimDisk;
   readonly log: Logger;
+  /** The connections over which recovery jobs download their input. Only needed to run such jobs. */
+  readonly downloads?: ReturnType<SimRecovery['memberPorts']>;
   /** The supervisors of all hosts. */
   readonly members: ReadonlySet<SimMember>;
   /** Wraps the supervisor's process launcher to inject faults. */
@@ -114,13 +125,29 @@ export function startSimMember(options: SimMemberOptions): SimMember {
     if (!orphan) for (const child of children) child.signal('SIGKILL');
   };
 
+  const ownClock = killable.port(clock, ['wallMs', 'monotonicMs']);
+  const loadJobs = async () => {
+    assert(options.downloads !== undefined, 'a supervisor needs connections to run recovery jobs');
+    const { members, http } = options.downloads;
+    const user = { clock: ownClock, random: options.random, slot: launch.slot };
+    return createJobWork({
+      disk: killable.port(options.disk.openForJobs(host, volumePath, user)),
+      members: { ...members, dataFile: (...args) => killable.stream(members.dataFile(...args)) },
+      http: killable.port(pausableTransport(http, killable)),
+      clock: ownClock,
+      launch,
+      etcdVersion: versionOfProgram(launch.etcdBinary),
+    });
+  };
+
   const run = async (): Promise<void> => {
     await clock.sleep(options.random.between(60, 400));
     if (!killable.alive) return;
     const created = createSupervisor({
       launch,
       schedulerKey: parsePublicOrderKey(launch.schedulerKey),
-      clock: killable.port(clock, ['wallMs', 'monotonicMs']),
+      clock: ownClock,
+      loadJobs,
       processes: killable.port(options.wrapProcesses?.(processes) ?? processes),
       volume: killable.port(options.disk.open(host, volumePath)),
       orphans: killable.port(orphans),
@@ -171,7 +198,18 @@ export function startSimMember(options: SimMemberOptions): SimMember {
     get reportsFailure() {
       return reportsFailure;
     },
+    get hasRecoveryFiles() {
+      return options.disk.hasRecoveryFiles(host, volumePath);
+    },
+    get isFrozen() {
+      return killable.paused;
+    },
+    freeze: () => {
+      killable.pause();
+      return killable.resume;
+    },
     status: async (wait, signal) => {
+      if (killable.paused) await killable.awake();
       const status =
         wait === null
           ? startedSupervisor().status()
@@ -179,7 +217,14 @@ export function startSimMember(options: SimMemberOptions): SimMember {
       reportsFailure = status.phase === 'failed';
       return status;
     },
-    order: async (order) => await startedSupervisor().order(order),
+    order: async (order) => {
+      if (killable.paused) await killable.awake();
+      return await startedSupervisor().order(order);
+    },
+    dataFile: async (wanted) => {
+      await killable.awake();
+      return await startedSupervisor().dataFile(wanted);
+    },
     kill,
     signalTree: (name) => {
       if (name === 'SIGKILL') {
@@ -192,6 +237,7 @@ export function startSimMember(options: SimMemberOptions): SimMember {
         child.signal(name);
       }
       if (supervisor === null) end({ code: null, signal: name });
+      else if (killable.paused) void killable.awake().then(() => stop.abort());
       else stop.abort();
     },
   };

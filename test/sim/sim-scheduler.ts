@@ -22,7 +22,7 @@ import type { Members } from '../../src/protocol/members-port.ts';
 import type { OrderKey } from '../../src/protocol/signature.ts';
 import { createActiveScheduler } from '../../src/runtime/scheduler/active-scheduler.ts';
 import { type CrashPlan, type CrashPoint, createCrashPoint } from './crash-point.ts';
-import { createKillableProcess, type KillableProcess } from './killable-process.ts';
+import { createKillableProcess, pausableTransport } from './killable-process.ts';
 import { archiveOf } from './process-archive.ts';
 import { MASTER_URL } from './sim-mesos.ts';
 import type { OpenState, SimState } from './sim-state.ts';
@@ -36,7 +36,7 @@ export interface SimScheduler {
   readonly alive: boolean;
   readonly paused: boolean;
   /** Returns the active scheduler instance, or `null` while the process is on standby. */
-  acting(): Pick<Scheduler, 'snapshot' | 'submit' | 'fullNow'> | null;
+  acting(): Pick<Scheduler, 'snapshot' | 'submit' | 'fullNow' | 'serveSource'> | null;
   readonly crash: CrashPoint;
   /** Simulates SIGKILL. */
   kill(): void;
@@ -62,6 +62,7 @@ export interface SimSchedulerOptions {
   /** The process's own connection to the master. */
   readonly link: { readonly transport: HttpTransport; readonly end: () => void };
   readonly members: Members;
+  readonly recovery: SchedulerPorts['recovery'];
   /** Creates the archive access using the process's clock. `null` if the run has no archive. */
   readonly archive: ((clock: Clock) => ArchiveAccess) | null;
   /** Called when the process receives a status from a supervisor. */
@@ -91,11 +92,15 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
   killable.killed.addEventListener('abort', options.link.end);
   const clock = killable.port(options.clock, ['wallMs', 'monotonicMs']);
   const transport = killable.port(crash.transport(pausableTransport(options.link.transport, killable)));
-  const members = withStatusListener(killable.port(crash.members(options.members)), options.onStatus);
+  const members: Members = {
+    ...withStatusListener(killable.port(crash.members(options.members)), options.onStatus),
+    dataFile: (...args) => killable.stream(options.members.dataFile(...args)),
+  };
   const masters = createFixedMasterSource(MASTER_URL);
   const log = loggerOf(story, name);
   const archive = options.archive === null ? null : archiveOf(options.archive(clock), killable, crash);
-  const world = { transport, masters, clock, random, ids, log, members, archive };
+  const recovery = killable.port(options.recovery);
+  const world = { transport, masters, clock, random, ids, log, members, archive, recovery };
   let state: OpenState | null = null;
   let acting: SimScheduler['acting'] = () => null;
 
@@ -187,27 +192,6 @@ function withStatusListener(members: Members, onStatus: (status: MemberStatus) =
       return status;
     },
   };
-}
-
-/** Data that arrives while the process is paused is read after it is resumed. */
-function pausableTransport(transport: HttpTransport, killable: KillableProcess): HttpTransport {
-  return {
-    request: async (request) => {
-      const response = await transport.request(request);
-      return { ...response, body: read(response.body, killable) };
-    },
-  };
-}
-
-async function* read(body: AsyncIterable<Uint8Array>, killable: KillableProcess): AsyncGenerator<Uint8Array> {
-  try {
-    for await (const chunk of body) {
-      await killable.awake();
-      yield chunk;
-    }
-  } finally {
-    await killable.awake();
-  }
 }
 
 /** Creates a logger that writes `story` events, warnings and errors to the simulation's event log. */

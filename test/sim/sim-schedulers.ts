@@ -14,6 +14,7 @@ export interface SimSchedulers {
   start(): void;
   /** Returns the scheduler that considers itself active, or `null` if there is none. */
   acting(): SimScheduler | null;
+  on(host: string): SimScheduler | undefined;
   snapshot(): SchedulerSnapshot | null;
   /** The active scheduler's host, or any scheduler's host if none is active. */
   readonly host: string;
@@ -45,7 +46,10 @@ export interface SimSchedulersOptions
   /** Returns the configuration and dependencies for the scheduler on this host. */
   readonly given: (
     host: string,
-  ) => Pick<SimSchedulerOptions, 'config' | 'random' | 'ids' | 'orderKey' | 'link' | 'members' | 'archive'>;
+  ) => Pick<
+    SimSchedulerOptions,
+    'config' | 'random' | 'ids' | 'orderKey' | 'link' | 'members' | 'archive' | 'recovery'
+  >;
   /** Called when a scheduler exits or fails unexpectedly. */
   readonly onFailure: (text: string) => void;
   /** Called when a scheduler is killed or paused. Other schedulers cannot see any state that it has not stored. */
@@ -163,6 +167,7 @@ export function createSimSchedulers(options: SimSchedulersOptions): SimScheduler
   return {
     start,
     acting,
+    on: (host) => running.get(host),
     snapshot: () => snapshotOf(acting()),
     get host() {
       return actingOrAny()?.host ?? (hosts[0] as string);

@@ -14,22 +14,19 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import { createOrderKey } from '../../src/protocol/signature.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
-import type { Blocked, ClusterHealth } from '../../src/reconcile/decision.ts';
 import { seatsToUpdate, targetOf } from '../../src/reconcile/updates/update-target.ts';
 import { archiverProblems, createArchiveChecks } from './archive-checks.ts';
 import { createFenceCheck } from './fence-check.ts';
 import { createInvariants } from './invariants.ts';
 import { type Ledger, startLedger } from './ledger.ts';
-import {
-  createModelEtcd,
-  type EtcdObserver,
-  type EtcdProcess,
-  type ModelEtcdClient,
-  type RequiresUser,
-} from './model-etcd.ts';
+import { createModelEtcd, type EtcdObserver, type EtcdProcess, type ModelEtcd } from './model-etcd.ts';
+import type { KeyStore } from './model-store.ts';
 import { USUAL_VERSION } from './model-versions.ts';
-import { createNetwork, type Network } from './network.ts';
+import { createNetwork } from './network.ts';
 import { createChance } from './prng.ts';
+import { EpochChecks } from './recovery/epoch-checks.ts';
+import { recoveryLeftovers } from './recovery/leftovers.ts';
+import { createSimRecovery } from './recovery/sim-recovery.ts';
 import { createSimArchive, type SimArchive } from './sim-archive.ts';
 import {
   configOf,
@@ -46,162 +43,14 @@ import { type SimMember, startSimMember } from './sim-member.ts';
 import { createSimMembers } from './sim-members.ts';
 import { createSimMesos, MASTER_HOST, workDirectoryOf } from './sim-mesos.ts';
 import { type SimName, startSimName } from './sim-name.ts';
-import { createSimSchedulers, type DownPlan } from './sim-schedulers.ts';
+import { createSimSchedulers, type SimSchedulers } from './sim-schedulers.ts';
 import { createStateInFile, createStateInZooKeeper, ZOOKEEPER_HOST } from './sim-state.ts';
 import { createSpaceCheck } from './space-check.ts';
 import { createStory, type Story } from './story.ts';
-import { createVirtualClock, type VirtualClock } from './virtual-clock.ts';
+import { createVirtualClock } from './virtual-clock.ts';
+import type { World } from './world-controls.ts';
 
-/** An entire Mesos cluster with schedulers, supervisors and etcd, simulated in one process in virtual time. */
-export interface World {
-  readonly clock: VirtualClock;
-  readonly network: Network;
-  readonly story: Story;
-  /** The most recent cluster size that the scheduler accepted. */
-  readonly size: number;
-  /** The most recently requested cluster size, even if the scheduler has not accepted it yet. */
-  readonly requestedSize: number;
-  /** Addresses of the agents' hosts. */
-  readonly hosts: readonly string[];
-  /** The active scheduler's host, or any scheduler's host if none is active. */
-  readonly schedulerHost: string;
-  readonly schedulerHosts: readonly string[];
-  readonly masterHost: string;
-  /** `null` if the schedulers use no ZooKeeper. */
-  readonly zooKeeperHost: string | null;
-  /** `null` if nothing is archived. */
-  readonly archive: SimArchive | null;
-  /** Returns the problems found in the archive's contents. */
-  archiveProblems(): Promise<readonly string[]>;
-  readonly unreachableTimeoutMs: number;
-  /** Whether a scheduler is active. */
-  readonly schedulerRuns: boolean;
-  readonly steps: number;
-  /** The kinds of calls that the schedulers made. */
-  readonly calls: ReadonlySet<string>;
-  readonly crashes: readonly string[];
-  /** The total number of passes across all schedulers. */
-  passes(): number;
-  /** Number of requests that the master has received. */
-  masterRequests(): number;
-  /** The cluster health as reported by the active scheduler. */
-  health(): ClusterHealth | null;
-  /** What the active scheduler is waiting for. */
-  blocked(): readonly Blocked[];
-  /** The running members with their hosts. */
-  etcds(): readonly string[];
-  /** Number of offers that the active scheduler has received. */
-  offersReceived(): number;
-  record(): ClusterRecord | null;
-  /** Lists all health problems and unfinished work. The list is empty once the cluster has settled. */
-  problems(): readonly string[];
-  /** Hosts of the seats in the record. */
-  seatHosts(): readonly string[];
-
-  startScheduler(): void;
-  /** Kills the active scheduler or all schedulers. Each is restarted after `downMs`. */
-  killScheduler(why: string, downMs: number, whom?: 'acting' | 'all'): void;
-  planCrash(plan: DownPlan | null): void;
-  /** Pauses the active scheduler until the returned function is called. */
-  pauseScheduler(): () => void;
-  /** Ends the active scheduler's session in ZooKeeper. */
-  expireSession(): void;
-  startWriter(): void;
-  stopWriter(): void;
-  /** Connects to a random reachable member. Returns `null` if no member is reachable. */
-  client(): ModelEtcdClient | null;
-  /** Corrupts the data of this host's member. Returns the member ID, or `null` if the host has no member. */
-  damage(host: string): string | null;
-  /** Whether the run has ended. */
-  readonly ended: boolean;
-  /** Sends an operator command to the active scheduler and logs the response. */
-  send(command: OperatorCommand): void;
-  /** Requests a full backup from the active scheduler and logs the result. */
-  requestFullBackup(): void;
-  /** Requests an uninstall that destroys all data, by sending a command or by restarting with `--uninstall`. */
-  uninstall(by: 'environment' | 'operator'): void;
-  /** Requests a new cluster size. The scheduler may reject the request or be killed before responding. */
-  scale(size: number): void;
-  /**
-   * Sends a resize request. Call this method regularly to retry until the request is accepted. `size` defaults to the
-   * last request that got no response or was lost with the cluster record.
-   */
-  repeatSizeRequest(size?: number): void;
-  /** Restarts the scheduler with a new `--cluster-size`, at most once per run. Returns whether it was restarted. */
-  startWithSize(size: number): boolean;
-  /** Restarts the scheduler with changed options. Omitted options keep their values. */
-  startWith(changes: SimOptions): void;
-  /** The etcd version in the scheduler's options. */
-  readonly requestedEtcd: string;
-  /** Forces a rollout of the current options, even if the rollout is paused or waiting. Must be called regularly. */
-  forceUpdate(): void;
-  /** Whether a scheduler has exited after uninstalling the service. */
-  readonly uninstalled: boolean;
-  /** Lists the service's remaining tasks, etcd processes, reservations and cluster record. */
-  leftovers(): readonly string[];
-
-  /** An operator enables or disables etcd's authentication. */
-  requireUser(when: RequiresUser): void;
-  killEtcd(host: string): void;
-  killSupervisor(host: string, options: { readonly orphan: boolean }): void;
-  stopAgent(host: string): void;
-  startAgent(host: string): void;
-  cutFromMaster(host: string): void;
-  /** Resets the scheduler's connections to the master. The scheduler can reconnect immediately. */
-  resetConnections(): void;
-  /** Kills the master. A new master is elected after `downMs`. */
-  failOverMaster(downMs: number): void;
-  readonly mastersFail: boolean;
-  /** Breaks the connection between master and agent. Messages in transit are lost. */
-  resetAgent(host: string): void;
-  /** Denies these actions to all principals. Actions are specified by their Mesos ACL names. */
-  deny(actions: readonly string[]): void;
-  /** Powers the host off until {@link startAgent} is called. The disk keeps its contents. */
-  reboot(host: string): void;
-  /** Copies the host's disk. To restore the copy, call the returned function while the host is powered off. */
-  copyDisk(host: string): () => void;
-  /** Deletes etcd's data directories on this host. The host must be powered off. */
-  loseData(host: string): void;
-  /** Sets whether intact data appears corrupt to the supervisors on this host. */
-  suspectData(host: string, suspect: boolean): void;
-  /** Adds `byMs` of latency to every write to this host's disk. */
-  slowDisk(host: string, byMs: number): void;
-  /** Wipes the agent's state, so that it registers with a new ID. Its old tasks run until {@link endAbandoned}. */
-  wipeAgent(host: string): void;
-  endAbandoned(): void;
-  /** Switches the power off and deletes the disk. Returns the ID of the agent. */
-  loseHost(host: string): string | null;
-  /** Starts a new agent with an empty disk at the address of a lost host. */
-  rebuild(host: string): void;
-  markGone(agentId: string | null): Promise<void>;
-  /** Sends MARK_AGENT_GONE for every agent whose disk was lost. */
-  markWipedGone(): Promise<void>;
-  /** Tears the framework down as an operator would, which kills all its tasks. */
-  tearDown(): Promise<void>;
-  /** Whether the framework was removed and no scheduler has registered again since. */
-  readonly isTornDown: boolean;
-  /** Schedules maintenance for these hosts, and cancels all other maintenance. */
-  announceMaintenance(windows: readonly { readonly host: string; readonly inMs: number }[]): Promise<void>;
-  /** Drains the agent as an operator would, which kills its tasks. */
-  drain(host: string): Promise<void>;
-  reactivate(host: string): Promise<void>;
-  /** Kills the schedulers and deletes all their stored state, including the cluster record. */
-  wipeRecord(): Promise<void>;
-  /** Kills the schedulers and rolls the cluster record back by `saves` versions. */
-  rollBackRecord(saves: number): void;
-  /** Whether an old record was ever restored. */
-  readonly isRecordRolledBack: boolean;
-  isGone(host: string): boolean;
-  /** Whether a quorum would remain without this host. */
-  canLose(host: string): boolean;
-
-  /** Advances time and checks the invariants after every step. Throws at the first violation. */
-  run(durationMs: number): Promise<void>;
-  /** Advances time until the condition holds. On timeout, throws an error that lists the remaining problems. */
-  runUntil(what: string, condition: () => boolean, limitMs: number): Promise<void>;
-  /** Stops everything. */
-  end(): void;
-}
+export type { World };
 
 export interface WorldOptions {
   readonly seed: number;
@@ -217,6 +66,10 @@ export interface WorldOptions {
   readonly mastersFail?: boolean;
   /** Whether the cluster has an archive. Default: `false`. */
   readonly isArchived?: boolean;
+  /** The scheduler options that differ from the simulation's defaults. */
+  readonly spec?: SimOptions;
+  /** The content of the file that `--initial-snapshot` names. */
+  readonly initialSnapshot?: KeyStore;
   readonly debug: boolean;
   readonly onLine?: (line: string) => void;
   readonly faultyParts?: FaultyParts;
@@ -258,6 +111,9 @@ export function createWorld(options: WorldOptions): World {
   const network = createNetwork({ clock, random: chance.stream('network'), latencyMs: options.latencyMs });
   const hosts = Array.from({ length: options.hosts }, (_, index) => `10.0.0.${index + 1}`);
   const gone = new Set<string>();
+  const markedGone = new Set<string | null>();
+  const recordWatchers = new Set<(record: ClusterRecord) => void>();
+  const poweredOff = new Set<string>();
   /** Tasks that an operator has killed by tearing down the framework or draining the agent. */
   const endedByOperator = new Set<string>();
   /** The ID of the most recently torn down framework. */
@@ -297,6 +153,8 @@ export function createWorld(options: WorldOptions): World {
   network.onChange(disturbed);
   const canReach = (host: string) =>
     network.reachable(schedulers.host, host) && network.reachable(host, schedulers.host);
+  const responds = (host: string): boolean =>
+    canReach(host) && membersOn(host).some((one) => one.listening && !one.isFrozen);
 
   const invariants = createInvariants({
     clock,
@@ -329,18 +187,33 @@ export function createWorld(options: WorldOptions): World {
     record: state.record,
     onViolation: (text) => failures.push(`archive violated: ${text}`),
   });
+  const epochs = new EpochChecks({
+    clock,
+    etcd: () => etcd,
+    spec: () => currentConfig().spec.recovery,
+    stateOf: invariants.stateOf,
+    responds,
+    archivedRevision: archiveChecks.archivedRevision,
+    onRestored: (clusterId, data) => {
+      ledger?.carryOver(clusterId, data.values);
+      archiveChecks.restored(clusterId, data);
+    },
+    onViolation: (text) => failures.push(text),
+  });
   const observer = withStory(invariants.observer, story);
-  const etcd = createModelEtcd({
+  const etcd: ModelEtcd = createModelEtcd({
     clock,
     random: chance.stream('etcd'),
     reachable: network.reachable,
     latencyMs: network.latencyMs,
     diskMs: (host) => slowDisks.get(host) ?? 0,
+    onAcknowledged: (node, key) => epochs.acknowledged(node, key),
     observer: {
       ...observer,
       started: (process) => {
         observer.started(process);
         archiveChecks.started(process);
+        epochs.started(process);
       },
       committed: (leader, entry) => {
         observer.committed(leader, entry);
@@ -349,17 +222,44 @@ export function createWorld(options: WorldOptions): World {
     },
   });
   network.onChange(etcd.networkChanged);
-  const archive =
+  const archive: SimArchive | null =
     options.isArchived === true
       ? createSimArchive({
           clock,
           random: chance.stream('archive'),
           network,
           etcd,
-          observer: archiveChecks,
+          observer: {
+            ...archiveChecks,
+            written: (storage, key) => {
+              archiveChecks.written(storage, key);
+              if (key.endsWith('/full.json')) epochs.fullWritten();
+            },
+          },
         })
       : null;
-  const disk = createSimDisk(etcd);
+  const disk = createSimDisk(etcd, {
+    ...epochs.founding,
+    deleting: (host, data) => epochs.deleting(host, data),
+  });
+  const agents = hosts.map((host, index) => describeAgent(host, index, storage));
+  const recovery = createSimRecovery({
+    clock,
+    random: chance.stream('recovery'),
+    network,
+    etcd,
+    members,
+    schedulerOn: (host) => schedulers.on(host),
+    isOff: (host) => poweredOff.has(host),
+    fence: (name) => {
+      for (const { ip } of agents.filter(({ hostname }) => hostname === name)) {
+        story.add(ip, 'is switched off by the fence command');
+        powerOff(ip);
+        epochs.vouchedHosts.add(ip);
+      }
+    },
+    initialSnapshot: options.initialSnapshot,
+  });
 
   const containers = new Map<string, SimContainers>();
   const runtimeOf = (host: string): SimContainers => {
@@ -399,6 +299,7 @@ export function createWorld(options: WorldOptions): World {
       etcd,
       disk,
       members,
+      downloads: recovery.memberPorts(host),
       ...(options.faultyParts?.processes === undefined
         ? {}
         : { wrapProcesses: options.faultyParts.processes }),
@@ -416,13 +317,14 @@ export function createWorld(options: WorldOptions): World {
     clock,
     network,
     ids: (name) => chance.ids(name),
-    agents: hosts.map((host, index) => describeAgent(host, index, storage)),
+    agents,
     runtimeOf,
     disk: {
       create: disk.create,
       remove: (host, path) => {
         story.add(host, `volume ${path.split('/').at(-1)} is destroyed`);
         invariants.removingVolume(host, path);
+        for (const data of etcd.dataUnder(host, path)) epochs.deleting(host, data);
         disk.remove(host, path);
       },
     },
@@ -430,7 +332,8 @@ export function createWorld(options: WorldOptions): World {
     mastersFail: options.mastersFail === true,
   });
 
-  let specChanges: SimOptions = {};
+  let specChanges: SimOptions = options.spec ?? {};
+  const currentConfig = () => configOf({ size: sizeOption, storage, changes: specChanges });
   let forcedAtMs = Number.NEGATIVE_INFINITY;
 
   const databases = createSpaceCheck({
@@ -438,7 +341,7 @@ export function createWorld(options: WorldOptions): World {
     space: () => state.record()?.space ?? null,
     keepRevisions: KEEP_REVISIONS,
   });
-  const schedulers = createSimSchedulers({
+  const schedulers: SimSchedulers = createSimSchedulers({
     clock,
     story,
     state,
@@ -456,8 +359,10 @@ export function createWorld(options: WorldOptions): World {
         }
       };
       const port = createSimMembers({ clock, network, members, fromHost: host, onDone });
+      const config = { ...currentConfig(), uninstall };
       return {
-        config: { ...configOf({ size: sizeOption, storage, changes: specChanges }), uninstall },
+        config,
+        recovery: recovery.schedulerPorts(host, config.spec.recovery.hasFenceCommand),
         random: chance.stream('scheduler'),
         ids: chance.ids('scheduler'),
         orderKey: ORDER_KEY,
@@ -515,6 +420,7 @@ export function createWorld(options: WorldOptions): World {
 
   /** Powers the host off, killing all its processes. The agent discovers the lost tasks when it restarts. */
   const powerOff = (host: string) => {
+    poweredOff.add(host);
     mesos.agentAt(host).stop();
     containersOf(host).loseAll();
     for (const member of membersOn(host)) member.kill({ orphan: false });
@@ -524,6 +430,7 @@ export function createWorld(options: WorldOptions): World {
   const startAgent = (host: string) => {
     const agent = mesos.agentAt(host);
     if (agent.up) return;
+    if (poweredOff.delete(host)) epochs.vouchedHosts.delete(host);
     for (const containerId of containersOf(host).lost()) {
       agent.containerEvent(containerId, { kind: 'executor-terminated' });
     }
@@ -533,6 +440,7 @@ export function createWorld(options: WorldOptions): World {
   const send = (command: OperatorCommand): void => {
     const what = JSON.stringify(command);
     story.add('operator', what);
+    epochs.commandSent(command);
     schedulers
       .acting()
       ?.acting()
@@ -553,7 +461,7 @@ export function createWorld(options: WorldOptions): World {
 
   /** Whether any member still needs an update to match the scheduler's options. */
   const isBehind = (): boolean => {
-    const { spec } = configOf({ size: sizeOption, storage, changes: specChanges });
+    const { spec } = currentConfig();
     const record = state.record();
     return record !== null && seatsToUpdate(record, targetOf(spec), 'all').length > 0;
   };
@@ -592,6 +500,7 @@ export function createWorld(options: WorldOptions): World {
     }
     const snapshot = schedulers.snapshot();
     if (record.rollout !== null || isBehind()) found.push('an update is not finished');
+    found.push(...recoveryLeftovers(record, members));
     found.push(...archiverProblems(snapshot?.archive ?? null));
     // After an adoption, the record may be missing a seat, so the scheduler keeps inspecting offers for a while.
     const isAdopted = record.epoch.source.kind === 'adopted';
@@ -604,6 +513,9 @@ export function createWorld(options: WorldOptions): World {
 
   const markGone = async (agentId: string | null): Promise<void> => {
     if (agentId === null) return;
+    markedGone.add(agentId);
+    for (const seat of state.record()?.seats ?? [])
+      if (seat.agentId === agentId) epochs.vouchedHosts.add(seat.host);
     const status = await mesos.operator({
       type: 'MARK_AGENT_GONE',
       mark_agent_gone: { agent_id: { value: agentId } },
@@ -637,8 +549,10 @@ export function createWorld(options: WorldOptions): World {
     if (record !== null && record !== recordSeen) {
       invariants.recordStored(record);
       archiveChecks.recordStored(record);
+      for (const watch of recordWatchers) watch(record);
     }
     recordSeen = record;
+    await epochs.step(record);
     if (nowMs - decisionsCheckedAtMs >= DECISIONS_POLL_MS) {
       decisionsCheckedAtMs = nowMs;
       const snapshot = schedulers.snapshot();
@@ -772,6 +686,7 @@ export function createWorld(options: WorldOptions): World {
     requireUser: (when) => {
       story.add('operator', `makes etcd require a user: ${when}`);
       etcd.requireUser(when);
+      epochs.hasAuthentication = when !== 'no';
     },
     killEtcd: (host) => {
       for (const process of etcdOn(host)) process.kill('SIGKILL');
@@ -808,6 +723,7 @@ export function createWorld(options: WorldOptions): World {
       const agentId = mesos.agentAt(host).agentId();
       gone.add(host);
       powerOff(host);
+      drained.delete(host);
       containersOf(host).lost();
       disk.remove(host, workDirectoryOf(host));
       mesos.agentAt(host).wipe();
@@ -866,6 +782,7 @@ export function createWorld(options: WorldOptions): World {
       sizeOption = state.record()?.size ?? sizeOption;
       invariants.recordGone();
       archiveChecks.recordGone();
+      epochs.recordGone();
       state.wipe();
       // With the record gone, the reported log positions exist only on the members' volumes.
       invariants.schedulerGone();
@@ -879,6 +796,7 @@ export function createWorld(options: WorldOptions): World {
       schedulers.kill('to restore an older copy of the record', 1_000, 'all');
       invariants.recordGone();
       archiveChecks.recordGone();
+      epochs.recordGone();
       state.rollBack(saves);
       recordSeen = state.record();
       if (recordSeen !== null) invariants.recordRestored(recordSeen);
@@ -887,6 +805,23 @@ export function createWorld(options: WorldOptions): World {
     },
     isGone: (host) => gone.has(host),
     canLose: invariants.canLose,
+    etcd,
+    epochs,
+    recoveryFaults: recovery.faults,
+    outlook: () => schedulers.snapshot()?.decision?.outlook ?? null,
+    agentIdOf: (host) => mesos.agentAt(host).agentId(),
+    isOff: (host) => poweredOff.has(host),
+    isMarkedGone: (host) => markedGone.has(mesos.agentAt(host).agentId()),
+    responds,
+    archivedRevision: async () => (await archiveChecks.archivedRevision(epochs.clusterId ?? '')) ?? 0,
+    recordWhere: (matches) =>
+      new Promise((resolve) => recordWatchers.add((record) => matches(record) && resolve())),
+    freeze: (host, what) => {
+      const thaws = [...etcdOn(host), ...(what === 'task' ? membersOn(host) : [])].map((one) => one.freeze());
+      return () => {
+        for (const thaw of thaws) thaw();
+      };
+    },
     run: async (durationMs) => {
       const untilMs = clock.monotonicMs() + durationMs;
       while (clock.monotonicMs() < untilMs) await step();

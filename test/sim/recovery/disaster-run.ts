@@ -1,0 +1,196 @@
+import { RECOVERY_SPEC } from '../../reconcile/recovery-spec.ts';
+import type { EtcdProcess } from '../model-etcd.ts';
+import type { RandomStream } from '../prng.ts';
+import type { DisasterName } from '../scenario-names.ts';
+import { formCluster, HEALTHY_WITHIN_MS, isHealthy, settle } from '../settling.ts';
+import { workDirectoryOf } from '../sim-mesos.ts';
+import type { World, WorldOptions } from '../world.ts';
+import { complicate, OPERATIONS } from './complications.ts';
+import { type Ending, type Stage, sceneOf, waitFor } from './disaster.ts';
+import { DISASTERS } from './disasters.ts';
+import { createOperator, PATIENCE_MS } from './operator.ts';
+
+export interface DisasterRun extends Stage {
+  /** Collects the names of everything that goes wrong. */
+  readonly faults: string[];
+}
+
+/** Chooses a world in which the disaster can happen. Its timeouts are short, so that a run is cheap. */
+export function worldFor(name: DisasterName, random: RandomStream): Omit<WorldOptions, 'seed' | 'debug'> {
+  const { sizes = [1, 3, 3, 5], needs, options } = DISASTERS[name];
+  const size = random.pick(sizes);
+  const timeouts = { reseedTimeoutMs: 15_000, prepareTimeoutMs: 8_000 };
+  return {
+    size,
+    hosts: size + random.integer(1, size),
+    latencyMs: random.pick([0.3, 1, 5]),
+    mastersFail: random.chance(0.5),
+    isElected: random.chance(0.4),
+    isArchived: random.chance(0.5),
+    spec: {
+      volumeTimeoutMs: 25_000,
+      recovery: { ...RECOVERY_SPEC, ...timeouts, hasFenceCommand: random.chance(0.3), ...options },
+    },
+    ...needs,
+  };
+}
+
+/** Runs a disaster without complications. It must end in the expected way. */
+export async function runPlainDisaster(run: DisasterRun, name: DisasterName): Promise<void> {
+  await formCluster(run.world, run.random.between(3_000, 8_000));
+  const ending = await strike(run, name);
+  const expected = [DISASTERS[name].ends].flat();
+  if (!expected.includes(ending))
+    throw new Error(`${name} ended as "${ending}" instead of "${expected.join('" or "')}"`);
+  if (ending !== 'stuck') await repair(run);
+}
+
+/** Runs a disaster with random complications before, during and after the recovery. */
+export async function runComplicatedDisaster(run: DisasterRun, name: DisasterName): Promise<void> {
+  const { world, random } = run;
+  const calm = new AbortController();
+  const complications = random.pick([0, 1, 2, 3, 4]);
+  for (let count = 0; count < complications; count += 1) void complicate(run, calm.signal);
+  // Some clusters run long enough to have compacted their history.
+  await formCluster(world, random.chance(0.1) ? random.between(60_000, 90_000) : random.between(0, 8_000));
+  if (random.chance(0.3)) {
+    const [operation, begin] = random.pick(Object.entries(OPERATIONS));
+    note(run, operation);
+    await begin(run);
+    await world.run(random.pick([random.between(0, 50), random.between(0, 6_000)]));
+  }
+  const processes = [...world.etcd.running];
+  if ((await strike(run, name)) === 'stuck') return;
+  if (random.chance(0.15) && (await strike(run, random.pick(UNIVERSAL_DISASTERS))) === 'stuck') return;
+  calm.abort();
+  if (random.chance(0.3)) await reviveOldProcess(run, processes);
+  await repair(run);
+  if (world.epochs.recoveries > 0 && random.chance(0.25)) await loseRecord(run);
+}
+
+/** The disasters that can happen in any world. */
+const UNIVERSAL_DISASTERS: readonly DisasterName[] = [
+  'disks-lost',
+  'hosts-rebuilt',
+  'everything-lost',
+  'nobody-vouches',
+];
+
+/** Ends a run of random faults with a disaster. */
+export async function endWithDisaster(run: DisasterRun): Promise<void> {
+  if ((await strike(run, run.random.pick(UNIVERSAL_DISASTERS))) !== 'stuck') await repair(run);
+}
+
+function note({ faults, say }: DisasterRun, name: string): void {
+  faults.push(name);
+  say(name);
+}
+
+/** Causes the disaster, and waits until the cluster serves again or has nothing left to recover from. */
+async function strike(run: DisasterRun, name: DisasterName): Promise<Ending> {
+  const { world } = run;
+  const { recoveries } = world.epochs;
+  note(run, name);
+  await DISASTERS[name].strike(sceneOf(run));
+  const operator = createOperator(world);
+  const struckAtMs = world.clock.monotonicMs();
+  let troubleAtMs = struckAtMs;
+  let isStuck = false;
+  let hasSpares = false;
+  const isOver = () => {
+    const nowMs = world.clock.monotonicMs();
+    operator.attend();
+    if (!hasSpares && nowMs - struckAtMs > 3 * PATIENCE_MS) {
+      hasSpares = true;
+      replaceHardware(run);
+    }
+    isStuck = world.outlook()?.state === 'stuck' && !hasDisk(world);
+    if (!isStuck && !isServing(world)) troubleAtMs = nowMs;
+    return nowMs - troubleAtMs >= (isStuck ? PATIENCE_MS : STEADY_MS);
+  };
+  await world.runUntil('the cluster serves again', isOver, HEALTHY_WITHIN_MS);
+  if (isStuck) {
+    if ((await world.archivedRevision()) > 0)
+      throw new Error(`the archive is not used: ${world.outlook()?.message}`);
+    return 'stuck';
+  }
+  if (world.epochs.recoveries === recoveries) return 'resumed';
+  return world.record()?.recoveries.findLast(({ result }) => result !== null)?.by === null
+    ? 'automatic'
+    : 'approved';
+}
+const STEADY_MS = 3_000;
+
+/** Whether the recorded cluster has a leader that the scheduler can see. */
+function isServing(world: World): boolean {
+  const record = world.record();
+  const leader = world.etcd.leaderOf(record?.epoch.clusterId ?? '');
+  return (
+    leader !== null && world.responds(leader.host) && record?.outage === null && record.recovery === null
+  );
+}
+
+/** Whether an agent that Mesos can still use has data of the current cluster. */
+function hasDisk(world: World): boolean {
+  return (world.record()?.seats ?? []).some(
+    ({ host, agentId }) =>
+      !world.isMarkedGone(host) &&
+      world.agentIdOf(host) === agentId &&
+      world.etcd
+        .dataUnder(host, workDirectoryOf(host))
+        .some(({ clusterId }) => clusterId === world.epochs.clusterId),
+  );
+}
+
+/** Repairs the network, switches all hosts on, and reinstalls those that were destroyed or marked gone. */
+function replaceHardware({ world, say }: Stage): void {
+  say('the hosts and the network are repaired');
+  void world.markWipedGone();
+  world.network.healAll();
+  for (const host of world.hosts) {
+    if (world.isMarkedGone(host)) world.loseHost(host);
+    world.suspectData(host, false);
+    world.rebuild(host);
+    void world.reactivate(host);
+  }
+}
+
+async function repair(run: DisasterRun): Promise<void> {
+  const { world } = run;
+  // Members cannot be added while authentication is enabled.
+  if (world.epochs.hasAuthentication) world.requireUser('no');
+  replaceHardware(run);
+  await settle(run, { approves: true, idleMs: 3_000 });
+}
+
+/** Somebody starts an etcd of the old epoch by hand, on its old data and ports. */
+async function reviveOldProcess(run: DisasterRun, processes: readonly EtcdProcess[]): Promise<void> {
+  const { world, random } = run;
+  const old = processes.find(
+    ({ host, data, commandLine }) =>
+      world.epochs.isOld(data.clusterId) &&
+      data.members.size > 2 &&
+      world.isOff(host) &&
+      world.etcd.hasData(host, commandLine.dataDirectory),
+  );
+  if (old === undefined) return;
+  note(run, 'old process returns');
+  world.epochs.revived.add(old.data.memberId);
+  world.network.heal(old.host);
+  const process = await world.clock.during(world.etcd.processes(old.host).start(old.spec));
+  await world.run(random.between(1_000, 10_000));
+  if (!world.isMarkedGone(old.host)) world.startAgent(old.host);
+  await waitFor(world, () => isHealthy(world), 10_000);
+  process.signal('SIGKILL');
+}
+
+async function loseRecord(run: DisasterRun): Promise<void> {
+  const { world, random } = run;
+  const isRolledBack = random.chance(0.6);
+  note(run, isRolledBack ? 'record rolled back' : 'record lost');
+  world.killScheduler('together with its record', 3_000, 'all');
+  await world.run(2_000);
+  if (isRolledBack) world.rollBackRecord(random.integer(3, 50));
+  else await world.wipeRecord();
+  await settle(run, { approves: false, idleMs: 3_000 });
+}

@@ -1,0 +1,248 @@
+import type { Clock } from '../../../src/base/ports.ts';
+import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
+import type { RecoveryReport } from '../../../src/protocol/record/recovery.ts';
+import type { OperatorCommand } from '../../../src/reconcile/commands.ts';
+import type { RecoverySpec } from '../../../src/reconcile/observation.ts';
+import { LEDGER_PREFIX } from '../ledger.ts';
+import type { EtcdProcess, ModelEtcd } from '../model-etcd.ts';
+import { type DataDirectory, type RaftNode, votersOf } from '../model-raft.ts';
+import type { KeyStore } from '../model-store.ts';
+import { workDirectoryOf } from '../sim-mesos.ts';
+import {
+  type EpochFacts,
+  type EpochRequest,
+  epochViolations,
+  lostWrites,
+  type Write,
+} from './epoch-rules.ts';
+import { createFoundingChecks, type FoundingChecks } from './founding-checks.ts';
+import { storeAt } from './model-data.ts';
+
+export interface EpochChecksOptions {
+  readonly clock: Clock;
+  readonly etcd: () => ModelEtcd;
+  readonly spec: () => RecoverySpec;
+  /** Returns a cluster's state according to its committed entries, or `undefined` if it never started. */
+  readonly stateOf: (clusterId: string) => DataDirectory | undefined;
+  /** Whether the scheduler can get a response from a supervisor on this host. */
+  readonly responds: (host: string) => boolean;
+  /** Returns the last revision of a cluster that the archive can restore, or `null` if there is no archive. */
+  readonly archivedRevision: (clusterId: string) => Promise<number | null>;
+  /** Called when an epoch is stored that begins with this data. */
+  readonly onRestored: (clusterId: string, data: KeyStore) => void;
+  readonly onViolation: (text: string) => void;
+}
+
+/** A cluster that a recovery has replaced. */
+interface OldCluster {
+  /** The member IDs of the disks that the recovery read. */
+  readonly sources: ReadonlySet<string>;
+  /** The keys of the acknowledged writes that the recovery lost. */
+  readonly lost: string[];
+  /** The members that kept running because somebody wrongly declared their hosts to be off. */
+  readonly falselyVouched: ReadonlySet<string>;
+  /** Whether a later epoch has had all its members. */
+  isSuccessorWhole: boolean;
+  isSuccessorArchived: boolean;
+}
+
+/** Follows the simulated world across epochs, and checks each recovery against what really happened. */
+export class EpochChecks {
+  readonly founding: FoundingChecks;
+  /** The hosts that somebody has declared to be off, rightly or wrongly. */
+  readonly vouchedHosts = new Set<string>();
+  /** The old members whose etcd the scenario itself starts again. */
+  readonly revived = new Set<string>();
+  /** Whether etcd authentication is enabled in the current cluster. */
+  hasAuthentication = false;
+  readonly #options: EpochChecksOptions;
+  readonly #wallOffsetMs: number;
+  readonly #oldClusters = new Map<string, OldCluster>();
+  /** The hosts on which an operator has discarded an old disk. */
+  readonly #discarded = new Set<string>();
+  #current: { readonly clusterId: string; readonly firstData: KeyStore | null } | null = null;
+  #record: ClusterRecord | null = null;
+  /** The acknowledged writes that the current cluster must have. */
+  #writes: Write[] = [];
+  #request: EpochRequest | null = null;
+  /** When epochs were stored without approval, oldest first. */
+  #automaticAtMs: number[] = [];
+  #hasArchiveChanged = false;
+
+  constructor(options: EpochChecksOptions) {
+    this.#options = options;
+    this.#wallOffsetMs = options.clock.wallMs() - options.clock.monotonicMs();
+    this.founding = createFoundingChecks(options.onViolation);
+  }
+
+  /** The number of times that a new epoch has replaced the cluster. */
+  get recoveries(): number {
+    return this.#oldClusters.size;
+  }
+
+  /** The ID of the newest cluster, even if the cluster record has been lost or rolled back. */
+  get clusterId(): string | null {
+    return this.#current?.clusterId ?? null;
+  }
+
+  isOld(clusterId: string): boolean {
+    return this.#oldClusters.has(clusterId);
+  }
+
+  acknowledged({ data, host }: RaftNode, key: string): void {
+    const { clock, responds, onViolation } = this.#options;
+    const old = this.#oldClusters.get(data.clusterId);
+    if (old?.falselyVouched.size === 0) {
+      onViolation(`one epoch violated: ${data.clusterId} acknowledges ${key} after it was replaced`);
+    }
+    if (!key.startsWith(LEDGER_PREFIX)) return;
+    const { revision } = data.store.changes.findLast((change) => change.key === key) ?? data.store;
+    if (old !== undefined) old.lost.push(key);
+    else this.#writes.push({ key, revision, host, atMs: clock.monotonicMs(), isUnseen: !responds(host) });
+  }
+
+  started({ data: { clusterId, memberId }, host }: EtcdProcess): void {
+    const old = this.#oldClusters.get(clusterId);
+    if (old === undefined || old.falselyVouched.has(memberId) || this.revived.delete(memberId)) return;
+    this.#options.onViolation(
+      `S8 violated: etcd starts on ${host} with the data of the replaced cluster ${clusterId}`,
+    );
+  }
+
+  commandSent(command: OperatorCommand): void {
+    if (command.kind === 'discard-disk') {
+      const disk = this.#record?.oldDisks.find(({ seat }) => seat.id === command.seat);
+      if (disk !== undefined) this.#discarded.add(disk.seat.host);
+    }
+    if (command.kind !== 'recover' && command.kind !== 'restore') return;
+    const { mayDropAuthentication, hostsOff } = command;
+    for (const { hostname, host } of this.#record?.seats ?? []) {
+      if (hostsOff.includes(hostname)) this.vouchedHosts.add(host);
+    }
+    this.#request =
+      command.kind === 'recover'
+        ? { source: command.source ?? 'all', revision: null, mayDropAuthentication }
+        : { source: 'archive', revision: Number(command.point.target), mayDropAuthentication };
+  }
+
+  /** Called just before a supervisor or an agent deletes a member's data. */
+  deleting(host: string, data: DataDirectory): void {
+    const old = this.#oldClusters.get(data.clusterId);
+    if (old === undefined || this.#discarded.has(host)) return;
+    const violate = (why: string) =>
+      this.#options.onViolation(`S8 violated: the old data on ${host} is deleted ${why}`);
+    if (old.sources.has(data.memberId)) {
+      if (!old.isSuccessorWhole) violate('before the new epoch has all its members');
+      if (!old.isSuccessorArchived) violate('before the new epoch is archived');
+      return;
+    }
+    const { values } = storeAt(data, data.log.length);
+    const key = old.lost.find((lost) => values.has(lost));
+    if (key !== undefined) violate(`although it holds the lost write ${key}`);
+  }
+
+  fullWritten(): void {
+    this.#hasArchiveChanged = true;
+  }
+
+  /** Called when the cluster record is lost or rolled back. Only the record remembers the last automatic recovery. */
+  recordGone(): void {
+    this.#automaticAtMs = [];
+  }
+
+  /** Must be called after every simulation step, with the stored record. */
+  async step(record: ClusterRecord | null): Promise<void> {
+    if (record === null) return;
+    if (record !== this.#record) await this.#recordStored(record);
+    this.#record = record;
+    if (this.#current === null || this.#oldClusters.size === 0) return;
+    const { clusterId } = this.#current;
+    const state = this.#options.stateOf(clusterId);
+    const isArchived = this.#hasArchiveChanged && (await this.#options.archivedRevision(clusterId)) !== 0;
+    this.#hasArchiveChanged = false;
+    for (const old of this.#oldClusters.values()) {
+      old.isSuccessorWhole ||= state !== undefined && votersOf(state).length >= record.size;
+      old.isSuccessorArchived ||= isArchived;
+    }
+  }
+
+  async #recordStored(record: ClusterRecord): Promise<void> {
+    const { clusterId, source } = record.epoch;
+    const previous = this.#current;
+    this.founding.recordStored(record);
+    if (this.#record?.recovery != null && record.recovery === null && clusterId === previous?.clusterId) {
+      // An approval may outlive an attempt, but not the outage.
+      if (record.outage === null) this.#request = null;
+    }
+    if (clusterId === null || clusterId === previous?.clusterId || this.isOld(clusterId)) return;
+    const after = source.kind === 'restored' ? this.founding.founded(clusterId) : null;
+    this.#current = { clusterId, firstData: after };
+    if (after === null) return;
+    this.#options.onRestored(clusterId, after);
+    if (previous === null) return;
+    const before = this.#options.stateOf(previous.clusterId)?.store ?? previous.firstData;
+    const report = record.recoveries.at(-1);
+    if (before === null || report?.result?.clusterId !== clusterId) {
+      this.#options.onViolation(`S7 violated: cluster ${clusterId} is stored without a report`);
+      return;
+    }
+    await this.#replace(previous.clusterId, { before, after }, report.members, report.result);
+  }
+
+  async #replace(
+    oldId: string,
+    { before, after }: Pick<EpochFacts, 'before' | 'after'>,
+    members: RecoveryReport['members'],
+    { loss, servedUntilMs }: NonNullable<RecoveryReport['result']>,
+  ): Promise<void> {
+    const { clock, etcd, stateOf, responds } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const running = [...etcd().running].filter(({ data }) => data.clusterId === oldId);
+    const voters = running.filter(
+      ({ data }) => stateOf(oldId)?.members.get(data.memberId)?.isLearner === false,
+    );
+    const disks = (this.#record?.seats ?? [])
+      .filter(
+        ({ id, host }) => responds(host) && members.some(({ seat, log }) => seat === id && log?.last != null),
+      )
+      .flatMap(({ host }) => etcd().dataUnder(host, workDirectoryOf(host)))
+      .filter(({ clusterId }) => clusterId === oldId);
+    const archivedRevision = await this.#options.archivedRevision(oldId);
+    const hasClockJumped = Math.abs(clock.wallMs() - nowMs - this.#wallOffsetMs) > 1;
+    // The brake allows a second try if the first automatic epoch never served a client.
+    const hasServed = this.#writes.some(({ atMs }) => atMs > (this.#automaticAtMs.at(-1) ?? 0));
+    const facts: EpochFacts = {
+      before: { ...before, authentication: this.hasAuthentication },
+      after,
+      writes: this.#writes,
+      runningHosts: voters.map(({ host }) => host),
+      vouchedHosts: this.vouchedHosts,
+      disks: disks.map((data) => storeAt(data, data.log.length)),
+      archivedRevision: archivedRevision ?? 0,
+      request: this.#request,
+      spec: this.#options.spec(),
+      isPaused: this.#record?.plans.paused.some(({ plan }) => plan === 'recovery') === true,
+      sinceAutomaticEpochMs:
+        nowMs - (this.#automaticAtMs.at(hasServed ? -1 : -2) ?? Number.NEGATIVE_INFINITY),
+      loss,
+      servedUntilMs: hasClockJumped ? null : servedUntilMs - this.#wallOffsetMs,
+    };
+    for (const violation of epochViolations(facts)) this.#options.onViolation(violation);
+    const lost = lostWrites(facts);
+    this.#oldClusters.set(oldId, {
+      sources: new Set(disks.map(({ memberId }) => memberId)),
+      // The writes that a restore undoes are not lost if the archive has them.
+      lost: lost.filter(({ revision }) => revision > facts.archivedRevision).map(({ key }) => key),
+      falselyVouched: new Set(
+        running.filter(({ host }) => this.vouchedHosts.has(host)).map(({ data }) => data.memberId),
+      ),
+      isSuccessorWhole: false,
+      isSuccessorArchived: archivedRevision === null,
+    });
+    this.#writes = this.#writes.filter((write) => !lost.includes(write));
+    if (this.#request === null) this.#automaticAtMs.push(nowMs);
+    this.#request = null;
+    this.hasAuthentication = after.authentication;
+    this.#discarded.clear();
+  }
+}

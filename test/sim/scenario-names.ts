@@ -1,0 +1,44 @@
+/* The command line needs these names before a bug is planted, so this file must not load anything from src. */
+
+export const DISASTER_NAMES = [
+  'disks-kept',
+  'disks-lost',
+  'hosts-rebuilt',
+  'data-lost',
+  'enough-logs',
+  'everything-lost',
+  'nothing-left',
+  'agents-drained',
+  'hosts-fenced',
+  'nobody-vouches',
+  'majority-returns',
+  'partition',
+  'partition-heals',
+  'partition-fenced',
+  'false-vouching',
+  'agents-wiped',
+  'orphans-serve',
+  'lagging-survivor',
+  'frozen-survivor',
+  'frozen-majority',
+  'uneven-survivors',
+  'forked-log',
+  'corrupt-transfer',
+  'approval-required',
+  'recovery-paused',
+  'second-disaster',
+  'no-spare-hosts',
+  'authentication',
+  'authentication-not-archived',
+  'restore',
+  'restore-not-archived',
+  'initial-snapshot',
+] as const;
+export type DisasterName = (typeof DISASTER_NAMES)[number];
+
+/**
+ * `faults` injects random faults, and `disasters` a random disaster with random complications. Every other name stands
+ * for one fixed course of events, in which the seed only varies the cluster and the timing.
+ */
+export const SCENARIO_NAMES = ['faults', 'disasters', 'stray-reservation', ...DISASTER_NAMES] as const;
+export type ScenarioName = (typeof SCENARIO_NAMES)[number];

@@ -1,0 +1,130 @@
+import { resumeAll } from './faults-of-pods.ts';
+import { forceDefragmentation } from './faults-of-space.ts';
+import type { Stage } from './recovery/disaster.ts';
+import { createOperator } from './recovery/operator.ts';
+import type { World } from './world.ts';
+
+/* The healthy states with which every run begins and ends. */
+
+export const HEALTHY_WITHIN_MS = 15 * 60_000;
+/** Maximum number of scheduler passes in a virtual minute without faults, with a client that writes steadily. */
+const PASSES_PER_MINUTE_MAX = 150;
+
+/** Starts the cluster, and lets a client write to it for `writingMs`. */
+export async function formCluster(world: World, writingMs: number): Promise<void> {
+  world.startScheduler();
+  await world.runUntil('the cluster has formed and is healthy', () => isHealthy(world), HEALTHY_WITHIN_MS);
+  world.startWriter();
+  await world.run(writingMs);
+}
+
+/**
+ * Undoes all faults. The cluster must then become healthy and stay healthy for `idleMs`.
+ * @param options.approves whether an operator approves a recovery if the scheduler asks
+ */
+export async function settle(run: Stage, { approves = false, idleMs = 15_000 } = {}): Promise<void> {
+  const { world } = run;
+  const operator = createOperator(world);
+  await heal(world);
+  let resumedAtMs = world.clock.monotonicMs();
+  const isHealthyAgain = () => {
+    // Commands may have been lost, so the operator repeats them.
+    if (world.clock.monotonicMs() - resumedAtMs > RESUME_AGAIN_MS && isAnythingPaused(world)) {
+      resumedAtMs = world.clock.monotonicMs();
+      resumeAll(world);
+    }
+    if (approves) operator.attend();
+    operator.tidyUp();
+    requestFittingSize(world);
+    forceDefragmentation(world);
+    world.forceUpdate();
+    return isHealthy(world);
+  };
+  if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain);
+  await world.runUntil('the cluster is healthy again', isHealthyAgain, HEALTHY_WITHIN_MS);
+  await checkIdle(world, idleMs);
+  const problems = await world.archiveProblems();
+  if (problems.length > 0) throw new Error(`the archive is invalid: ${problems.join('; ')}`);
+}
+
+/**
+ * A scheduler may detect that its cluster record is stale and refuse to act. If the cluster does not recover, the
+ * operator removes the framework and the record, so that the next scheduler adopts the cluster.
+ */
+async function deleteRecord({ world, say }: Stage, isHealthyAgain: () => boolean): Promise<void> {
+  const untilMs = world.clock.monotonicMs() + OPERATOR_WAITS_MS;
+  let isHealthyNow = false;
+  const isOver = () => {
+    isHealthyNow = isHealthyAgain();
+    return isHealthyNow || world.clock.monotonicMs() >= untilMs;
+  };
+  await world.runUntil(
+    'the cluster is healthy, or an operator gives up waiting',
+    isOver,
+    OPERATOR_WAITS_MS + 1_000,
+  );
+  if (isHealthyNow) return;
+  say('an operator deletes the record');
+  world.killScheduler('together with its record', 10_000, 'all');
+  await world.tearDown();
+  await world.run(5_000);
+  await world.wipeRecord();
+}
+const OPERATOR_WAITS_MS = 5 * 60_000;
+
+const RESUME_AGAIN_MS = 20_000;
+
+/** Whether any plan or pod is paused. */
+function isAnythingPaused(world: World): boolean {
+  const record = world.record();
+  return (
+    record !== null && (record.plans.paused.length > 0 || record.seats.some((seat) => seat.paused !== null))
+  );
+}
+
+/** Whether the cluster and the scheduler are healthy and have finished their work. */
+export function isHealthy(world: World): boolean {
+  return world.schedulerRuns && world.problems().length === 0;
+}
+
+/** The cluster must stay healthy, and the scheduler must have nothing to do. */
+async function checkIdle(world: World, idleMs: number): Promise<void> {
+  const before = world.passes();
+  const requestsBefore = world.masterRequests();
+  await world.run(idleMs);
+  const problems = world.problems();
+  if (problems.length > 0) throw new Error(`the cluster did not stay healthy: ${problems.join('; ')}`);
+  const requests = world.masterRequests() - requestsBefore;
+  if (requests > IDLE_REQUESTS_MAX) throw new Error(`${requests} calls to the master while idle`);
+  const passes = ((world.passes() - before) * 60_000) / idleMs;
+  // The limit scales with the cluster size, because each member's report of a write triggers a separate pass.
+  if (passes > PASSES_PER_MINUTE_MAX * (1 + world.size)) {
+    throw new Error(`the scheduler spins: ${Math.round(passes)} passes per minute while idle`);
+  }
+}
+
+/** The maximum number of calls to the master during {@link checkIdle}. Allows for a resubscription. */
+const IDLE_REQUESTS_MAX = 60;
+
+/** Undoes all faults that can be undone. */
+async function heal(world: World): Promise<void> {
+  world.planCrash(null);
+  await world.announceMaintenance([]);
+  for (const host of world.hosts) if (!world.isGone(host)) await world.reactivate(host);
+  world.network.healAll();
+  world.archive?.heal();
+  world.deny([]);
+  world.endAbandoned();
+  for (const host of world.hosts) world.slowDisk(host, 0);
+  for (const host of world.hosts) if (!world.isGone(host)) world.startAgent(host);
+  world.startScheduler();
+  resumeAll(world);
+  await world.run(1);
+}
+
+/** Retries an unanswered resize request. If there are too few hosts for that size, requests a size that fits. */
+function requestFittingSize(world: World): void {
+  const hosts = world.hosts.filter((host) => !world.isGone(host)).length;
+  const fits = world.requestedSize <= hosts ? undefined : ([5, 3, 1].find((size) => size <= hosts) ?? 1);
+  world.repeatSizeRequest(fits);
+}
