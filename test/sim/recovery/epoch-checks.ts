@@ -237,7 +237,8 @@ export class EpochChecks {
         running.filter(({ host }) => this.vouchedHosts.has(host)).map(({ data }) => data.memberId),
       ),
       isSuccessorWhole: false,
-      isSuccessorArchived: archivedRevision === null,
+      // A cluster with authentication cannot be archived.
+      isSuccessorArchived: archivedRevision === null || after.authentication,
     });
     this.#writes = this.#writes.filter((write) => !lost.includes(write));
     if (this.#request === null) this.#automaticAtMs.push(nowMs);
