@@ -28,7 +28,8 @@ export interface ManualMembers {
   /** The member list that a starting member is given. */
   readonly members: ManualMember[];
   createMember(): Promise<ManualMember>;
-  start(member: ManualMember, state: 'new' | 'existing'): void;
+  /** Restored members skip the initial corruption check, as under a supervisor. It makes them wait for each other. */
+  start(member: ManualMember, state: 'new' | 'existing' | 'restored'): void;
   /** Adds a learner, and promotes it as soon as it has caught up. */
   grow(): Promise<void>;
   close(): Promise<void>;
@@ -50,7 +51,7 @@ export async function createManualMembers(binary = 'etcd'): Promise<ManualMember
       process: null,
     };
   };
-  const start = (member: ManualMember, state: 'new' | 'existing'): void => {
+  const start: ManualMembers['start'] = (member, state) => {
     const args = etcdArguments({
       version: parseEtcdVersion(`etcd Version: ${etcd.version}`),
       name: member.name,
@@ -60,7 +61,8 @@ export async function createManualMembers(binary = 'etcd'): Promise<ManualMember
       listenClientUrls: [clientUrl(member)],
       peerUrl: peerUrl(member),
       clientUrl: clientUrl(member),
-      state,
+      state: state === 'restored' ? 'new' : state,
+      unchecked: state === 'restored',
       token: 'by-hand',
       initialCluster: members.map((each) => ({ name: each.name, peerUrl: peerUrl(each) })),
       options: etcdOptions.parse({}),

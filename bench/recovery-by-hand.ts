@@ -46,7 +46,7 @@ export async function recoverByHand(binary: EtcdBinary, archive: string, founder
     );
     await timed('snapshot restore', () => Promise.all(members.map(restore)));
     await timed('start', async () => {
-      for (const member of members) start(member, 'new');
+      for (const member of members) start(member, 'restored');
       await Promise.all(members.map(untilHealthyMember));
     });
     while (members.length < 3) await timed(`member ${members.length + 1}`, grow);

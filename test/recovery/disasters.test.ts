@@ -4,12 +4,12 @@ import { releaseOf } from '../operations/releases.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { until } from '../wait.ts';
 import { type Clients, resultOf } from './clients.ts';
-import { loseMajority, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
+import { loseMajority, PAST_RESEED_TIMEOUT_MS, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
 
 /* One cluster goes through every disaster in turn, so each recovery also tests what the previous one left behind. */
 
 /** How long the lagging survivor stays away. The default exceeds the shortened timeouts of Mesos and the scheduler. */
-const AWAY_MS = Number(process.env['RECOVERY_AWAY_S'] ?? 5) * 1000;
+const AWAY_MS = Number(process.env['RECOVERY_AWAY_S'] ?? 0) * 1000 || PAST_RESEED_TIMEOUT_MS;
 const MISSED_WRITES = 1_000;
 
 test.for([4, 5, 6])('etcd 3.%i survives one disaster after another', async (minor, context) => {

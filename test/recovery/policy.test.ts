@@ -6,7 +6,7 @@ import { PROGRAM } from '../built-program.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
 import { until } from '../wait.ts';
-import { type RecoveryTrial, startRecoveryTrial } from './trial.ts';
+import { PAST_RESEED_TIMEOUT_MS, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
 
 /* When the scheduler recovers by itself, when it asks, and when it waits. */
 
@@ -100,7 +100,7 @@ test('unreachable hosts count as off only when the fence command succeeds, and l
 
 test('nothing happens until somebody vouches for the hosts, and a majority that returns cancels the recovery', async (context) => {
   const trial = await startRecoveryTrial(context);
-  trial.start('--archive', trial.archive, '--volume-timeout=1m');
+  trial.start('--archive', trial.archive);
   const clients = await trial.startClients();
   const before = await trial.settled('three members');
   const [leader, follower, survivor] = await trial.members();
@@ -110,7 +110,7 @@ test('nothing happens until somebody vouches for the hosts, and a majority that 
     const { members } = await trial.awaitOutlook('waiting');
     return members.filter(({ fate }) => fate === 'unreachable').length === 2;
   });
-  await trial.expectNoRecovery();
+  await trial.expectNoRecovery(PAST_RESEED_TIMEOUT_MS);
   expect((await trial.cli('status')).stdout).toContain(leader.agentId);
   expect((await trial.cli('recover', '--yes', '--host-off', leader.hostname)).code).toBe(1);
   expect(trial.hosts.etcdPids(survivor)).toEqual(pids);

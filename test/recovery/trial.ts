@@ -18,14 +18,15 @@ import { type Hosts, hostsOf } from './hosts.ts';
 /** The default options. They are passed in the environment, so that a test's flags override them. */
 const ENVIRONMENT = {
   ETCD_MESOS_ARTIFACT: 'checkout',
-  ETCD_MESOS_RESEED_TIMEOUT: '3s',
-  ETCD_MESOS_AUTO_RESEED_INTERVAL: '1s',
+  ETCD_MESOS_RESEED_TIMEOUT: '10s',
+  ETCD_MESOS_AUTO_RESEED_INTERVAL: '0s',
   // Tests hold a recovery at its `fetch` step by withholding agents.
   ETCD_MESOS_PREPARE_TIMEOUT: '5m',
   ETCD_MESOS_BOOTSTRAP_WINDOW: '30s',
 };
-/** How long to check that no recovery starts. This is longer than the reseed timeout. */
-const OBSERVE_MS = 5_000;
+/** How long to check that no recovery starts. The scheduler reconsiders an outage every second. */
+const OBSERVE_MS = 3_000;
+export const PAST_RESEED_TIMEOUT_MS = 12_000;
 
 export interface RecoveryTrial extends Trial {
   readonly hosts: Hosts;
