@@ -25,15 +25,19 @@ export interface FakeMember {
 export const FAKE_CLUSTER = 'abc';
 
 /** @param answerRevisions the number of revisions per response while a watch is catching up */
-export function createFakeMember({ answerRevisions = 7 } = {}): FakeMember {
+export function createFakeMember({
+  answerRevisions = 7,
+  clusterId = FAKE_CLUSTER,
+  firstRevision = 1n,
+} = {}): FakeMember {
   const history: RevisionEvents[] = [];
-  let revision = 1n;
+  let revision = firstRevision;
   let compactRevision = 0n;
   const wakes = new Set<() => void>();
   let breaks = 0;
 
   const answer = (events: readonly Uint8Array[], more?: Partial<WatchResponse>): WatchResponse =>
-    watchAnswer({ clusterId: FAKE_CLUSTER, memberId: 'f', revision }, events, more);
+    watchAnswer({ clusterId, memberId: 'f', revision }, events, more);
 
   async function* watch(start: bigint, signal: AbortSignal): AsyncGenerator<WatchResponse, void, undefined> {
     const life = breaks;
@@ -107,7 +111,7 @@ export function createFakeMember({ answerRevisions = 7 } = {}): FakeMember {
         status: async (signal) =>
           await ask(signal, () => ({
             version: '3.5.30',
-            clusterId: FAKE_CLUSTER,
+            clusterId,
             memberId: 'f',
             leaderId: 'f',
             isLearner: false,

@@ -3,6 +3,7 @@ import { placementRulesOf } from '../../src/framework/placement/placement-rules.
 import type { Offer, Range, ReservationInfo, Resource } from '../../src/mesos/wire.ts';
 import { type ClusterRecord, newRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Disruption } from '../../src/protocol/record/open-changes.ts';
+import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { RECOVERY_SPEC } from '../reconcile/recovery-spec.ts';
 
@@ -170,4 +171,22 @@ export function offers(count: number): readonly Offer[] {
   return Array.from({ length: count }, (_, at) =>
     offer({ id: `O${at + 1}`, agent: `S${at + 1}`, hostname: `agent-${at + 1}`, ip: `10.0.0.${at + 1}` }),
   );
+}
+
+export function cancelledRestore(changes: Partial<RecoveryReport> = {}): RecoveryReport {
+  return {
+    id: '2-abc',
+    kind: 'restore',
+    by: 'ann',
+    state: 'cancelled',
+    openedAtMs: 1,
+    decidedAtMs: 2,
+    reason: 'a test',
+    oldEpoch: { number: 1, clusterId: 'abc' },
+    members: [],
+    times: [],
+    result: null,
+    lateDisks: [],
+    ...changes,
+  };
 }

@@ -4,6 +4,7 @@ import { type ArchiveStore, ArchiveStoreError } from '../../src/backup/store/sto
 import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import { ownershipOf, reservationLabels } from '../../src/framework/mesos/labels.ts';
+import type { InitialSnapshot } from '../../src/framework/recovery/recovery-ports.ts';
 import { createScheduler, type Scheduler } from '../../src/framework/scheduler.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import type { Call, Offer, TaskStatus } from '../../src/mesos/wire.ts';
@@ -12,6 +13,7 @@ import type { Order } from '../../src/protocol/orders.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import { createOrderKey } from '../../src/protocol/signature.ts';
+import { sampleBackup } from '../backup/sample-backup.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { createMemoryStore, type MemoryStore } from '../sim/memory-store.ts';
@@ -41,7 +43,11 @@ function world(store: MemoryStore = createMemoryStore()) {
   const master = createFakeMaster();
   const members = createFakeMembers(clock.sleep);
   let ids = 0;
-  const start = (changes: Partial<SchedulerConfig> = {}, archive: ArchiveAccess | null = null) => {
+  const start = (
+    changes: Partial<SchedulerConfig> = {},
+    archive: ArchiveAccess | null = null,
+    initialSnapshot: InitialSnapshot | null = null,
+  ) => {
     const stop = new AbortController();
     running.push(stop);
     const scheduler = createScheduler({
@@ -61,7 +67,7 @@ function world(store: MemoryStore = createMemoryStore()) {
         store,
         members,
         orderKey: key,
-        recovery: RECOVERY_PORTS,
+        recovery: { ...RECOVERY_PORTS, initialSnapshot },
         archive,
       },
     });
@@ -275,7 +281,7 @@ describe('a first start', () => {
         message:
           'no cluster record is stored, but /mnt/archive holds archive a1 of cluster cluster-0: ' +
           'the archive ends at revision 0 of epoch 2',
-        hint: expect.stringContaining('etcd-mesos restore') as string,
+        hint: expect.stringContaining('--bootstrap=restore') as string,
       });
       expect(store.history).toEqual([]);
     },
@@ -831,5 +837,59 @@ describe('offers', () => {
       );
     await clock.runUntil(asked, 1_000);
     expect(asked()).toBe(true);
+  });
+});
+
+describe('starting with existing data', () => {
+  const gone = (): Promise<never> => Promise.reject(new Error('the file is gone'));
+  const BAD: InitialSnapshot = { place: '/a.db', check: gone, open: gone };
+  const GOOD: InitialSnapshot = { ...BAD, check: () => Promise.resolve() };
+
+  /** Runs a scheduler until it has subscribed or failed, and returns its error. */
+  async function startOnce({ clock, start }: ReturnType<typeof world>, ...options: Parameters<typeof start>) {
+    const { scheduler, stop, run } = start(...options);
+    await clock.runUntil(() => run.ended || isSubscribed(scheduler)(), 5_000);
+    stop.abort();
+    await clock.runUntil(() => run.ended, 20_000);
+    return run.error;
+  }
+
+  it('stores nothing if the initial snapshot is unusable', async () => {
+    const made = world();
+    expect(await startOnce(made, {}, null, BAD)).toMatchObject({ message: 'the file is gone' });
+    expect(made.store.history).toEqual([]);
+  });
+
+  it('renews an unfinished import at every start, and drops it only with --bootstrap=new', async () => {
+    const made = world();
+    await startOnce(made, {}, null, GOOD);
+    const first = stored(made.store).recovery;
+    expect(first?.kind).toBe('initial-snapshot');
+    await startOnce(made, {}, null, GOOD);
+    expect(stored(made.store).recovery?.id).not.toBe(first?.id);
+    expect(await startOnce(made)).toMatchObject({ code: 'option-frozen' });
+    expect(await startOnce(made, { bootstrap: 'new' })).toBeNull();
+    expect(stored(made.store).recovery).toBeNull();
+  });
+
+  it('does not read the initial snapshot once the cluster exists', async () => {
+    const made = world(await storeOf(record({ seats: [seat()] })));
+    expect(await startOnce(made, {}, null, BAD)).toBeNull();
+    expect(stored(made.store).recovery).toBeNull();
+  });
+
+  it('takes the identity of the archived cluster with --bootstrap=restore, but needs a backup', async () => {
+    const [made, archives] = [world(), createMemoryArchiveStore()];
+    const restore = async () => await startOnce(made, { bootstrap: 'restore' }, archiveOn(archives), BAD);
+    expect(await restore()).toMatchObject({ code: 'nothing-to-adopt' });
+    expect(made.store.history).toEqual([]);
+    await sampleBackup(archives);
+    expect(await restore()).toBeNull();
+    expect(stored(made.store)).toMatchObject({
+      cluster: 'etcd',
+      archive: { id: 'a1', made: true },
+      epoch: { number: 1, phase: 'formed', clusterId: 'abc' },
+      recovery: { kind: 'quorum-loss', choice: 'archive', by: '--bootstrap=restore' },
+    });
   });
 });

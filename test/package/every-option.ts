@@ -1,7 +1,7 @@
 import { merge } from '../../scripts/package/render.ts';
 
 /*
- * Some options exclude each other, so it takes three installations to set them all. The ports are 0 because the agents
+ * Some options exclude each other, so it takes four installations to set them all. The ports are 0 because the agents
  * of the tests share one machine.
  */
 
@@ -58,6 +58,10 @@ const COMMON = {
     volume_timeout_seconds: 500,
     reseed_timeout_seconds: 100,
     auto_reseed: 'false',
+    auto_reseed_max_loss_seconds: 0,
+    auto_reseed_interval_seconds: 3600,
+    prepare_timeout_seconds: 60,
+    fence_command: '/bin/false',
   },
   mesos: {
     master: 'zk://master.mesos:2181/mesos',
@@ -101,6 +105,9 @@ export const EVERY_OPTION = {
     mesos: { password_secret: 'password' },
     scheduler: { secrets_directory: '/etc/etcd-secrets' },
   }),
+  withInitialSnapshot: {
+    recovery: { initial_snapshot: 's3://bucket/other', initial_snapshot_key_secret: 'archive-key' },
+  },
   withPlainCredentials: merge(COMMON, {
     service: { api_token: API_TOKEN },
     archive: { ...S3, s3_access_key_id: 'test', s3_secret_access_key: 'testsecret' },

@@ -45,8 +45,8 @@ export interface Archiver {
    * @param options.verify whether to verify the backup by reading it back. Defaults to `false`.
    */
   fullNow(reason: string, options?: { readonly verify?: boolean }): Promise<Full>;
-  /** Starts writing all buffered and spooled revisions. Returns `true` if none are left. */
-  flush(): boolean;
+  /** Starts writing all buffered revisions. Returns the last of them, or `null` until the spool has been read. */
+  flush(): bigint | null;
   /**
    * Resolves once the archiver has shut down. During shutdown, it has a few seconds to flush pending revisions. Rejects
    * with an `ArchiveError` on a fatal error, typically `fenced` because another scheduler has taken over.
@@ -187,10 +187,9 @@ class RunningArchiver implements Archiver {
     return await this.#fulls.now({ reason, verify }, this.#shutdown.stopping);
   }
 
-  flush(): boolean {
+  flush(): bigint | null {
     this.#queue?.hurry();
-    const { archivedRevision, seenRevision } = this.status();
-    return this.#watcher !== null && archivedRevision >= seenRevision;
+    return this.#watcher?.status().seenRevision ?? null;
   }
 
   status(): ArchiverStatus {

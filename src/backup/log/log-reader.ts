@@ -51,8 +51,15 @@ export async function* readLog(
   const first =
     from === undefined ? bounds.first : await readableSegmentOf(archive, epoch, within, from, signal);
   let dropped: OpenSegment | null = null;
-  const segments = validSegments(archive, epoch, { ...within, first, end }, signal, (segment) => {
-    dropped = segment;
+  /** The first missing segment. It is reported only after the intact segments before it have been read. */
+  let gone: number | null = null;
+  const segments = validSegments(archive, epoch, { ...within, first, end }, signal, {
+    onDropped: (segment) => {
+      dropped = segment;
+    },
+    onGone: (sequence) => {
+      gone = sequence;
+    },
   });
   let position: LogPosition | null = first === 1 ? startOfLog(epoch) : null;
   let current: OpenSegment | null = null;
@@ -61,12 +68,13 @@ export async function* readLog(
     current = (await segments.next()).value ?? null;
     while (current !== null) {
       next = (await segments.next()).value ?? null;
-      const endHash = next === null ? end?.hash : next.header?.previous.hash;
-      const isLast = next === null && end === undefined;
+      const endHash = next === null && gone === null ? end?.hash : next?.header?.previous.hash;
+      const isLast = next === null && gone === null && end === undefined;
       position = yield* readOpen(current, position, endHash ?? null, isLast);
       if (isLast) yield* tornTailOf(archive, current, signal);
       current = next;
     }
+    if (gone !== null) throw segmentGone(archive, segmentKey(epoch.document.epoch, gone));
     if (dropped !== null) yield* tornTailOf(archive, dropped, signal);
   } finally {
     await current?.close();
@@ -84,14 +92,15 @@ async function* validSegments(
   epoch: Epoch,
   { first, last, end }: LogBounds & { readonly end: LogPosition | undefined },
   signal: AbortSignal,
-  onDropped: (segment: OpenSegment) => void,
+  {
+    onDropped,
+    onGone,
+  }: { readonly onDropped: (segment: OpenSegment) => void; readonly onGone: (sequence: number) => void },
 ): AsyncGenerator<OpenSegment, void, undefined> {
   const open = async (sequence: number): Promise<OpenSegment | null> => {
     const segment = await openSegment(archive, epoch, sequence, signal);
-    // All segments up to `last` existed when reading started. If one is missing now, it was pruned in the meantime.
-    if (segment === null && sequence <= last) {
-      throw segmentGone(archive, segmentKey(epoch.document.epoch, sequence));
-    }
+    // All segments up to `last` existed when reading started. If one is missing now, it was pruned or lost.
+    if (segment === null && sequence <= last) onGone(sequence);
     return segment;
   };
   let current = await open(first);

@@ -1,3 +1,4 @@
+import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import { receivedAtMs } from '../format/batch.ts';
 import type { SegmentHeader } from '../format/documents.ts';
@@ -39,21 +40,21 @@ export async function listRuns(
     const newest = await headerOf(archive, epoch, sequence, signal);
     if (newest === null) {
       sequence -= 1;
-      last = lower(await lastRevisionOf(archive, epoch, sequence, signal), ceiling);
+      last = earlierOf(await lastRevisionOf(archive, epoch, sequence, signal), ceiling);
       continue;
     }
     const first = await firstOfRun(archive, epoch, bounds, newest, signal);
     const { base, firstRevision, gap, previous } = first;
     // If older segments were pruned or are unreadable, the range starts later than the header's `base`.
-    const after = gap === null ? higher(BigInt(base), BigInt(firstRevision) - 1n) : BigInt(base);
+    const after = gap === null ? laterOf(BigInt(base), BigInt(firstRevision) - 1n) : BigInt(base);
     if (last > after) runs.unshift({ after, last });
     sequence = previous.sequence;
     if (sequence < bounds.first) break;
     // End the preceding range before the gap starts, because a revision in the gap may be only partly logged.
-    if (gap !== null) ceiling = lower(ceiling, BigInt(gap.from) - 1n);
+    if (gap !== null) ceiling = earlierOf(ceiling, BigInt(gap.from) - 1n);
     const before =
       gap === null ? await lastRevisionOf(archive, epoch, sequence, signal) : BigInt(previous.lastRevision);
-    last = lower(before, ceiling);
+    last = earlierOf(before, ceiling);
   }
   return runs;
 }
@@ -68,7 +69,7 @@ export async function baseOfLog(
 ): Promise<bigint> {
   const runs = await listRuns(archive, epoch, end, signal);
   // Check both sources, because `runs` misses a gap at the end of the log and the header misses pruned segments.
-  return higher(BigInt(header.base), runs.at(-1)?.after ?? 0n);
+  return laterOf(BigInt(header.base), runs.at(-1)?.after ?? 0n);
 }
 
 /**
@@ -152,6 +153,3 @@ async function lastRevisionOf(
   }
   return last;
 }
-
-const higher = (left: bigint, right: bigint): bigint => (left > right ? left : right);
-const lower = (left: bigint, right: bigint): bigint => (left < right ? left : right);

@@ -181,12 +181,16 @@ class ClusterArchiving implements ConfiguredArchiving {
     if (!isFormed(await this.#claims.firstPass((pass) => pass.record, signal))) return;
     if (this.#isBackingOff) this.#restartNow();
     let progress = { revision: '', atMs: 0 };
-    for (;;) {
+    // The cluster may still be running, so only the revisions received until now are awaited.
+    for (let last: bigint | null = null; ; ) {
       signal.throwIfAborted();
       const { state } = this.#epoch.status;
       // A refused archiver cannot store anything, but the archive may still be readable.
-      if (state.kind === 'refused' || (state.kind === 'archiving' && state.archiver.flush())) return;
+      if (state.kind === 'refused') return;
+      const received = state.kind === 'archiving' ? state.archiver.flush() : null;
+      last ??= received;
       const { archivedRevision: revision, problem } = this.view();
+      if (last !== null && BigInt(revision) >= last) return;
       if (revision !== progress.revision) progress = { revision, atMs: clock.monotonicMs() };
       if ((this.#isBackingOff && problem !== null) || clock.monotonicMs() - progress.atMs >= FLUSH_STALL_MS) {
         throw new ArchiveStoreError(

@@ -1,3 +1,4 @@
+import { laterOf } from '../../backup/backend/revision-key.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { revisionOf, scanFulls } from '../../backup/log/full.ts';
@@ -56,7 +57,7 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
   const last = (await restorableRanges(archive, ancestry, signal)).at(-1);
   return {
     newestEpoch: ancestry.epoch.document.epoch,
-    highestRevision: String(revisions.reduce((highest, next) => (next > highest ? next : highest))),
+    highestRevision: String(revisions.reduce(laterOf)),
     restorable: last === undefined ? null : { revision: String(last.to), atMs: last.toMs },
   };
 }

@@ -78,6 +78,27 @@ async function sixtyDays({ upgradeOnDay = 60 } = {}) {
   return { store, archive, epoch, fulls };
 }
 
+test('an epoch that a restore has abandoned stays restorable for the retention period', async () => {
+  const archive = await createArchive(
+    createMemoryArchiveStore(),
+    { archiveId: 'a1', owner: 'etcd', atMs: 0 },
+    never,
+  );
+  const begin = async (epoch: number, day: number) => {
+    const parent = epoch === 1 ? null : { epoch: 1, forkRevision: '5', logEnd: null };
+    return await beginEpoch(archive, { epoch, clusterId: `c${epoch}`, parent, atMs: day * DAY_MS }, never);
+  };
+  const plan = async (day: number) =>
+    await planRemovals(archive, { keepFulls: 1, keepMs: 10 * DAY_MS }, day * DAY_MS, never);
+  await putFull(archive, await begin(1, 0), 5n, 0);
+  await putFull(archive, await begin(2, 1), 1_000_000_005n, 1);
+  const third = await begin(3, 50);
+  expect(await plan(99)).toMatchObject({ fulls: [], epochs: [], held: expect.any(String) });
+  await putFull(archive, third, 2_000_000_005n, 50);
+  expect(await plan(59)).toMatchObject({ fulls: [], epochs: [], held: null });
+  expect(await plan(61)).toMatchObject({ epochs: [1, 2], fullsKept: 1 });
+});
+
 describe('pruning a 60-day archive', () => {
   const pruned = async (policy: RetentionPolicy) => {
     const place = await sixtyDays();

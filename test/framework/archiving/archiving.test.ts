@@ -1,125 +1,15 @@
-import { afterEach, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { beginEpoch, createArchive, listEpochs, openArchive } from '../../../src/backup/log/archive.ts';
 import { listFulls } from '../../../src/backup/log/full.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
-import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
-import {
-  type ConfiguredArchiving,
-  createArchiving,
-  NO_ARCHIVING,
-  sourcesOf,
-} from '../../../src/framework/archiving/archiving.ts';
-import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
+import { NO_ARCHIVING, sourcesOf } from '../../../src/framework/archiving/archiving.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
-import { createFakeMember, FAKE_CLUSTER, type FakeMember } from '../../backup/fake-member.ts';
+import { FAKE_CLUSTER } from '../../backup/fake-member.ts';
 import { contentOf, never, sampleRevisions, sampleWriter, shown } from '../../backup/sample-log.ts';
-import { silentLogger } from '../../silent-logger.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
-import { createVirtualClock, type VirtualClock } from '../../sim/virtual-clock.ts';
 import { probe, status } from '../fake-master.ts';
 import { record, seat } from '../fixtures.ts';
-
-/** These tests run the archiver against a fake store and a fake member, with a pass every 100 ms. */
-
-const PASS_MS = 100;
-const PLACE = '/mnt/archive';
-const stops: AbortController[] = [];
-afterEach(() => {
-  for (const stop of stops.splice(0)) stop.abort();
-});
-
-const FORMED: ClusterRecord = record({
-  epoch: { ...record().epoch, phase: 'formed', clusterId: FAKE_CLUSTER },
-  seats: [seat()],
-});
-const KNOWN = { id: 'archive-1', place: PLACE, made: true };
-
-/** A voter of the fake cluster that follows `m0`. */
-const memberOn = (id: string, changes: Partial<MemberState> = {}): MemberState => ({
-  seat: id,
-  memberId: 'm1',
-  role: 'voter',
-  healthy: true,
-  status: status({ phase: 'running', probe: probe({ memberId: 'm1', leaderId: 'm0' }) }),
-  ...changes,
-});
-
-interface Kept {
-  record: ClusterRecord;
-  fullWanted: string | null;
-  readonly archiving: ConfiguredArchiving;
-  readonly told: string[];
-  /** Every cluster record stored for the archive, with the number of archive objects at that time. */
-  readonly stored: { readonly record: ClusterRecord; readonly objects: number }[];
-  readonly stop: AbortController;
-  readonly done: Promise<void>;
-}
-
-function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
-  const clock: VirtualClock = createVirtualClock({ settleTurns: 30 });
-  const member: FakeMember = createFakeMember();
-  let ids = 0;
-  const begin = (first: ClusterRecord, changes: Partial<ArchiveAccess> = {}): Kept => {
-    const stop = new AbortController();
-    stops.push(stop);
-    const told: string[] = [];
-    const access: ArchiveAccess = {
-      place: PLACE,
-      givenUp: null,
-      open: () => Promise.resolve(store),
-      connect: (url) => member.connect(url),
-      openSpool: () => Promise.resolve(null),
-      limits: { segmentMs: 0 },
-      fullSchedule: null,
-      retain: null,
-      verification: null,
-      ...changes,
-    };
-    const archiving = createArchiving({
-      access,
-      clock,
-      ids: {
-        uuid: () => {
-          ids += 1;
-          return `id-${ids}`;
-        },
-      },
-      log: silentLogger,
-      onChange: () => undefined,
-      report: (text, reason) => told.push(`${text}: ${reason}`),
-    });
-    const kept: Kept = {
-      record: first,
-      fullWanted: null,
-      archiving,
-      told,
-      stored: [],
-      stop,
-      done: archiving.run(stop.signal),
-    };
-    const pass = async (): Promise<void> => {
-      while (!stop.signal.aborted) {
-        const next = archiving.claimed(kept.record);
-        if (next !== kept.record) kept.stored.push({ record: next, objects: store.objects.size });
-        kept.record = next;
-        const seen = { archive: archiving.observe() };
-        const decision = { members: [memberOn('etcd-0-seat')], fullWanted: kept.fullWanted };
-        archiving.passed({ record: next, seen, decision });
-        await clock.sleep(PASS_MS, stop.signal);
-      }
-    };
-    void pass();
-    return kept;
-  };
-  const archived = async ({ archiving }: Kept): Promise<void> => {
-    await clock.runUntil(() => archiving.observe().archivedRevision === String(member.revision), 60_000);
-  };
-  const state =
-    ({ archiving }: Kept, wanted: string) =>
-    (): boolean =>
-      archiving.view().state === wanted;
-  return { clock, store, member, begin, archived, state };
-}
+import { FORMED, KNOWN, memberOn, PLACE, world } from './archiving-world.ts';
 
 async function onlyEpoch(store: ArchiveStore) {
   const archive = await openArchive(store, { archiveId: null, owner: null }, never);

@@ -291,7 +291,7 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
       ['adopt', 'adopt'],
       ['NEW', 'new'],
     ],
-    bad: ['restore', 'yes'],
+    bad: ['recover', 'yes'],
   },
   bootstrapWindowMs: {
     good: [
@@ -325,7 +325,11 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     good: ['/tmp/a.db', 'https://example.com/a.db?sig=1', 's3://bucket/etcd'].map((text) => [text, text]),
     bad: ['', 'ftp://example.com/a.db', 'https://', 'host:/a.db'],
   },
-  initialSnapshotKeyFile: { good: [['/etc/key', '/etc/key']], bad: [''] },
+  initialSnapshotKeyFile: {
+    good: [['/etc/key', '/etc/key']],
+    bad: [''],
+    with: ['--initial-snapshot=/mnt/other'],
+  },
   autoReseed: {
     good: [
       ['false', 'false'],

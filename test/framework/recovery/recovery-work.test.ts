@@ -1,0 +1,105 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { NO_ARCHIVING } from '../../../src/framework/archiving/archiving.ts';
+import type { PortAnswer, RecoveryPorts } from '../../../src/framework/recovery/recovery-ports.ts';
+import { createRecoveryWork } from '../../../src/framework/recovery/recovery-work.ts';
+import { supervisorUrlOf } from '../../../src/protocol/launch.ts';
+import type { DataFile } from '../../../src/protocol/recovery/jobs.ts';
+import { NO_REQUESTS, NO_RESULTS, type RecoveryRequests } from '../../../src/reconcile/recovery/requests.ts';
+import { silentLogger } from '../../silent-logger.ts';
+import { createVirtualClock } from '../../sim/virtual-clock.ts';
+import { createFakeMembers, RECOVERY_PORTS, status } from '../fake-master.ts';
+import { record, seat } from '../fixtures.ts';
+
+const SEAT = seat();
+const RECORD = record({ epoch: { ...record().epoch, clusterId: 'abc' } });
+
+function world(ports: Partial<RecoveryPorts>, archiving = NO_ARCHIVING) {
+  const clock = createVirtualClock({ settleTurns: 3 });
+  const members = createFakeMembers(clock.sleep);
+  const audited: object[] = [];
+  const work = createRecoveryWork({
+    clock,
+    members,
+    archiving,
+    log: silentLogger,
+    recovery: { ...RECOVERY_PORTS, ...ports },
+    tickets: { issue: () => ({ schedulerUrl: '', ticket: '', sentAtMs: 0 }) },
+    monitor: { report: () => undefined },
+    audit: async (entry) => void audited.push(entry),
+    onChange: () => undefined,
+  });
+  onTestFinished(work.stop);
+  const request = async (requests: Partial<RecoveryRequests>, forMs = 10) => {
+    work.passed({
+      record: RECORD,
+      seen: { members: new Map() },
+      decision: { requests: { ...NO_REQUESTS, ...requests } },
+    });
+    await clock.advance(forMs);
+    return work.observe();
+  };
+  return { members, audited, request };
+}
+
+test.each([
+  ['responds', 'abc', 'refused', '', 'answers'],
+  ['responds', 'def', 'foreign', '', 'closed'],
+  ['silent', null, 'refused', '', 'frozen'],
+  ['refused', null, 'refused', '', 'closed'],
+  ['refused', null, 'responds', 'other-seat', 'closed'],
+  ['refused', null, 'responds', SEAT.id, 'unknown'],
+  ['refused', null, 'silent', '', 'unknown'],
+  ['unknown', null, 'refused', '', 'unknown'],
+] as const)(
+  'peer port %s %s and supervisor port %s %s mean %s',
+  async (peer, clusterId, supervisor, owner, state) => {
+    const { members, request } = world({
+      probe: (url) => Promise.resolve({ kind: url.endsWith('/members') ? peer : supervisor, clusterId }),
+    });
+    members.statuses.set(supervisorUrlOf(SEAT), status({ seat: owner }));
+    expect((await request({ probe: [SEAT] })).addresses.get(SEAT.id)).toBe(state);
+    expect(await request({})).toEqual(NO_RESULTS);
+  },
+);
+
+test('a probe is repeated, and its result expires if it is not renewed', async () => {
+  let answer = Promise.resolve<PortAnswer>({ kind: 'silent' });
+  const { request } = world({ probe: () => answer });
+  await request({ probe: [SEAT] });
+  answer = Promise.resolve({ kind: 'refused' });
+  expect((await request({ probe: [SEAT] }, 1_000)).addresses.get(SEAT.id)).toBe('closed');
+  answer = new Promise(() => undefined);
+  expect(await request({ probe: [SEAT] }, 7_000)).toEqual(NO_RESULTS);
+});
+
+test('a fence command is audited and retried until it succeeds, and its result covers only one task', async () => {
+  let calls = 0;
+  const { request, audited } = world({
+    fence: async () => {
+      calls += 1;
+      if (calls !== 3) throw new Error('no power switch');
+    },
+  });
+  const fenced = async (forMs: number, task = SEAT.task) =>
+    (await request({ fence: [{ ...SEAT, task }] }, forMs)).fenced.get(SEAT.id)?.problem;
+  expect([await fenced(14_000), calls]).toEqual(['no power switch', 2]);
+  expect([await fenced(600_000), calls]).toEqual([null, 3]);
+  expect(audited.at(-1)).toMatchObject({ what: 'fence-ended', hostname: SEAT.hostname, problem: null });
+  expect(await fenced(10, 'next-task')).toBe('no power switch');
+  await request({}, 600_000);
+  expect(calls).toBe(4);
+});
+
+test('a failed survey is retried, but archiving a file is given up', async () => {
+  let isAway = true;
+  const open = () => (isAway ? Promise.reject(new Error('away')) : Promise.resolve(null));
+  const { request } = world({}, { ...NO_ARCHIVING, open });
+  const requests = { survey: 's', archiveFile: { id: 'f', seat: SEAT, file: { sha256: 'a' } as DataFile } };
+  expect(await request(requests)).toMatchObject({ survey: { id: 's', problem: 'away' }, archivedFile: null });
+  await request(requests, 4_000);
+  isAway = false;
+  expect(await request(requests, 10_000)).toMatchObject({
+    survey: { id: 's', newestEpoch: 0 },
+    archivedFile: { id: 'f', problem: 'away' },
+  });
+});

@@ -1,0 +1,47 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { reportKey } from '../../../src/backup/format/object-keys.ts';
+import { readReports } from '../../../src/backup/log/recovery-reports.ts';
+import { createReportKeeper } from '../../../src/framework/recovery/report-keeper.ts';
+import { failingStore } from '../../backup/failing-store.ts';
+import { never, sampleArchive } from '../../backup/sample-log.ts';
+import { silentLogger } from '../../silent-logger.ts';
+import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
+import { createMemoryStore } from '../../sim/memory-store.ts';
+import { createVirtualClock } from '../../sim/virtual-clock.ts';
+import { cancelledRestore, record } from '../fixtures.ts';
+
+test('reports reach the log and the archive despite an outage, a restart and damage', async () => {
+  const [clock, store, objects] = [createVirtualClock(), createMemoryStore(), createMemoryArchiveStore()];
+  let isAway = false;
+  const { archive } = await sampleArchive(failingStore(objects, () => isAway));
+  const parts = { store, clock, log: silentLogger, archiving: { open: () => Promise.resolve(archive) } };
+  const [first, changed] = [cancelledRestore(), cancelledRestore({ reason: 'changed' })];
+  const keeper = createReportKeeper(parts);
+  isAway = true;
+  for (const report of [first, changed]) {
+    keeper.passed(record({ recoveries: [report] }));
+    await clock.advance(100);
+  }
+  expect(await store.read('recoveries')).toHaveLength(2);
+  isAway = false;
+  await clock.advance(5_000);
+  expect(await readReports(archive, never)).toEqual({ reports: [changed], damaged: [] });
+  keeper.stop();
+
+  const bytes = objects.objects.get(reportKey(first.id));
+  bytes?.write('C', bytes.indexOf('changed'));
+  expect(await readReports(archive, never)).toMatchObject({
+    reports: [],
+    damaged: [{ object: reportKey(first.id) }],
+  });
+  const next = createReportKeeper(parts);
+  onTestFinished(next.stop);
+  const later = cancelledRestore({ id: 'later', decidedAtMs: 9 });
+  for (const recoveries of [[changed], [later]]) {
+    next.passed(record({ recoveries }));
+    await clock.advance(100);
+  }
+  expect(await store.read('recoveries')).toHaveLength(3);
+  expect(await next.list()).toEqual([changed, later]);
+  expect(await readReports(archive, never)).toEqual({ reports: [changed, later], damaged: [] });
+});

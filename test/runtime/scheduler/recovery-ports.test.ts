@@ -1,0 +1,125 @@
+import { once } from 'node:events';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { buffer } from 'node:stream/consumers';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
+import { describeError, hintOf } from '../../../src/base/errors.ts';
+import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
+import { openDirectoryArchiveStore } from '../../../src/runtime/archive/directory-archive-store.ts';
+import { initialSnapshotOf } from '../../../src/runtime/archive/initial-snapshot.ts';
+import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
+import { fenceCommandOf } from '../../../src/runtime/scheduler/fence-command.ts';
+import { probePort } from '../../../src/runtime/scheduler/port-probe.ts';
+import { createFakeMember } from '../../backup/fake-member.ts';
+import { sampleBackup } from '../../backup/sample-backup.ts';
+import { keyOf } from '../../backup/sample-key.ts';
+import { never } from '../../backup/sample-log.ts';
+import { clock } from '../../wait.ts';
+
+async function listening(handler: RequestListener) {
+  const server = createServer(handler).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const close = (): void => server.close().closeAllConnections();
+  onTestFinished(close);
+  return { host: `127.0.0.1:${(server.address() as AddressInfo).port}`, close };
+}
+
+async function fileWith(content: string | Buffer): Promise<string> {
+  const directory = await mkdtemp(`${tmpdir()}/recovery-ports-`);
+  onTestFinished(async () => await rm(directory, { recursive: true }));
+  await writeFile(`${directory}/file`, content, { mode: 0o700 });
+  return `${directory}/file`;
+}
+
+test('a probe tells the states of a port apart', async () => {
+  const { host, close } = await listening(({ url, socket }, response) => {
+    if (url === '/members') response.setHeader('X-Etcd-Cluster-ID', 'abc').end();
+    else if (url === '/ssh') socket.end('SSH-2.0\r\n');
+    else if (url === '/reset') socket.destroy();
+    else if (url !== '/silent') response.writeHead(Number(url?.slice(1))).end();
+  });
+  const probe = async (path: string) => await probePort(`http://${host}/${path}`, never);
+  expect(await probe('members')).toEqual({ kind: 'responds', clusterId: 'abc' });
+  const kinds = { ssh: 'foreign', 404: 'foreign', 503: 'unknown', reset: 'unknown', silent: 'silent' };
+  for (const [path, kind] of Object.entries(kinds)) expect(await probe(path), path).toEqual({ kind });
+  close();
+  expect(await probe('members')).toEqual({ kind: 'refused' });
+});
+
+describe('--fence-command', () => {
+  const host = { hostname: 'a b;$HOME', agentId: 'S1' };
+  const script = async (body: string) => await fileWith(`#!/bin/sh\n${body}\n`);
+
+  test('gets its arguments unchanged, and a failure includes the output', async () => {
+    await (await fenceCommandOf(await script('exit 0')))(host, never);
+    const fence = await fenceCommandOf(await script('echo "[$1][$2]" >&2; exit 3'));
+    await expect(fence(host, never)).rejects.toThrow('exited with code 3: [a b;$HOME][S1]');
+    await expect(fence({ ...host, hostname: '--all' }, never)).rejects.toThrow('looks like an option');
+    await expect(fenceCommandOf(`${await script('')} --off`)).rejects.toThrow('does not exist');
+  });
+
+  test('is killed with its children when it is cancelled, and has a timeout', async () => {
+    const program = await script('sleep 60 & echo $! > "$0.pid"; wait');
+    const textOf = async (file: string) => await readFile(file, 'utf8').catch(() => '');
+    const stop = new AbortController();
+    const running = (await fenceCommandOf(program))(host, stop.signal);
+    const pid = await vi.waitUntil(async () => Number(await textOf(`${program}.pid`)), 5_000);
+    stop.abort();
+    await expect(running).rejects.toThrow('was cancelled');
+    await vi.waitUntil(async () => /^$|\) Z /.test(await textOf(`/proc/${pid}/stat`)), 5_000);
+    await expect((await fenceCommandOf(program, 50))(host, never)).rejects.toThrow(
+      'did not finish within 50ms',
+    );
+  });
+});
+
+describe('--initial-snapshot', () => {
+  async function check(location: string, ...more: string[]) {
+    const argv = ['--master=127.0.0.1:5050', '--initial-snapshot', location, ...more];
+    const { options } = resolveOptions({ argv, environment: {}, file: null });
+    const transport = createHttpTransport();
+    onTestFinished(transport.close);
+    return await initialSnapshotOf(options, { transport, clock })
+      ?.check(never)
+      .then(
+        () => 'usable',
+        (error: unknown) => `${describeError(error)} ${hintOf(error, '')}`,
+      );
+  }
+
+  test('accepts only a complete snapshot file', async () => {
+    const bytes = await buffer(createFakeMember().snapshot());
+    expect(await check(await fileWith(bytes))).toBe('usable');
+    expect(await check(await fileWith(bytes.subarray(0, -32)))).toContain('valid checksum');
+    expect(await check(`${await fileWith('')}.gone`)).toContain('no such file');
+  });
+
+  test('follows redirects, and keeps credentials out of messages and away from other servers', async () => {
+    const bytes = await buffer(createFakeMember().snapshot());
+    const logins: unknown[] = [];
+    const second = await listening(({ headers }, response) => {
+      logins.push(headers.authorization);
+      response.end(bytes);
+    });
+    const first = await listening(({ headers }, response) => {
+      logins.push(headers.authorization);
+      response.writeHead(302, { location: `http://${second.host}/b?sig=secret` }).end();
+    });
+    const url = `http://ann:secret%40@${first.host}/a?sig=secret`;
+    expect(await check(url)).toBe('usable');
+    expect(logins).toEqual([`Basic ${btoa('ann:secret@')}`, undefined]);
+    second.close();
+    expect(await check(url)).toMatch(/^(?!.*secret).*cannot connect/);
+  });
+
+  test('needs the key of an encrypted archive', async () => {
+    const keyFile = await fileWith('ab'.repeat(32));
+    const directory = `${keyFile}.archive`;
+    await sampleBackup(sealedStore(await openDirectoryArchiveStore(directory), keyOf('ab'.repeat(32))));
+    expect(await check(directory)).toContain('Set --initial-snapshot-key-file');
+    expect(await check(directory, '--initial-snapshot-key-file', keyFile)).toBe('usable');
+  });
+});
