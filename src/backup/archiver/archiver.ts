@@ -81,8 +81,10 @@ export interface ArchiverOptions {
   readonly retain: ((signal: AbortSignal) => Promise<void>) | null;
   /** `null` disables scheduled verification. */
   readonly verification: VerificationOptions | null;
-  /** If set, the full backup that a new log starts with is verified and passed to this function. */
-  readonly onFirstFull?: ((full: Full) => void) | undefined;
+  /** Set if a recovery began the epoch. Its first full backup is then verified and passed to `onFirstFull`. */
+  readonly restored?:
+    | { readonly firstRevision: bigint; readonly onFirstFull: (full: Full) => void }
+    | undefined;
   readonly limits?: Partial<ArchiverLimits>;
 }
 
@@ -171,7 +173,7 @@ class RunningArchiver implements Archiver {
       logger,
       schedule: options.fullSchedule,
       logBytesMax: limits.logBytesPerFull,
-      onFirstFull: options.onFirstFull,
+      onFirstFull: options.restored?.onFirstFull,
       onTaken: (within) => {
         this.#proofs.soon();
         this.#pruner.soon(within);
@@ -320,6 +322,8 @@ class RunningArchiver implements Archiver {
       clock,
       logger,
       onGap: (gap) => this.#onGap(gap),
+      restoredAt: this.#options.restored?.firstRevision,
+      onFirstWatch: () => this.#fulls.needFirst(),
     });
   }
 

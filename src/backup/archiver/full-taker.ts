@@ -33,7 +33,7 @@ export interface FullTakerOptions {
   readonly schedule: Schedule | null;
   /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
   readonly logBytesMax: number | null;
-  /** See `ArchiverOptions.onFirstFull`. */
+  /** See `ArchiverOptions.restored`. */
   readonly onFirstFull?: ((full: Full) => void) | undefined;
   /** Called after each full backup, with the signal that was passed to {@link FullTaker.run}. */
   readonly onTaken: (signal: AbortSignal) => void;
@@ -96,13 +96,19 @@ export class FullTaker {
     this.#lastFull = newest === undefined ? null : { ...newest, verifiedAtMs: null };
     const isMet = (full: Full): boolean => revisionOf(full) >= base;
     if (fulls.some(isMet)) return;
-    // Wait for the gap that begins the log. A backup taken before that could be too old, and would have to be repeated.
-    if (base === 0n && this.#options.onFirstFull !== undefined) return;
+    // The members of a restored cluster may still be starting, so its first backup waits for `needFirst`.
+    if (newest === undefined && this.#options.onFirstFull !== undefined) return;
     this.#need({
       reason: 'the revision log cannot be restored without a new full backup',
       verify: false,
       isMet,
     });
+  }
+
+  /** Schedules the first full backup of a restored epoch, unless it exists. Call this once a member is serving. */
+  needFirst(): void {
+    if (this.#options.onFirstFull === undefined) return;
+    this.#need({ reason: 'the cluster was restored', verify: true, isMet: () => true });
   }
 
   /** Schedules a full backup to cover revisions that are missing from the log. */

@@ -28,6 +28,9 @@ export interface RevisionWatcherOptions {
   readonly logger: Logger;
   /** Called when revisions are missing, after the gap has been added to the queue. */
   readonly onGap: (gap: Gap) => void;
+  /** The revision at which a recovery began the epoch. The cluster has no events up to this revision. */
+  readonly restoredAt?: bigint | undefined;
+  readonly onFirstWatch?: () => void;
 }
 
 export interface RevisionWatcherStatus {
@@ -44,8 +47,9 @@ const UNKNOWN = 2;
 /** The initial delay before trying the next member. The delay doubles after each failure. */
 const RETRY_FIRST_MS = 50;
 const RETRY_MAX_MS = 5_000;
-/** After a recovery, the log begins while the members are still starting. Their first writes should not wait. */
-const BEGIN_RETRY_MAX_MS = 250;
+/** After a recovery, the archiver starts before the members do. It does not back off during the first 30 s or so. */
+const STARTING_RETRY_MS = 250;
+const STARTING_TRIES = 120;
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /** Watches the entire keyspace on a single member, and queues each revision once all its events have arrived. */
@@ -61,6 +65,7 @@ export class RevisionWatcher {
   #lastEvents: readonly Uint8Array[] = [];
   #url: string | null = null;
   #problem: string | null = null;
+  #hasWatched = false;
   #watch = new AbortController();
 
   constructor(options: RevisionWatcherOptions) {
@@ -83,7 +88,7 @@ export class RevisionWatcher {
 
   /** Runs until `signal` aborts. The promise rejects only if there is a bug. */
   async run(signal: AbortSignal): Promise<void> {
-    const { members, clock, logger } = this.#options;
+    const { members, clock, logger, restoredAt } = this.#options;
     let failures = 1;
     for (let turn = 0; !signal.aborted; turn += 1) {
       const before = this.#next;
@@ -101,8 +106,9 @@ export class RevisionWatcher {
         logger.debug('the watch on a member failed', { problem: this.#problem });
       }
       failures = this.#next > before ? 1 : failures + 1;
+      const isStarting = restoredAt !== undefined && !this.#hasWatched && turn < STARTING_TRIES;
       await clock.sleep(
-        backoffMs(failures, RETRY_FIRST_MS, this.#next === 0n ? BEGIN_RETRY_MAX_MS : RETRY_MAX_MS),
+        backoffMs(failures, RETRY_FIRST_MS, isStarting ? STARTING_RETRY_MS : RETRY_MAX_MS),
         signal,
       );
     }
@@ -119,6 +125,8 @@ export class RevisionWatcher {
       let grants: LeaseGrant[] = [];
       for await (const response of client.watchAll(start, signal)) {
         [this.#url, this.#problem] = [url, null];
+        if (!this.#hasWatched) this.#options.onFirstWatch?.();
+        this.#hasWatched = true;
         const { revisions, leases, ending } = assembly.take(response);
         const readTtl = async (id: bigint) =>
           await this.#request(signal, async (within) => await client.leaseTtl(id, within));
@@ -156,7 +164,10 @@ export class RevisionWatcher {
     const status = await this.#request(signal, async (within) => await client.status(within));
     if (status.clusterId !== this.#options.clusterId) throw this.#otherCluster(status.clusterId);
     const revision = BigInt(status.revision);
+    const { restoredAt = 0n } = this.#options;
     if (this.#next === 0n) this.#skip({ reason: 'begin', from: '1', to: String(revision) });
+    else if (this.#next <= restoredAt)
+      this.#skip({ reason: 'begin', from: String(this.#next), to: String(restoredAt) });
     else if (revision < this.#next - 1n) {
       throw new EtcdError(
         'other',

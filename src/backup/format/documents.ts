@@ -71,7 +71,7 @@ export type Lineage = z.infer<typeof lineageSchema>;
 
 /**
  * A range of revisions that is missing from the log, for one of these reasons:
- * - `begin`: the revisions were written before archiving started, so only a full backup covers them.
+ * - `begin`: the revisions were written before archiving started, or were skipped by a recovery.
  * - `compacted`: etcd compacted the revisions before the archiver read them.
  * - `lost`: the watch skipped events, or a hash mismatch showed that events are missing.
  * - `damaged`: the revisions were archived, but the stored data is corrupt.

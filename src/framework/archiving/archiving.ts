@@ -149,13 +149,11 @@ class ClusterArchiving implements ConfiguredArchiving {
     if (isNewEpoch || cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1))
       this.#restartNow();
     this.#claims.passed(pass);
-    const { status, fulls } = this.#epoch;
+    const { fulls } = this.#epoch;
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== fulls.newest) return;
     // The archiver takes and verifies the first full backup of a restored epoch without being asked.
-    const awaitsFirst =
-      record.epoch.source.kind === 'restored' && (status.numbers()?.lastFull ?? null) === null;
-    if (!awaitsFirst) fulls.want(decision.fullWanted);
+    if (!this.#awaitsFirstFull) fulls.want(decision.fullWanted);
   }
 
   async assertNoArchive(signal: AbortSignal): Promise<void> {
@@ -204,11 +202,18 @@ class ClusterArchiving implements ConfiguredArchiving {
 
   observe(): ObservedArchive {
     const { status, fulls } = this.#epoch;
-    return { archivedRevision: String(status.numbers()?.archivedRevision ?? 0n), verifiedFull: fulls.newest };
+    // The log of a restored epoch starts at the recovered revision, which may have been only on a disk.
+    const archived = this.#awaitsFirstFull ? null : status.numbers()?.archivedRevision;
+    return { archivedRevision: String(archived ?? 0n), verifiedFull: fulls.newest };
   }
 
   view(): PublishedArchive {
     return this.#epoch.status.published(this.#options.access.place);
+  }
+
+  get #awaitsFirstFull(): boolean {
+    const isRestored = this.#claims.newest?.record.epoch.source.kind === 'restored';
+    return isRestored && (this.#epoch.status.numbers()?.lastFull ?? null) === null;
   }
 
   #restartNow(): void {
@@ -252,10 +257,9 @@ class ClusterArchiving implements ConfiguredArchiving {
     );
     signal.throwIfAborted();
     const members = (): readonly ArchiveSource[] => (claims.newest === null ? [] : sourcesOf(claims.newest));
-    const onFirstFull = formed.epoch.source.kind === 'restored' ? fulls.add : undefined;
     const archiver = startOwnArchiver(
       opened,
-      { ...this.#options, writer: this.#writer, members, onFirstFull },
+      { ...this.#options, writer: this.#writer, members, onFirstFull: fulls.add },
       signal,
     );
     status.archiveId = opened.archive.id;

@@ -36,12 +36,13 @@ export function startOwnArchiver(
     readonly ids: Ids;
     readonly log: Logger;
     readonly writer: string;
-    readonly onFirstFull: ((full: Full) => void) | undefined;
+    readonly onFirstFull: (full: Full) => void;
     readonly members: () => readonly ArchiveSource[];
   },
   signal: AbortSignal,
 ): Archiver {
-  const { access, clock, ids, log, writer, members } = options;
+  const { access, clock, ids, log, writer, members, onFirstFull } = options;
+  const { source } = record.epoch;
   const { retain, verification } = access;
   return startArchiver(
     {
@@ -64,7 +65,8 @@ export function startOwnArchiver(
               schedule: verification.schedule,
               run: async (within) => await verification.run(archive, within),
             },
-      onFirstFull: options.onFirstFull,
+      restored:
+        source.kind === 'restored' ? { firstRevision: BigInt(source.firstRevision), onFirstFull } : undefined,
       limits: access.limits,
     },
     signal,

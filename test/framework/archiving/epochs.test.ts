@@ -76,11 +76,26 @@ test('a new epoch at the old addresses names its parent and begins with one veri
       ],
     },
   ]);
+  expect(kept.archiving.view().gaps).toEqual([{ reason: 'begin', from: '7', to: '1000000010' }]);
   expect((await verifyArchive(archive, { signal: never })).problems).toEqual([]);
   const resolve = async (epoch: number | null) =>
     await resolveRestore({ ...kept, clock }, { to: '9', epoch });
   expect(await resolve(1)).toMatchObject({ point: { epoch: 1, target: '9' }, revision: '9' });
   await expect(resolve(null)).rejects.toMatchObject({ code: 'unreachable' });
+});
+
+test('the log continues without a gap if the revision was not raised', async () => {
+  const { clock, cluster, kept, archive } = await archiving();
+  cluster.member = createFakeMember({ clusterId: 'def' });
+  cluster.member.write(4);
+  const source = { kind: 'restored', parent: { epoch: 1, revision: '1' }, firstRevision: '1' } as const;
+  kept.record = { ...kept.record, epoch: { ...kept.record.epoch, number: 2, clusterId: 'def', source } };
+  await clock.advance(500);
+  expect(kept.archiving.observe().verifiedFull).not.toBeNull();
+  expect((await surveyArchive(archive, never)).epochs[1]).toMatchObject({
+    fulls: [{ document: { revision: '5' } }],
+    restorable: [{ from: '1', to: '5' }],
+  });
 });
 
 test('an epoch older than the newest in the archive is refused, but the archive can be surveyed', async () => {
