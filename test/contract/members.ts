@@ -74,7 +74,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
       [signTicket(grant, fixture.key, 0), 'no data file'],
     ] as const) {
       const chunks = fixture.members.dataFile(fixture.url, { sha256, ticket }, never());
-      const error = await settle(Array.fromAsync(chunks)).catch((cause: unknown) => cause);
+      const error = await settle(chunks[Symbol.asyncIterator]().next()).catch((cause: unknown) => cause);
       expect(error).toMatchObject({ code: 'malformed' });
       expect(describeError(error)).toContain(reason);
     }

@@ -68,9 +68,11 @@ test.for(cases)(
     await expect(filling).rejects.toThrow('database space exceeded');
 
     await finishJob(member, READ_LOG);
-    const file = await writeDrafts(member, []);
+    const blank = await memberFor(context, path, 1, { etcd: member.launch.etcd });
+    await blank.start();
+    const file = await writeDrafts(member, [blank]);
     expect(file.sizeBytes).toBeGreaterThan(0.95 * QUOTA_BYTES);
-    await startDrafts([member]);
+    await startDrafts([member, blank]);
     expect(Number((await member.status()).probe?.revision)).toBeGreaterThanOrEqual(Number(revision));
     for (const check of checks) check();
     // The new etcd starts with two files of 64 MB and grows to six.

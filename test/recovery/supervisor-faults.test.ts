@@ -22,7 +22,7 @@ import { until } from '../wait.ts';
 
 const KEYS = 20;
 
-/** Freezes etcd right after its last write, so that the database lags behind the log. */
+/** Freezes etcd right after its last write, so that the database usually lags behind the log. */
 async function startWithKeys(member: SupervisedMember, { signal }: TestContext): Promise<void> {
   await member.start();
   const { etcd } = await member.bootstrap();
@@ -103,6 +103,13 @@ describe.for(etcdBinaries().map(({ version, path }) => [version.text, path] as c
     test('a salvage that outlives its supervisor is killed, and a corrupt floor does not stop the next', async (context) => {
       const member = await memberFor(context, etcd, 0);
       await startWithKeys(member, context);
+      // A salvage runs etcd only if the database lags behind the log.
+      const database = join(member.volumePath, 'epoch-1/data/member/snap/db');
+      const lagging = await readFile(database);
+      process.kill((await member.status()).etcd?.pid ?? expect.unreachable(), 'SIGCONT');
+      await withKeys(member, async (keys) => await keys.put('other', 'value', context.signal));
+      await finishJob(member, READ_LOG);
+      await writeFile(database, lagging);
       const pidFile = join(member.sandbox, 'salvage.pid');
       const outlive = `echo $$ > '${pidFile}'; exec setpriv --pdeathsig clear sleep 120`;
       const script = `#!/bin/sh\n[ "$1" = --version ] && exec '${etcd}' --version\n${outlive}\n`;

@@ -115,9 +115,10 @@ export function createSimMembers(options: SimMembersOptions): Members {
 }
 
 /** Reads a whole file, so that it can cross the simulated network as one message. */
-export async function readServed(file: ServedFile): Promise<readonly Uint8Array[]> {
+async function readServed(file: ServedFile): Promise<readonly Uint8Array[]> {
   try {
-    const chunks = await Array.fromAsync(file.chunks, (chunk) => Buffer.from(chunk));
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of file.chunks) chunks.push(Buffer.from(chunk));
     file.cancelled.throwIfAborted();
     return chunks;
   } finally {

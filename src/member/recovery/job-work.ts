@@ -44,8 +44,10 @@ export function createJobWork(options: JobWorkOptions): JobWork {
         return await runJob(job, { ...options, ...context });
       } catch (error) {
         const isDamaged = error instanceof SalvageError && error.code === 'damaged';
-        if (isDamaged || error instanceof UnusableSourceError)
-          throw new JobError('unusable', describeError(error));
+        if (isDamaged || error instanceof UnusableSourceError) {
+          const advice = error.hint === undefined ? '' : `. ${error.hint}`;
+          throw new JobError('unusable', describeError(error) + advice);
+        }
         throw explainFullDisk(error, 0);
       }
     },

@@ -5,10 +5,13 @@ import { createJobWork } from '../../member/recovery/job-work.ts';
 import type { SupervisorOptions } from '../../member/supervisor.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
 import { createMembersHttp } from '../http/members-http.ts';
+import { keepNewSpaceSmall } from '../machine/new-space.ts';
 import { createFileRecoveryDisk } from './file-recovery-disk.ts';
 
 /** Connects a supervisor's recovery jobs to the machine. This module is imported when the first job runs. */
 export function createMemberJobs(options: SupervisorOptions, volume: FileVolume): JobWork {
+  // Jobs stream the whole database, and the task's memory limit also has to cover etcd.
+  keepNewSpaceSmall();
   const { launch, clock, processes, etcdVersion, workDirectory, environment } = options;
   const { etcdBinary, slot } = launch;
   // The salvage runs etcd in another working directory.

@@ -27,6 +27,7 @@ function createFakeSupervisor() {
   const taken: SignedOrder[] = [];
   const waiters = new Set<() => void>();
   const supervisor: Supervisor = {
+    dataFile: async () => expect.unreachable(),
     run: async () => {},
     ready: Promise.resolve(),
     status: () => status,
