@@ -10,6 +10,7 @@ import { startApiServer } from '../../src/runtime/scheduler/api-server.ts';
 import { PROGRAM } from '../built-program.ts';
 import { apiOf } from '../framework/api/api-fixture.ts';
 import { OUTLOOK, RECOVERY_REPORT, viewWith } from '../framework/sample-recovery.ts';
+import { sampleArchive } from '../framework/sample-view.ts';
 import type { CliResult } from './run-cli.ts';
 
 /** Runs a command against the real API. Any approval immediately results in `report`. Stdin is left open. */
@@ -58,6 +59,17 @@ describe('recover', () => {
       commands: [{ outage: 'outage-1', source: 'all', hostsOff: ['agent-1'] }],
     });
     expect(JSON.parse(result.stdout)).toEqual(RECOVERY_REPORT);
+  });
+
+  test('does not skip an unread archive unless --source says so', async () => {
+    const choices = OUTLOOK.choices.slice(0, 1).map((choice) => ({ ...choice, source: 'disks' as const }));
+    const view = { ...viewWith({ outlook: { ...OUTLOOK, choices } }), archive: sampleArchive() };
+    const result = await run('recover --host-off agent-1 --yes', '', view);
+    expect(result).toMatchObject({
+      code: 1,
+      commands: [],
+      stderr: expect.stringContaining('--source disks'),
+    });
   });
 
   test('--yes does not vouch for a host', async () => {

@@ -106,7 +106,8 @@ If clients may have seen revisions after the restore point, use
 --into-cluster always raises the revision.
 
 Exit code: 0 on success, 1 if the target is not in the archive or the restore
-is declined or cancelled, 2 for invalid input, 7 if there is no suitable etcdutl.`,
+is declined or cancelled, 2 for invalid input, 7 if there is no suitable
+etcdutl.`,
     )
     .action(async (flags: Flags) => {
       checkOptions(command, flags);

@@ -12,7 +12,7 @@ export function paragraph(text: string, indent = 0): readonly string[] {
   return wrap(printable(withOwnCommands(text)), COLUMNS - indent);
 }
 
-/** Puts the labels in one column and wraps the phrases beside them. A highlight at the start of a phrase is coloured. */
+/** Puts the labels in one column and wraps the phrases beside them. Only a leading highlight is coloured. */
 export function labelledLines(lines: readonly StatusLine[], paint: Paint, margin = ''): readonly string[] {
   const width = margin.length + Math.max(0, ...lines.map(({ label }) => label?.length ?? 0)) + 2;
   return lines.flatMap(({ label, phrase }) => {

@@ -85,6 +85,8 @@ export async function waitFor(
     readonly before: PublishedView;
     /** If true, only failures are printed. */
     readonly isQuiet: boolean;
+    /** Omits the activity of individual members. Their obstacles are still printed. */
+    readonly isBrief?: true;
   },
 ): Promise<void> {
   const { createSystemClock } = await import('../../runtime/machine/clock.ts');
@@ -108,7 +110,8 @@ export async function waitFor(
     const newLines = view.story.filter((line) => line.sequence > since);
     previous = view;
     for (const { slot, text, reason } of isQuiet ? [] : newLines) {
-      if (isFollowed(slot)) printLine(`${slot ?? '-'}: ${text} (${reason})`);
+      if (options.isBrief === true ? slot === null : isFollowed(slot))
+        printLine(`${slot ?? '-'}: ${text} (${reason})`);
     }
     for (const { slot, message } of isQuiet ? [] : newObstacles(view)) {
       if (slot === null || isFollowed(slot)) printLine(`${slot ?? '-'}: waiting: ${message}`);

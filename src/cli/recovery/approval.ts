@@ -90,6 +90,7 @@ export async function approve(
   await waitFor(client, {
     before,
     isQuiet,
+    isBrief: true,
     slots: null,
     resultIn: (view) => {
       if (!isQuiet) printJobs(view);

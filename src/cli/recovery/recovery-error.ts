@@ -8,6 +8,6 @@ export class RecoveryCommandError extends CodedError<
   | 'no-source'
   /** A member on an unreachable host may still be running. */
   | 'host-may-run'
-  /** No report, or more than one, matches the ID. */
+  /** There is no such report. */
   | 'not-found'
 > {}

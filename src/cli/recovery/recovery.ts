@@ -68,17 +68,11 @@ async function readRecoveries(flags: ReadFlags, command: Command): Promise<Recov
 }
 
 function findReport(reports: readonly RecoveryReport[], id: string | undefined): RecoveryReport {
-  const [report, ...others] =
-    id === undefined ? reports.slice(-1) : reports.filter((one) => one.id.startsWith(id));
-  if (report !== undefined && others.length === 0) return report;
-  if (report !== undefined) {
-    throw new RecoveryCommandError('not-found', `several reports begin with ${id}`, {
-      hint: `Use one of ${[report, ...others].map((one) => one.id).join(', ')}.`,
-    });
-  }
+  const report = reports.findLast((one) => id === undefined || one.id === id);
+  if (report !== undefined) return report;
   const message = id === undefined ? 'there are no recovery reports' : `there is no recovery report ${id}`;
   throw new RecoveryCommandError('not-found', message, {
-    hint: 'See etcd-mesos recovery list. Older reports are only in the archive (--archive).',
+    hint: 'See etcd-mesos recovery list. To read an archive’s reports, add --archive.',
   });
 }
 

@@ -36,16 +36,13 @@ const DISK_STATES: Readonly<Record<OldDisk['state'], string>> = {
   kept: 'kept, because it may hold writes that were not recovered',
 };
 
-/** `recovery show` accepts the beginning of an ID. */
-const SHORT_ID_LENGTH = 8;
-
 /** The output of `etcd-mesos recovery list`. */
 export function renderRecoveries(
   { reports, outlook, running, oldDisks = [] }: Recoveries,
   paint: Paint,
 ): string {
   const rows = reports.map(({ id, decidedAtMs, kind, result }) => [
-    printable(id.slice(0, SHORT_ID_LENGTH)),
+    printable(id),
     timeOf(decidedAtMs),
     kind,
     String(result?.epoch ?? '-'),

@@ -47,6 +47,8 @@ function previewLines(
   const current = [...view.members.map((member) => member.revision), view.recovery.outlook?.knownRevision]
     .map((text) => BigInt(text ?? 0))
     .reduce((highest, next) => (next > highest ? next : highest));
+  // The members' data is archived first, so it becomes part of the current epoch's head.
+  const isLatest = point.epoch === epoch && parseTarget(point.target).kind === 'head';
   const time = atMs === null ? '' : ` of ${timeText(atMs)}`;
   return [
     statusLine(
@@ -54,10 +56,12 @@ function previewLines(
       `${view.framework.name}, epoch ${epoch}, revision ${current === 0n ? 'unknown' : current}`,
     ),
     statusLine('back to', `epoch ${point.epoch}, revision ${revision}${time}`),
-    statusLine(
-      'discards',
-      highlight(`every write after revision ${revision}`, 'bad'),
-      ', including those that clients make until the members stop',
-    ),
+    isLatest
+      ? statusLine('discards', 'only writes that are neither in the archive nor on a remaining disk')
+      : statusLine(
+          'discards',
+          highlight(`every write after revision ${revision}`, 'bad'),
+          ', including those that clients make until the members stop',
+        ),
   ];
 }

@@ -177,8 +177,11 @@ function withPass(
     return hasFailed && old?.taskEnd === null && old.task === seat.task;
   });
   const isIntentClosed = before.intent !== null && before.intent.id !== match.record.intent?.id;
+  // A restore stops the members on purpose.
   const isQuorumLost =
-    decision.health.state === 'quorum-lost' && last?.decision.health.state !== 'quorum-lost';
+    match.record.recovery?.kind !== 'restore' &&
+    decision.health.state === 'quorum-lost' &&
+    last?.decision.health.state !== 'quorum-lost';
   return {
     ...counters,
     passes: counters.passes + 1,

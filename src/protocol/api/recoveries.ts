@@ -77,7 +77,7 @@ export const restoreQuerySchema = z.strictObject({
 });
 export type RestoreQuery = z.infer<typeof restoreQuerySchema>;
 
-/** The body of `POST /v1/restore`. `replaces` is the current epoch, so that a repeated request does not restore twice. */
+/** The body of `POST /v1/restore`. `replaces` is the current epoch, so that a retry does not restore twice. */
 export const restoreRequestSchema = restoreQuerySchema.extend({
   replaces: archivePointSchema.shape.epoch,
   ...approval,

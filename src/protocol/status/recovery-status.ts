@@ -37,7 +37,7 @@ export function totalMsOf({ times }: RecoveryReport): number {
 export function verdictOf(loss: WriteLoss | null): Highlight {
   if (loss === null) return highlight('cancelled', 'warning');
   if (loss.kind === 'possible') return highlight('loss possible', 'bad');
-  return highlight(loss.kind === 'complete' ? 'complete' : 'as requested', 'good');
+  return highlight(loss.kind === 'complete' ? 'complete' : 'restored', 'good');
 }
 
 export function describeLoss(loss: WriteLoss): string {

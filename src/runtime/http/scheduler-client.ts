@@ -41,6 +41,8 @@ export class SchedulerClientError extends CodedError<
 
 /** The timeout for receiving the entire response. */
 const RESPONSE_TIMEOUT_MS = 10_000;
+/** Before it responds to a restore request, the scheduler searches the archive for up to 25 seconds. */
+const RESTORE_TIMEOUT_MS = 35_000;
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 /** The number of connection retries. They span two seconds, and a scheduler restart takes at most one second. */
 const RESTART_RETRIES = 8;
@@ -70,7 +72,8 @@ function directRoute(url: string): SchedulerRoute {
     headers: (token) => (token === null ? {} : { authorization: `Bearer ${token}` }),
     hints: {
       unreachable:
-        'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.',
+        'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n' +
+        'If no scheduler is running, etcd-mesos status --direct asks the members instead.',
     },
   };
 }
@@ -179,7 +182,7 @@ async function sendWithRetries(
     });
   } catch (cause) {
     if (cause instanceof HttpTransportError && cause.code === 'aborted') {
-      const message = `${base} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s`;
+      const message = `${base} did not respond within ${timeoutMsOf(request.path) / 1000} s`;
       throw new SchedulerClientError('unreachable', message, {
         cause,
         hint: 'Check the address and the scheduler’s log. The command may still be executed despite the timeout.',
@@ -197,6 +200,9 @@ async function sendWithRetries(
   }
 }
 
+const timeoutMsOf = (path: string): number =>
+  path.startsWith('/v1/restore') ? RESTORE_TIMEOUT_MS : RESPONSE_TIMEOUT_MS;
+
 async function sendOnce(
   http: HttpTransport,
   route: SchedulerRoute,
@@ -211,7 +217,7 @@ async function sendOnce(
       ...(body === null ? {} : { 'content-type': 'application/json' }),
     },
     ...(body === null ? {} : { body }),
-    signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
+    signal: AbortSignal.timeout(timeoutMsOf(path)),
   });
   const { text, isComplete } = await readBody(response.body, RESPONSE_BYTES_MAX);
   if (!isComplete) throw new Error(`the response is longer than ${RESPONSE_BYTES_MAX} bytes`);
