@@ -91,6 +91,7 @@ const MINOR_KEYS: ReadonlySet<string> = new Set([
   'absentMs',
   'handoverMs',
   'leaderlessMs',
+  'stalledMs',
   'standInMs',
   'steadyMs',
   'waitedMs',

@@ -205,7 +205,7 @@ const earlyRelease: Check = ({ before, seen, decision: { listed }, after }) => {
       return `${seat.id} would be released although it still has a member`;
     const isEmpty =
       leaving?.lost?.cause === 'volume-gone' || seen.members.get(seat.id)?.status?.phase === 'idle';
-    const isLeftBehind = after.epoch.number > before.epoch.number && (isNothingLeft || isEmpty);
+    const isLeftBehind = before.recovery !== null && (isNothingLeft || isEmpty);
     if (seat.data?.started !== true || isLeftBehind) return null;
     if (listed === null)
       return `seat ${seat.id} would be released before a quorum has confirmed the member list`;

@@ -10,6 +10,7 @@ export function agentsGoneOf(view: MesosView, record: ClusterRecord): ReadonlySe
   const gone = new Set(view.markedGone);
   const newest = new Map<string, KnownAgent>();
   for (const agent of view.agents.values()) newest.set(agent.address, agent);
+  for (const { id, address } of view.agents.values()) if (newest.get(address)?.id !== id) gone.add(id);
   for (const seat of seatsOf(record)) {
     const address = view.agents.get(seat.agentId)?.address ?? seat.agentAddress;
     const current = address === undefined ? undefined : newest.get(address);

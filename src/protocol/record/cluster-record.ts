@@ -165,6 +165,8 @@ export const recordSchema = z.strictObject({
   /** The reports of the most recent recoveries, oldest first. */
   recoveries: z.array(reportSchema).max(REPORTS_MAX),
   oldDisks: z.array(oldDiskSchema).max(OLD_DISKS_MAX),
+  /** The seats in use whose volumes also hold data that a recovery could not use. Only an operator can discard it. */
+  keptOldData: z.array(z.string().min(1)).max(32),
   /** When the last two automatic recoveries started their epochs. The times are adjusted if the wall clock jumps. */
   automaticAtMs: z.array(wallMs).max(2),
 });
@@ -225,7 +227,7 @@ export function idleRecordFields(): Pick<
 
 export type RecoveryFields = Pick<
   ClusterRecord,
-  'authentication' | 'outage' | 'recovery' | 'recoveries' | 'oldDisks' | 'automaticAtMs'
+  'authentication' | 'outage' | 'recovery' | 'recoveries' | 'oldDisks' | 'keptOldData' | 'automaticAtMs'
 >;
 
 export function noRecoveryFields(): RecoveryFields {
@@ -235,6 +237,7 @@ export function noRecoveryFields(): RecoveryFields {
     recovery: null,
     recoveries: [],
     oldDisks: [],
+    keptOldData: [],
     automaticAtMs: [],
   };
 }

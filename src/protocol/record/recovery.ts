@@ -86,8 +86,12 @@ export const recoverySchema = z.strictObject({
   token: z.string().min(1),
   step: z.enum(RECOVERY_STEPS),
   stepStartedAtMs: wallMs,
-  /** The time spent waiting for members in the current step. */
+  /** The time spent waiting for more members to get the data file. */
   waitedMs: z.number().min(0),
+  /** The time in the current step during which a member or a job made no progress. */
+  stalledMs: z.number().min(0),
+  /** The seats that failed to write a draft. They are founders only if there is no other. */
+  failedSeats: z.array(z.string().min(1)).max(16),
   times: stepTimesSchema,
   /** The seat that builds the data file, and whether it uses its own disk. */
   builder: z.strictObject({ seat: z.string().min(1), fromDisk: z.boolean() }).nullable(),

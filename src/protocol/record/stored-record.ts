@@ -132,7 +132,16 @@ type Schema4 = Omit<ClusterRecord, keyof RecoveryFields>;
 
 /** Converts a record to the oldest schema that can represent it, by reversing the upgrades above. */
 function inOldestSchema(record: ClusterRecord): Fields {
-  const { authentication, outage, recovery, recoveries, oldDisks, automaticAtMs: _, ...rest } = record;
+  const {
+    authentication,
+    outage,
+    recovery,
+    recoveries,
+    oldDisks,
+    keptOldData: __,
+    automaticAtMs: _,
+    ...rest
+  } = record;
   const isRecovering = outage !== null || recovery !== null;
   const hasRecovered = recoveries.length + oldDisks.length > 0 || record.epoch.source.kind === 'restored';
   return authentication || isRecovering || hasRecovered ? record : inSchema4OrOlder(rest);

@@ -21,6 +21,7 @@ import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/life
 import { contradictionOf, hasFailedToElect, isQuorumLost } from '../recovery/lost-quorum.ts';
 import { hasConfirmedQuorum, newOutage, vouchFor } from '../recovery/outage.ts';
 import { PAUSED } from '../recovery/policy.ts';
+import { describePoint } from '../recovery/report-text.ts';
 import { archiveProblemOf, isArchiveUnread } from '../recovery/sources.ts';
 import { choicesOf } from '../recovery/write-loss.ts';
 
@@ -132,7 +133,7 @@ function restore(pass: Pass, command: RestoreCommand): CommandAnswer {
   const { record } = pass;
   const { by, point, mayDropAuthentication, replaces } = command;
   const { recovery } = record;
-  const message = `restoring the cluster to ${point.target} of epoch ${point.epoch}`;
+  const message = `restoring the cluster to ${describePoint(point)}`;
   if (replaces !== record.epoch.number) {
     return refused(
       `the request is for epoch ${replaces}, but the cluster is in epoch ${record.epoch.number}`,
@@ -147,6 +148,9 @@ function restore(pass: Pass, command: RestoreCommand): CommandAnswer {
       ? { ...already(message), recovery: recovery.id }
       : refused('another restore is in progress', WAIT_HINT);
   }
+  const silent = record.outage === null ? fatesOf(pass).find(({ fate }) => fate === 'silent') : undefined;
+  if (silent !== undefined)
+    return refused(`${nameOf(silent.seat)} is not responding, so it cannot be stopped`, WAIT_HINT);
   if (recovery !== null) cancelRecovery(pass, recovery, `${by} requested a restore instead`);
   record.outage ??= newOutage(pass);
   const refusal = vouchForHosts(pass, record.outage, command);
@@ -192,11 +196,13 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
 }
 
 function discardDisk(pass: Pass, seat: string, by: string): CommandAnswer {
-  const { oldDisks, leaving } = pass.record;
+  const { oldDisks, leaving, keptOldData } = pass.record;
+  pass.record.keptOldData = keptOldData.filter((id) => id !== seat);
   const disk = oldDisks.find((one) => one.seat.id === seat);
   if (disk === undefined) {
+    if (keptOldData.includes(seat)) return done('the old data will be deleted, and the member keeps running');
     if (leaving.some((one) => one.seat.id === seat)) return already('the volume is being destroyed');
-    const known = oldDisks.map((one) => one.seat.id).join(', ') || 'none';
+    const known = [...oldDisks.map((one) => one.seat.id), ...keptOldData].join(', ') || 'none';
     return refused(`${JSON.stringify(seat)} is not an old volume`, `Old volumes: ${known}.`);
   }
   releaseOldDisk(pass, disk, `discarded by ${by}`);

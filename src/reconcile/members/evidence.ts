@@ -62,6 +62,8 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
         if (seat.taskEnd === null && !hasRun(pass, seat, evidence.end) && !needsDownload(evidence.end)) {
           seat.quickEnds += 1;
         }
+        // An agent that reports the exit is back, and is about to offer a disk that the cluster needs.
+        if (pass.record.outage !== null && evidence.end.source !== 'SOURCE_MASTER') seat.absentMs = 0;
         seat.taskEnd = evidence.end;
         raiseFloor(pass, seat, 0n);
       }

@@ -202,7 +202,11 @@ export function healthOf(
   if (pass.record.epoch.phase !== 'formed') return { state: 'forming', ...base };
   if (pass.outlook !== null && pass.outlook.state !== 'waiting') return { state: 'quorum-lost', ...base };
   if (silent.length > 0) return { state: 'needs-user', ...base };
-  if (witnesses.length === 0) return { state: 'unknown', ...base };
+  // An etcd that was restarted without a quorum serves its peers, but answers no status request.
+  const isStranded =
+    pass.record.outage?.quorum === 'impossible' &&
+    members.some(({ status }) => status?.etcd?.servesPeers === true && status.phase === 'running');
+  if (witnesses.length === 0 && !isStranded) return { state: 'unknown', ...base };
   return { state: leader === null ? 'quorum-lost' : 'degraded', ...base };
 }
 

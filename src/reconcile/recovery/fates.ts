@@ -53,7 +53,8 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
     return { fate: 'broken', evidence: problem };
   if (phase === 'running') return { fate: 'present', evidence: 'etcd is running' };
   if (seat.lost !== null && isDataGone(seat)) return { fate: 'broken', evidence: seat.lost.message };
-  if (identity !== null && (dataProblem === 'data-missing' || dataProblem === 'data-rolled-back')) {
+  const isLogGone = dataProblem === 'data-missing' && seat.wal === null;
+  if (identity !== null && (isLogGone || dataProblem === 'data-rolled-back')) {
     return { fate: 'broken', evidence: problem };
   }
   if (identity === null || dataProblem !== null || showsEarlierEpoch(seat, status)) {
@@ -77,12 +78,26 @@ function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
     if (lost !== null && isDataGone(seat)) return { fate: 'gone', evidence: lost.message };
     const evidence = `the task has terminated, and Mesos has not offered its volume for ${formatAge(absentMs)}`;
     if (absentMs >= pass.spec.volumeTimeoutMs) return { fate: 'gone', evidence };
+    if (keepsFailing(seat) && (pass.record.outage?.waitedMs ?? 0) >= pass.spec.volumeTimeoutMs) {
+      return { fate: 'gone', evidence: `every launch fails: ${taskEnd?.message}` };
+    }
     return { fate: 'ended', evidence: 'the task has terminated, and its volume may return' };
   }
   const reported = evidenceOf(pass, seat.task);
   const state = reported?.kind === 'unreachable' ? reported.state : taskEnd?.state;
   if (state === undefined) return { fate: 'silent', evidence: 'the supervisor is not responding' };
   return { fate: 'unreachable', evidence: `Mesos reports ${state}, but the member may still be running` };
+}
+
+const FAILED_LAUNCHES_MAX = 4;
+
+export function keepsFailing({ quickEnds }: DraftSeat): boolean {
+  return quickEnds >= FAILED_LAUNCHES_MAX;
+}
+
+/** Whether Mesos is offering the seat, so that its supervisor will be relaunched in a moment. */
+export function isAboutToReturn({ seen }: Pass, seat: DraftSeat): boolean {
+  return seen.mesos.offered.get(seat.id)?.complete === true && !keepsFailing(seat) && !isDataGone(seat);
 }
 
 function isDataGone(seat: DraftSeat): boolean {

@@ -36,11 +36,13 @@ const STARTING_MS_MAX = 60_000;
 
 /** Kills the tasks whose supervisors do not respond. Call this only if they cannot be part of a quorum. */
 export function killSilent(pass: Pass, fates: readonly MemberFate[]): void {
-  for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) {
-    const view = viewOf(pass, seat);
-    const limitMs = view?.status?.task === seat.task ? SILENT_MS_MAX : STARTING_MS_MAX;
-    if ((view?.failingMs ?? 0) >= limitMs) killTask(pass, seat, 'the supervisor is not responding');
-  }
+  for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) killIfSilent(pass, seat);
+}
+
+export function killIfSilent(pass: Pass, seat: DraftSeat): void {
+  const view = viewOf(pass, seat);
+  const limitMs = view?.status?.task === seat.task ? SILENT_MS_MAX : STARTING_MS_MAX;
+  if ((view?.failingMs ?? 0) >= limitMs) killTask(pass, seat, 'the supervisor is not responding');
 }
 
 /** Restarts members whose etcd has been frozen for `--reseed-timeout`. That may be enough to restore the quorum. */

@@ -1,6 +1,6 @@
 import { hasUnstartedDraft } from '../members/drafts.ts';
 import { healthOf, type Membership, memberStatesOf } from '../members/membership.ts';
-import { block, freshStatus, order, type Pass } from '../pass.ts';
+import { block, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
 import { hasConfirmedQuorum } from './outage.ts';
 
 /** Completes the report of the latest recovery, and deletes its files once they are not needed (invariant S8). */
@@ -8,7 +8,7 @@ export function finishRecovery(pass: Pass, membership: Membership | null): void 
   const { record, seen } = pass;
   discard(pass, 'work-files');
   const open = record.recoveries.filter(({ state }) => state === 'starting' || state === 'serving');
-  const hasOldData = record.seats.some((seat) => freshStatus(pass, seat)?.recovery?.hasOldEpochs === true);
+  const hasOldData = record.seats.some((seat) => hasDisposableData(pass, seat));
   if ((open.length === 0 && !hasOldData) || !hasConfirmedQuorum(pass, membership)) return;
   const latest = open.at(-1);
   if (latest?.state === 'starting') {
@@ -33,12 +33,21 @@ export function finishRecovery(pass: Pass, membership: Membership | null): void 
   discard(pass, 'old-epochs');
 }
 
+function hasDisposableData(pass: Pass, seat: DraftSeat): boolean {
+  return (
+    freshStatus(pass, seat)?.recovery?.hasOldEpochs === true && !pass.record.keptOldData.includes(seat.id)
+  );
+}
+
 function discard(pass: Pass, what: 'work-files' | 'old-epochs'): void {
   for (const seat of pass.record.seats) {
     const status = freshStatus(pass, seat);
     if (status?.recovery === undefined || hasUnstartedDraft(pass, status)) continue;
-    const { hasWorkFiles, hasOldEpochs } = status.recovery;
-    if (what === 'work-files' ? hasWorkFiles : hasOldEpochs && status.phase === 'running') {
+    if (
+      what === 'work-files'
+        ? status.recovery.hasWorkFiles
+        : hasDisposableData(pass, seat) && status.phase === 'running'
+    ) {
       order(pass, seat, { kind: 'discard', args: { what } }, 'the recovery is over');
     }
   }

@@ -44,7 +44,7 @@ export function enterStep({ seen }: Pass, recovery: Recovery, step: RecoveryStep
   recovery.times = timesOf(recovery, seen.wallMs);
   recovery.step = step;
   recovery.stepStartedAtMs = seen.wallMs;
-  recovery.waitedMs = 0;
+  recovery.stalledMs = 0;
 }
 
 /** Returns the time spent in each step over all attempts, including the current step. */
@@ -61,13 +61,13 @@ export function startNextAttempt(pass: Pass, recovery: Recovery): void {
   recovery.builder = null;
   recovery.file = null;
   recovery.founders = [];
+  recovery.waitedMs = 0;
   enterStep(pass, recovery, 'build');
 }
 
 /** Cancels a recovery. The members that it has stopped are then restarted on their unchanged data. */
 export function cancelRecovery(pass: Pass, recovery: Recovery, reason: string): void {
   closeRecovery(pass, recovery, { reason, result: null });
-  if (recovery.kind === 'restore') pass.record.outage = null;
 }
 
 /** Replaces the recovery with its report. Call this while the record still has the old epoch. */
@@ -105,8 +105,8 @@ const STALL_MS_MIN = 60_000;
 
 /** Counts this pass as time without progress, and returns whether the current step has stalled for too long. */
 export function countStall({ spec, seen }: Pass, recovery: Recovery): boolean {
-  if (seen.mesos.subscribed) recovery.waitedMs += seen.elapsedMs;
-  return recovery.waitedMs >= Math.max(STALL_MS_MIN, spec.recovery.prepareTimeoutMs);
+  if (seen.mesos.subscribed || recovery.kind === 'restore') recovery.stalledMs += seen.elapsedMs;
+  return recovery.stalledMs >= Math.max(STALL_MS_MIN, spec.recovery.prepareTimeoutMs);
 }
 
 /** A job's ID depends on the attempt, so that the result of an earlier attempt is never used. */

@@ -3,6 +3,7 @@ import { seatsOf } from '../../protocol/record/cluster-record.ts';
 import { freshStatus, nameOf, type Pass } from '../pass.ts';
 import { type Objection, quorumOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate, mayRunUnseen } from './fates.ts';
+import { electionLimitMs } from './outage.ts';
 import { archiveEndOf } from './sources.ts';
 
 /* Decides whether the quorum is lost for good, and whether it is certain that the old cluster has stopped. */
@@ -23,7 +24,8 @@ export function isQuorumLost(
   if (others.length === 0) return true;
   if (lost.length === 0 || others.some(({ status }) => status?.probe?.leaderId != null)) return false;
   if (others.filter(({ seat }) => isCertainVoter(pass, seat)).length >= quorumOf(fates.length)) return false;
-  const { size, scaling } = pass.record;
+  const { size, scaling, epoch } = pass.record;
+  if (epoch.source.kind !== 'adopted' && fates.every(({ seat }) => isCertainVoter(pass, seat))) return true;
   if (others.length === 1 && lost.length > 1 && size > 1 && scaling === null) return true;
   // Some of the lost members may have been removed earlier, so the record alone cannot tell the size of the quorum.
   const lostIds = new Set(lost.map(({ seat }) => seat.data?.memberId));
@@ -36,13 +38,9 @@ export function isQuorumLost(
   return others.every(({ fate }) => fate === 'present') && hasFailedToElect(pass);
 }
 
-const ELECTIONS_MAX = 10;
-const LEADERLESS_MS_MIN = 10_000;
-
 /** Whether all members that can run have had ample time to elect a leader. */
-export function hasFailedToElect({ record }: Pass): boolean {
-  const timeoutsMs = record.seats.map(({ pinned }) => ELECTIONS_MAX * pinned.etcd.electionTimeoutMs);
-  return (record.outage?.leaderlessMs ?? 0) >= Math.max(LEADERLESS_MS_MIN, ...timeoutsMs);
+export function hasFailedToElect(pass: Pass): boolean {
+  return (pass.record.outage?.leaderlessMs ?? 0) >= electionLimitMs(pass);
 }
 
 /** Returns why one of these members could still be running out of the scheduler's reach, or `null` if none can. */

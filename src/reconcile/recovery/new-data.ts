@@ -3,16 +3,15 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { BuildSource, DataFile } from '../../protocol/recovery/jobs.ts';
-import { consequencesOf } from '../losses.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 import { runJob } from './jobs.ts';
 import { countStall, enterStep, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
 import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
-import { candidatesOf } from './new-seats.ts';
+import { candidatesOf, mayFound } from './new-seats.ts';
 import { cancelled, recovering, type StepResult } from './situation.ts';
-import { archiveEndOf, isRejected, rankedDisks } from './sources.ts';
+import { archiveEndOf, compareLogs, isRejected, rankedDisks } from './sources.ts';
 import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The later steps of a recovery: one member builds the data file, the others fetch it, and all write their drafts. */
@@ -51,7 +50,9 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
   else {
     const message = `building the data file on ${outcome.problem}`;
     if (!countStall(pass, recovery)) return recovering(message);
-    if (disk !== undefined || recovery.kind === 'restore') return { state: 'asking', message };
+    if (disk !== undefined && mayUseNextDisk(recovery))
+      recovery.rejected.push({ source: disk, problem: outcome.problem });
+    else if (disk !== undefined || recovery.kind === 'restore') return { state: 'asking', message };
   }
   startNextAttempt(pass, recovery);
   return 'next';
@@ -60,6 +61,13 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
 function bestDiskOf(recovery: Recovery): string | undefined {
   if (recovery.kind !== 'quorum-loss' || recovery.choice === 'archive') return undefined;
   return rankedDisks(recovery.members).find(({ seat }) => !isRejected(recovery, seat))?.seat;
+}
+
+/** Whether to give up on the best disk. If the next disk has a shorter log, only an operator can decide that. */
+function mayUseNextDisk(recovery: Recovery): boolean {
+  const [best, next] = rankedDisks(recovery.members).filter(({ seat }) => !isRejected(recovery, seat));
+  if (best === undefined || next === undefined) return false;
+  return recovery.by !== null || compareLogs(next.last, best.last) === 0;
 }
 
 function otherSourceOf(pass: Pass, recovery: Recovery): BuildSource | null {
@@ -119,10 +127,11 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   const { size } = pass.record;
   const message = `${ready.length} of ${size} members have the data file`;
   if (ready.length === 0 && !isDownloading) return stalled(pass, recovery, message);
-  countStall(pass, recovery);
+  if (pass.seen.mesos.subscribed || recovery.kind === 'restore') recovery.waitedMs += pass.seen.elapsedMs;
   const isWorthWaiting = isDownloading || recovery.waitedMs < pass.spec.recovery.prepareTimeoutMs;
   if (ready.length < size && isWorthWaiting) return recovering(message);
-  recovery.founders = ready.map(({ id }) => id);
+  const reliable = ready.filter(({ id }) => !recovery.failedSeats.includes(id));
+  recovery.founders = (reliable.length > 0 ? reliable : ready).map(({ id }) => id);
   enterStep(pass, recovery, 'write-drafts');
   return 'next';
 }
@@ -134,6 +143,8 @@ function objectionToFile(pass: Pass, recovery: Recovery, file: DataFile): Object
   }
   return excessOf(lossOfRecovery(pass, recovery), recovery.maxLossMs);
 }
+
+const FORGIVEN_ATTEMPTS = 3;
 
 export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
   const { file, attempt, token } = recovery;
@@ -153,7 +164,7 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
   let problem: string | null = null;
   for (const seat of isSpoiled ? [] : seats) {
     const draft = liveStatus(pass, seat)?.recovery?.draft;
-    if (consequencesOf(seat)?.mayServe === false) isSpoiled = true;
+    if (!mayFound(seat)) isSpoiled = true;
     else if (draft?.token === token) founders.push({ seat, draft });
     else {
       const outcome = runJob(pass, seat, jobIdOf(recovery, 'write-drafts'), job);
@@ -165,7 +176,14 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
   const areEqual = founders.every(
     ({ draft }) => draft.sha256 === file.sha256 && draft.clusterId === founders[0]?.draft.clusterId,
   );
-  if (isSpoiled || !areEqual || (problem !== null && countStall(pass, recovery))) {
+  const hasStalled = problem !== null && countStall(pass, recovery);
+  if (isSpoiled || !areEqual || hasStalled) {
+    // The first failures are often just restarted supervisors, which have lost their copy of the file.
+    const failed = recovery.founders.filter(
+      (id) => !founders.some(({ seat, draft }) => seat.id === id && draft.sha256 === file.sha256),
+    );
+    if (hasStalled || attempt >= FORGIVEN_ATTEMPTS)
+      recovery.failedSeats = [...recovery.failedSeats, ...failed].slice(-pass.record.size);
     startNextAttempt(pass, recovery);
     return 'next';
   }

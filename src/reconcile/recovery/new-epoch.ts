@@ -3,13 +3,15 @@ import { peerUrlOf } from '../../protocol/launch.ts';
 import { type Epoch, newEpoch } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { DataDraft, DataFile } from '../../protocol/recovery/jobs.ts';
+import { consequencesOf, reinstateSeat } from '../losses.ts';
 import { type DraftSeat, isSurplus, nameOf, type Pass, retire } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
-import { liveStatus, type MemberFate } from './fates.ts';
+import { isAboutToReturn, liveStatus, type MemberFate } from './fates.ts';
 import { closeRecovery, nextEpochOf } from './lifecycle.ts';
 import { whoMayStillRun } from './lost-quorum.ts';
 import { setAside } from './old-disks.ts';
-import { archiveEndOf, disksCoveredBy, rankedDisks, sourceSeatOf } from './sources.ts';
+import { describeChoice } from './report-text.ts';
+import { archiveEndOf, disksCoveredBy, sourceSeatOf } from './sources.ts';
 import { knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The commit point of a recovery. One write to the cluster record replaces the old epoch (invariant S5). */
@@ -25,11 +27,14 @@ export function objectionToNewEpoch(
   { members }: Recovery,
   fates: readonly MemberFate[],
 ): Objection {
-  if (!pass.seen.mesos.subscribed) return 'waiting for a Mesos master';
   const running = fates.find(({ status }) => status?.phase === 'running' || status?.phase === 'backing-off');
   if (running !== undefined) return `etcd is still running as ${nameOf(running.seat)}`;
   const unread = fates.filter(({ seat }) => members.find((one) => one.seat === seat.id)?.log == null);
-  return whoMayStillRun(pass, unread);
+  if (unread.length > 0 && !pass.seen.mesos.subscribed) return 'waiting for a Mesos master';
+  const returning = unread.find(({ seat }) => isAboutToReturn(pass, seat));
+  return returning === undefined
+    ? whoMayStillRun(pass, unread)
+    : `the disk of ${nameOf(returning.seat)} is returning`;
 }
 
 export function startEpoch(
@@ -62,7 +67,8 @@ export function startEpoch(
     loss: lossOfRecovery(pass, recovery),
     file,
   };
-  closeRecovery(pass, recovery, { reason: describeChoice(recovery), result });
+  keepUnusedData(pass, recovery, founders);
+  closeRecovery(pass, recovery, { reason: describeChoice(pass, recovery), result });
   record.epoch = epoch;
   for (const seat of [...record.seats]) {
     const memberId = founders.find((founder) => founder.seat === seat)?.draft.memberId;
@@ -70,6 +76,8 @@ export function startEpoch(
     else {
       seat.data = { epoch: number, attempt, started: true, memberId, floor: null };
       seat.absentMs = 0;
+      // A member that was about to be moved still moves afterwards.
+      if (consequencesOf(seat)?.mayServe === false) reinstateSeat(seat);
     }
     seat.paused = null;
   }
@@ -96,6 +104,7 @@ function parentOf(
 function leaveOut(pass: Pass, recovery: Recovery, seat: DraftSeat): void {
   const source = sourceSeatOf(recovery);
   const isCovered = disksCoveredBy(recovery.members, source).some((disk) => disk.seat === seat.id);
+  const isKept = pass.record.keptOldData.includes(seat.id);
   const isBlank = liveStatus(pass, seat)?.phase === 'idle';
   const hasNoData = seat.data?.started !== true || seat.lost?.cause === 'volume-gone' || isBlank;
   const isVacant =
@@ -103,24 +112,32 @@ function leaveOut(pass: Pass, recovery: Recovery, seat: DraftSeat): void {
   if (seat.lost === null && isVacant && (hasNoData || (isCovered && seat.id !== source))) seat.data = null;
   else if (hasNoData || (seat.storage === 'sandbox' && seat.id !== source)) {
     retire(pass, seat, seat.lost?.message ?? 'the seat is not part of the new epoch');
-  } else setAside(pass, seat, { recovery: recovery.id, state: isCovered ? 'recovered' : 'unread' });
+  } else
+    setAside(pass, seat, {
+      recovery: recovery.id,
+      state: isKept ? 'kept' : isCovered ? 'recovered' : 'unread',
+    });
 }
 
-function describeChoice(recovery: Recovery): string {
-  const skipped = recovery.rejected.map(({ problem }) => `. Not usable: ${problem}`).join('');
-  return `${describeSource(recovery)}${skipped}`;
-}
-
-function describeSource(recovery: Recovery): string {
-  const { kind, point, choice, by } = recovery;
-  if (kind === 'initial-snapshot') return 'the cluster was created from --initial-snapshot';
-  if (point !== null) return `${by} requested a restore to ${point.target} of epoch ${point.epoch}`;
-  const disks = rankedDisks(recovery.members);
-  const disk = disks.find(({ seat }) => seat === sourceSeatOf(recovery));
-  if (disk === undefined) {
-    const isChosen = choice === 'archive' && disks.length > 0 && by !== null;
-    return `the archive was used, because ${isChosen ? `${by} chose it` : 'no usable disk was left'}`;
-  }
-  const why = disks.length === 1 ? 'the only log that could be read' : 'the most advanced usable log';
-  return `the disk of ${nameOf(disk)} was used, because it had ${why} (term ${disk.last.term}, index ${disk.last.index})`;
+/** Protects the data on reachable disks that the new epoch does not contain (invariant S8). */
+function keepUnusedData(pass: Pass, recovery: Recovery, founders: readonly Founder[]): void {
+  const { record } = pass;
+  if (recovery.kind !== 'quorum-loss') return;
+  const covered = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).map(({ seat }) => seat);
+  // If the previous recovery never finished, its source may still be the best copy.
+  const earlierSources = record.recoveries.flatMap(({ state, result }) =>
+    covered.length === 0 && state !== 'finished' ? (result?.sourceSeat ?? []) : [],
+  );
+  for (const disk of record.oldDisks) if (earlierSources.includes(disk.seat.id)) disk.state = 'kept';
+  const isUnused = ({ seat }: Founder): boolean => {
+    const status = liveStatus(pass, seat);
+    if (earlierSources.includes(seat.id)) return status?.identity != null;
+    const log = recovery.members.find((member) => member.seat === seat.id)?.log;
+    if (log == null || covered.includes(seat.id)) return false;
+    return status?.dataProblem === 'data-missing'
+      ? seat.wal !== null
+      : log.last !== null || log.damage !== null;
+  };
+  const kept = [...record.keptOldData, ...founders.filter(isUnused).map(({ seat }) => seat.id)];
+  record.keptOldData = record.seats.map(({ id }) => id).filter((id) => kept.includes(id));
 }

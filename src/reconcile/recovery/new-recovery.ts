@@ -27,6 +27,8 @@ export function newRecovery({ cluster, epoch, kind, by, freshId, wallMs }: NewRe
     step: 'read-logs',
     stepStartedAtMs: wallMs,
     waitedMs: 0,
+    stalledMs: 0,
+    failedSeats: [],
     times: [],
     builder: null,
     file: null,

@@ -1,22 +1,25 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import { abandonSeat, consequencesOf } from '../losses.ts';
-import { type DraftSeat, type Pass, seatsOf, slotsOf } from '../pass.ts';
-import { liveStatus, type MemberFate } from './fates.ts';
+import { type DraftSeat, type Pass, retire, seatsOf, slotsOf } from '../pass.ts';
+import { isAboutToReturn, keepsFailing, liveStatus, type MemberFate } from './fates.ts';
 
 /* Chooses the seats for the members of the new epoch. */
 
 /** Abandons the old seats that cannot take part, so that their slots get new seats. Their data is kept. */
-export function replaceUnusableSeats(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): void {
+export function replaceUnusableSeats(pass: Pass, { members }: Recovery, fates: readonly MemberFate[]): void {
   for (const { seat, status, fate, evidence: message } of fates) {
-    if (seat.lost !== null || !recovery.members.some((member) => member.seat === seat.id && member.missing))
-      continue;
-    if (status === null) {
-      const isOffered = pass.seen.mesos.offered.get(seat.id)?.volume === true;
-      if (fate !== 'silent' && !isOffered) abandonSeat(seat, { cause: 'unreachable', message });
+    const isMissing = members.some((member) => member.seat === seat.id && member.missing);
+    if (seat.lost !== null) {
+      // Without a survivor, the recovery needs a new seat, for which this reservation may leave no room.
+      const isInTheWay = seat.lost.cause === 'volume-gone' && members.every(({ missing }) => missing);
+      if (isInTheWay && seat.taskEnd?.standing === 'ended') retire(pass, seat, message);
+    } else if (status === null) {
+      if (!isMissing || fate === 'silent' || isAboutToReturn(pass, seat)) continue;
+      abandonSeat(seat, { cause: keepsFailing(seat) ? 'task-gone' : 'unreachable', message });
     } else if (!hasUsableVolume(status)) {
       abandonSeat(seat, { cause: status.dataProblem === 'data-foreign' ? 'foreign-data' : 'data', message });
-    }
+    } else if (!hasFreePorts(status)) abandonSeat(seat, { cause: 'task-gone', message });
   }
 }
 
@@ -24,17 +27,23 @@ export function replaceUnusableSeats(pass: Pass, recovery: Recovery, fates: read
 export function candidatesOf(pass: Pass): readonly DraftSeat[] {
   const isReady = (seat: DraftSeat): boolean => {
     const status = seat.taskEnd === null ? liveStatus(pass, seat) : null;
-    return status !== null && hasUsableVolume(status) && (status.portsTaken ?? []).length === 0;
+    return status !== null && hasUsableVolume(status) && hasFreePorts(status) && mayFound(seat);
   };
-  // A member that was about to be moved can found the new epoch and move afterwards.
-  const isMoving = (seat: DraftSeat): boolean =>
-    consequencesOf(seat)?.mayServe === true && seat.lost?.cause !== 'surplus';
   return slotsOf(pass.record.size).flatMap((slot) => {
     const ready = seatsOf(pass, slot).filter(isReady);
-    return ready.find(({ lost }) => lost === null) ?? ready.find(isMoving) ?? [];
+    return ready.find(({ lost }) => lost === null) ?? ready[0] ?? [];
   });
+}
+
+/** An abandoned seat can found the new epoch, unless it was abandoned for good. */
+export function mayFound(seat: DraftSeat): boolean {
+  return consequencesOf(seat)?.takenBackOn !== null;
 }
 
 function hasUsableVolume({ dataProblem }: MemberStatus): boolean {
   return dataProblem === null || dataProblem === 'data-missing' || dataProblem === 'data-rolled-back';
+}
+
+function hasFreePorts({ portsTaken = [] }: MemberStatus): boolean {
+  return portsTaken.length === 0;
 }

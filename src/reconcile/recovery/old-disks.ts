@@ -1,4 +1,4 @@
-import { taskIdOf } from '../../protocol/identifiers.ts';
+import { compareUint64, taskIdOf } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { OLD_DISKS_MAX, type OldDisk, type RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { Examination } from '../../protocol/recovery/jobs.ts';
@@ -8,7 +8,7 @@ import { relaunchWaitMs } from '../members/timeouts.ts';
 import { block, type Draft, type DraftSeat, isSurplus, nameOf, type Pass, releaseOldDisk } from '../pass.ts';
 import { launchable } from '../versions/artifacts.ts';
 import { liveStatus } from './fates.ts';
-import { killTask } from './fencing.ts';
+import { killIfSilent, killTask } from './fencing.ts';
 import { runJob } from './jobs.ts';
 import { compareLogs, rankedDisks } from './sources.ts';
 
@@ -46,13 +46,6 @@ export function tendOldDisks(pass: Pass): void {
     else if (disk.state === 'unread') examine(pass, disk, report);
     else if (disk.state === 'kept') {
       killTask(pass, seat, 'the member belongs to an earlier epoch');
-      const what = `the old volume on ${seat.hostname} may hold writes that were not recovered`;
-      block(
-        pass,
-        'old-disk-kept',
-        seat.slot,
-        `${what}; to destroy it, run etcd-mesos recovery discard ${seat.id}`,
-      );
     } else if (report === undefined || report.state === 'finished') {
       releaseOldDisk(pass, disk, 'everything on the volume was recovered');
     } else if (seat.id !== report.result?.sourceSeat) reuseSeat(pass, disk);
@@ -86,8 +79,10 @@ function reuseSeat(pass: Pass, disk: Draft<OldDisk>): void {
 function examine(pass: Pass, disk: Draft<OldDisk>, report: RecoveryReport | undefined): void {
   const { seat } = disk;
   const status = liveStatus(pass, seat);
-  if (status === null) launchSupervisor(pass, seat);
-  else if (report?.result == null) disk.state = 'kept';
+  if (status === null) {
+    killIfSilent(pass, seat);
+    launchSupervisor(pass, seat);
+  } else if (report?.result == null) disk.state = 'kept';
   else {
     const verdict = verdictOf(pass, seat, status, { ...report, result: report.result });
     if (verdict === null) return;
@@ -130,14 +125,14 @@ const EXAMINE_PREFIX = 'examine-after-';
 
 /** Reads the disk's log, and salvages the disk if the log is ahead of the recovery's. Returns `null` until done. */
 function verdictOf(pass: Pass, seat: DraftSeat, status: MemberStatus, report: Report): Verdict | null {
-  if (status.phase === 'idle' || status.dataProblem === 'data-missing')
-    return { kept: false, message: 'the volume holds no data' };
+  if (status.phase === 'idle') return { kept: false, message: 'the volume holds no data' };
   const jobId = status.recovery?.job?.id ?? '';
   if (jobId.startsWith(EXAMINE_PREFIX)) return compareData(pass, seat, jobId.slice(EXAMINE_PREFIX.length));
   const outcome = runJob(pass, seat, 'read-old-log', { kind: 'read-log' });
   if (outcome.state !== 'done') return unfinished(pass, seat, outcome);
   const { last, damage } = outcome.result.log;
-  if (last === null || damage !== null) return { kept: true, message: `the log is damaged: ${damage}` };
+  if (damage !== null) return { kept: true, message: `the log is damaged: ${damage}` };
+  if (last === null) return { kept: false, message: 'the log is empty' };
   const { file, sourceSeat, knownRevision } = report.result;
   const source = rankedDisks(report.members).find((disk) => disk.seat === sourceSeat)?.last;
   if (source !== undefined && compareLogs(last, source) <= 0) {
@@ -152,12 +147,11 @@ function compareData(pass: Pass, seat: DraftSeat, afterRevision: string): Verdic
   const outcome = runJob(pass, seat, `${EXAMINE_PREFIX}${afterRevision}`, { kind: 'examine', afterRevision });
   if (outcome.state !== 'done') return unfinished(pass, seat, outcome);
   const { found } = outcome.result;
-  const first = BigInt(afterRevision) + 1n;
-  if (BigInt(found.revision) < first)
+  if (compareUint64(found.revision, afterRevision) <= 0)
     return { kept: false, message: 'all revisions on the disk were recovered', found };
   return {
     kept: true,
-    message: `revisions ${first} to ${found.revision} are on this disk, but were not recovered`,
+    message: `the disk reaches revision ${found.revision}, but was only recovered up to revision ${afterRevision}`,
     found,
   };
 }

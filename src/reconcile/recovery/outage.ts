@@ -45,13 +45,23 @@ export function trackOutage(pass: Pass, membership: Membership | null): void {
 /** Whether too few members respond to form a quorum. An election or a scheduler restart is not an outage. */
 function isMajorityDown(pass: Pass, fates: readonly MemberFate[]): boolean {
   const mayBeUp = ({ seat, status }: MemberFate): boolean => {
-    if (status !== null) return status.probe !== null || status.needsUser !== null;
     const view = viewOf(pass, seat);
+    if (status?.probe != null) return (view?.notServingMs ?? 0) < electionLimitMs(pass);
+    if (status !== null) return status.needsUser !== null;
     const wasAsked = view !== undefined && (view.status !== null || view.failingMs > 0);
     return !wasAsked && seat.taskEnd === null;
   };
   const up = fates.filter((member) => mayBeUp(member) && isCertainVoter(pass, member.seat));
   return up.length < quorumOf(votersAtMost(pass, fates.length));
+}
+
+const ELECTIONS_MAX = 10;
+const ELECTION_LIMIT_MS_MIN = 10_000;
+
+/** The time within which running members elect a leader, if they are a quorum and can reach each other. */
+export function electionLimitMs({ record }: Pass): number {
+  const timeoutsMs = record.seats.map(({ pinned }) => ELECTIONS_MAX * pinned.etcd.electionTimeoutMs);
+  return Math.max(ELECTION_LIMIT_MS_MIN, ...timeoutsMs);
 }
 
 /** The expected number of voters. An adopted cluster may have voters whose seats were never found. */
@@ -115,7 +125,7 @@ export function vouchFor({ record }: Pass, outage: Outage, { task }: DraftSeat, 
 
 /**
  * Moves `servedUntilMs` forward after any period in which the cluster could have served clients unobserved. Hosts that
- * Mesos loses too are assumed to have failed when they stopped responding. Whoever vouches for them confirms that.
+ * Mesos loses too are assumed to have failed when they stopped responding. The report states that assumption.
  */
 function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[]): void {
   const { record, seen } = pass;
@@ -134,10 +144,15 @@ function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[]): v
   const quorum = silent >= needed ? 'unseen' : silent + present >= needed ? 'possible' : 'impossible';
   const wasUnwatched = outage.generation !== record.generation && outage.quorum !== 'impossible';
   const lostHosts = fates.filter(
-    ({ seat, status, fate }) => status === null && fate !== 'silent' && seat.taskEnd?.standing !== 'ended',
+    ({ seat, status, fate }) =>
+      status === null && fate !== 'silent' && seat.taskEnd?.source !== 'SOURCE_EXECUTOR',
   );
   const wasUnseen = outage.quorum === 'unseen' && quorum !== 'unseen' && silent + lostHosts.length < needed;
-  if (wasUnwatched || wasUnseen) outage.servedUntilMs = seen.wallMs;
+  const answering = fates.filter(
+    ({ seat, status }) => status === null && seen.recovery.addresses.get(seat.id) === 'answers',
+  );
+  const isAnswering = answering.length >= needed && seen.wallMs - outage.servedUntilMs >= 1000;
+  if (wasUnwatched || wasUnseen || isAnswering) outage.servedUntilMs = seen.wallMs;
   outage.quorum = quorum;
   outage.generation = record.generation;
 }

@@ -23,6 +23,7 @@ function asSchema2(): Record<string, unknown> {
     recovery: _v,
     recoveries: _i,
     oldDisks: _k,
+    keptOldData: _e,
     automaticAtMs: _m,
     epoch: { withoutSeatMs: _w, ...epoch },
     ...rest

@@ -55,6 +55,15 @@ describe('evidence', () => {
     world.untilEpoch(2);
   });
 
+  test('members whose launches keep failing are given up after --volume-timeout', () => {
+    const world = new RecoveryWorld();
+    world.failing = ({ id }) => id === 'seat-2' || id === 'seat-3';
+    for (const slot of ['etcd-1', 'etcd-2']) world.end(slot, 'ended');
+    world.run(world.spec.volumeTimeoutMs - 2_000);
+    expectUntouched(world, 'waiting', /quorum may still return/);
+    world.untilEpoch(2);
+  });
+
   test('no epoch begins while an old address answers with the old cluster ID', () => {
     const world = new RecoveryWorld();
     world.addresses.set('host-3', 'answers');

@@ -105,6 +105,34 @@ describe('a recovery', () => {
     expect(world.member('etcd-0').phase).toBe('running');
   });
 
+  test('keeps a founder’s data that it could not use, until an operator discards it', () => {
+    const world = new RecoveryWorld({ hasArchive: true });
+    world.faults.set('build etcd-0', 'unusable');
+    world.archive = { archivedRevision: '0', verifiedFull: { finishedAtMs: world.nowMs, rollout: null } };
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.run(60_000);
+    expect(world.report).toMatchObject({ state: 'finished', result: { sourceSeat: null } });
+    expect(world.story).not.toContain('old-epochs deleted');
+    world.tell({ kind: 'discard-disk', seat: 'seat-1', by: 'an operator' });
+    world.until(() => world.story.includes('old-epochs deleted'));
+  });
+
+  test('leaves out a founder that cannot write its draft', () => {
+    const world = new RecoveryWorld();
+    world.faults.set('write-draft etcd-2', 'failed');
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.run(90_000);
+    expect(world.report?.result?.founders).toEqual(['etcd-0', 'etcd-1']);
+  });
+
+  test('uses an equal log if the first disk keeps failing', () => {
+    const world = new RecoveryWorld({ size: 5 });
+    world.faults.set('build etcd-0', 'failed');
+    world.loseAgents('etcd-2', 'etcd-3', 'etcd-4');
+    world.run(90_000);
+    expect(world.report).toMatchObject({ by: null, result: { sourceSeat: 'seat-2' } });
+  });
+
   test('keeps the old data until the new epoch is whole and archived', () => {
     const world = new RecoveryWorld({ hasArchive: true });
     world.loseAgents('etcd-1', 'etcd-2');
@@ -129,7 +157,7 @@ describe('a disk that returns after a recovery', () => {
     world.run(20_000);
     expect(world.report?.lateDisks).toMatchObject([
       { seat: 'seat-3', kept: false },
-      { seat: 'seat-2', kept: true, message: expect.stringContaining('revisions 101 to 103') },
+      { seat: 'seat-2', kept: true, message: expect.stringContaining('reaches revision 103') },
     ]);
     expect(world.story.filter((line) => /^(release|start) /.test(line))).toEqual(['release seat-3']);
     world.tell({ kind: 'discard-disk', seat: 'seat-2', by: 'an operator' });

@@ -1,0 +1,44 @@
+import { formatAge } from '../../base/duration.ts';
+import type { Recovery } from '../../protocol/record/recovery.ts';
+import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
+import { nameOf, type Pass } from '../pass.ts';
+import { quorumOf } from '../quorum.ts';
+import { fatesOf } from './fates.ts';
+import { rankedDisks, sourceSeatOf } from './sources.ts';
+
+/** Explains which source a recovery has used, which ones it has skipped, and what its loss bound assumes. */
+export function describeChoice(pass: Pass, recovery: Recovery): string {
+  const skipped = recovery.rejected.map(({ problem }) => `Not usable: ${problem}`);
+  const assumed = recovery.kind === 'quorum-loss' ? assumptionOf(pass) : null;
+  return [describeSource(recovery), ...skipped, ...(assumed === null ? [] : [assumed])].join('. ');
+}
+
+/** A majority that was only cut off may have served its own clients until it was switched off. */
+function assumptionOf(pass: Pass): string | null {
+  const { outage, size } = pass.record;
+  const fates = fatesOf(pass);
+  const unseen = fates.filter(
+    ({ seat, status }) => status === null && seat.taskEnd?.source !== 'SOURCE_EXECUTOR',
+  );
+  if (outage === null || unseen.length < quorumOf(Math.min(size, fates.length))) return null;
+  const duration = formatAge(pass.seen.wallMs - outage.servedUntilMs);
+  return `The loss bound assumes that the lost hosts accepted no writes in the ${duration} during which they did not respond`;
+}
+
+export function describePoint({ epoch, target }: ArchivePoint): string {
+  return `${/^\d+$/.test(target) ? 'revision ' : ''}${target} of epoch ${epoch}`;
+}
+
+function describeSource(recovery: Recovery): string {
+  const { kind, point, choice, by } = recovery;
+  if (kind === 'initial-snapshot') return 'the cluster was created from --initial-snapshot';
+  if (point !== null) return `${by} requested a restore to ${describePoint(point)}`;
+  const disks = rankedDisks(recovery.members);
+  const disk = disks.find(({ seat }) => seat === sourceSeatOf(recovery));
+  if (disk === undefined) {
+    const isChosen = choice === 'archive' && disks.length > 0 && by !== null;
+    return `the archive was used, because ${isChosen ? `${by} chose it` : 'no usable disk was left'}`;
+  }
+  const why = disks.length === 1 ? 'the only log that could be read' : 'the most advanced usable log';
+  return `the disk of ${nameOf(disk)} was used, because it had ${why} (term ${disk.last.term}, index ${disk.last.index})`;
+}
