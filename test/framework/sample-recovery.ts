@@ -44,6 +44,8 @@ export const RECOVERY: Recovery = {
   times: [],
   builder: null,
   file: null,
+  stalledMs: 0,
+  failedSeats: [],
   founders: [],
 };
 

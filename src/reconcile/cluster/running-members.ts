@@ -20,6 +20,7 @@ import {
   seatById,
   seatsOf,
   slotsOf,
+  viewOf,
   wakeWithin,
 } from '../pass.ts';
 import { isPaused, isReplacementPaused } from '../paused-plans.ts';
@@ -179,10 +180,28 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
     return;
   }
   if (status.phase === 'stopped' && status.identity.started) {
-    if (mayResume(pass, membership, seat))
+    if (mayResume(pass, membership, seat) && !waitsForPeer(pass, seat))
       order(pass, seat, resumptionOf(pass, seat), 'start etcd with its existing data');
   } else if (status.phase === 'prepared') startFounder(pass, seat);
 }
+
+/**
+ * Staggers restarts after an outage. At startup, etcd compares its data with each peer that is listening. A peer that is
+ * in the same check does not answer, which costs both members a timeout of seven seconds.
+ */
+function waitsForPeer(pass: Pass, seat: DraftSeat): boolean {
+  if (pass.record.outage === null || (viewOf(pass, seat)?.notServingMs ?? 0) >= STAGGER_MS_MAX) return false;
+  const isStarting = (other: DraftSeat): boolean => {
+    const status = freshStatus(pass, other);
+    return status?.phase === 'running' && status.etcd?.servesPeers !== true;
+  };
+  return (
+    pass.record.seats.some(isStarting) ||
+    pass.actions.some((action) => action.kind === 'order' && action.body.kind === 'start')
+  );
+}
+
+const STAGGER_MS_MAX = 5_000;
 
 /** The supervisor of such a member rejects `start-draft` and then reports the data as missing. */
 function hasLostDraft(seat: DraftSeat, status: MemberStatus): boolean {

@@ -45,15 +45,18 @@ export function killIfSilent(pass: Pass, seat: DraftSeat): void {
   if ((view?.failingMs ?? 0) >= limitMs) killTask(pass, seat, 'the supervisor is not responding');
 }
 
+/** Members that start together can block each other's corruption check for 14 s. */
+const FROZEN_MS_MIN = 20_000;
+
 /** Restarts members whose etcd has been frozen for `--reseed-timeout`. That may be enough to restore the quorum. */
 export function killFrozen(pass: Pass, outage: Outage, fates: readonly MemberFate[]): void {
-  for (const { seat, status } of fates) {
+  for (const { seat } of fates) {
     const view = viewOf(pass, seat);
     if (view === undefined || pass.seen.recovery.addresses.get(seat.id) !== 'frozen') continue;
-    // etcd also ignores connections while it is loading a large database.
-    if (status !== null && status.etcd?.servesPeers !== true) continue;
+    // Restart a member only once, because etcd also ignores connections while it loads a large database.
+    if (seat.launchedAtMs >= outage.openedAtMs) continue;
     const frozenMs = Math.min(outage.waitedMs, Math.max(view.failingMs, view.notServingMs));
-    if (frozenMs >= pass.spec.recovery.reseedTimeoutMs)
+    if (frozenMs >= Math.max(FROZEN_MS_MIN, pass.spec.recovery.reseedTimeoutMs))
       killTask(pass, seat, 'etcd accepts connections but does not respond');
   }
 }
