@@ -29,6 +29,8 @@ test.for([4, 5, 6])('etcd 3.%i survives one disaster after another', async (mino
   };
   for (const [name, run] of Object.entries(disasters)) {
     console.log(name);
+    // The loss bound includes the previous outage until the archive has caught up.
+    await trial.awaitArchived(await clients.awaitWrites(200));
     await run();
   }
 });

@@ -41,7 +41,8 @@ test('the archive wins over a former leader’s entries that were never committe
 test('with --wal-disk, two logs prove that nothing was lost, although one of their databases is gone', async (context) => {
   const trial = await startRecoveryTrial(context);
   const { hosts } = trial;
-  trial.start('--wal-disk=512', '--snapshot-count=20');
+  // After a raft snapshot, etcd crashes without its database. The scheduler gives up on it after the volume timeout.
+  trial.start('--wal-disk=512', '--snapshot-count=20', '--volume-timeout=15s');
   const clients = await trial.startClients();
   const [leader, damaged, destroyed] = await trial.members();
   await hosts.powerOff(damaged, destroyed);
