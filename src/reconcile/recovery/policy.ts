@@ -2,6 +2,7 @@ import { formatAge } from '../../base/duration.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
+import { isDisabled } from '../members/failing-launches.ts';
 import { nameOf, type Pass, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
@@ -66,6 +67,12 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
 }
 
 function describeWait(fates: readonly MemberFate[]): string {
+  const failing = fates.find(
+    ({ fate, status }) => fate === 'present' && status !== null && isDisabled(status),
+  );
+  if (failing !== undefined) {
+    return `etcd cannot run as ${nameOf(failing.seat)}; repair it within --volume-timeout, or run etcd-mesos recover`;
+  }
   const awaited = fates.filter((member) => member.fate !== 'present' && !isBeyondRepair(member));
   if (awaited.length === 0) return 'waiting for the members to elect a leader';
   return `the quorum may still return; waiting for ${awaited.map(({ seat }) => nameOf(seat)).join(' and ')}`;
