@@ -29,6 +29,8 @@ type Replacements<Module> = {
 export interface Modules {
   'src/backup/archiver/archiver.ts': typeof import('../../src/backup/archiver/archiver.ts');
   'src/backup/log/archive.ts': typeof import('../../src/backup/log/archive.ts');
+  'src/backup/recovery/build.ts': typeof import('../../src/backup/recovery/build.ts');
+  'src/backup/recovery/overlap.ts': { containsAll(): boolean };
   'src/framework/adoption/first-start.ts': typeof import('../../src/framework/adoption/first-start.ts');
   'src/framework/archiving/archive-opening.ts': typeof import('../../src/framework/archiving/archive-opening.ts');
   'src/framework/mesos/offer-interest.ts': typeof import('../../src/framework/mesos/offer-interest.ts');
@@ -39,10 +41,12 @@ export interface Modules {
   'src/member/cluster-orders.ts': { promote(): Promise<void> };
   'src/member/member-decisions.ts': typeof import('../../src/member/member-decisions.ts');
   'src/member/order-check.ts': typeof import('../../src/member/order-check.ts');
+  'src/member/recovery/data-file.ts': typeof import('../../src/member/recovery/data-file.ts');
   'src/member/restart-policy.ts': typeof import('../../src/member/restart-policy.ts');
   'src/member/supervisor.ts': typeof import('../../src/member/supervisor.ts');
   'src/protocol/orders.ts': typeof import('../../src/protocol/orders.ts');
   'src/protocol/record/stored-record.ts': typeof import('../../src/protocol/record/stored-record.ts');
+  'src/protocol/recovery/download.ts': typeof import('../../src/protocol/recovery/download.ts');
   'src/reconcile/cluster/disruption.ts': typeof import('../../src/reconcile/cluster/disruption.ts');
   'src/reconcile/cluster/formation.ts': typeof import('../../src/reconcile/cluster/formation.ts');
   'src/reconcile/cluster/next-intent.ts': {
@@ -72,6 +76,19 @@ export interface Modules {
   'src/reconcile/members/unknown-tasks.ts': typeof import('../../src/reconcile/members/unknown-tasks.ts');
   'src/reconcile/pass.ts': typeof import('../../src/reconcile/pass.ts');
   'src/reconcile/quorum.ts': typeof import('../../src/reconcile/quorum.ts');
+  'src/reconcile/recovery/fates.ts': {
+    hasEnded(pass: Pass, seat: DraftSeat): boolean;
+    voucherOf(pass: Pass, seat: DraftSeat): string | null;
+  };
+  'src/reconcile/recovery/finish.ts': typeof import('../../src/reconcile/recovery/finish.ts');
+  'src/reconcile/recovery/lost-quorum.ts': typeof import('../../src/reconcile/recovery/lost-quorum.ts');
+  'src/reconcile/recovery/new-data.ts': {
+    isRaisedEnough(): boolean;
+    objectionToFile(pass: Pass, recovery: unknown, file: { authentication: boolean }): string | null;
+  };
+  'src/reconcile/recovery/policy.ts': { brakeOf(): null };
+  'src/reconcile/recovery/recover.ts': typeof import('../../src/reconcile/recovery/recover.ts');
+  'src/reconcile/recovery/sources.ts': typeof import('../../src/reconcile/recovery/sources.ts');
   'src/reconcile/space/space.ts': {
     compactionTarget(pass: Pass, membership: Membership): string | null;
     disarmAlarms(pass: Pass, membership: Membership, relief: unknown, fills: readonly unknown[]): void;

@@ -12,7 +12,7 @@ export function missingFunctions({ replace }: Mutant): readonly string[] {
   return Object.entries(replace).flatMap(([file, functions]) => {
     const source = readFileSync(path.join(ROOT, file), 'utf8');
     const isMissing = (name: string) =>
-      !new RegExp(`^(export )?(async )?function ${name}\\b`, 'm').test(source);
+      !new RegExp(`^(export )?(async )?function\\*? ${name}\\b`, 'm').test(source);
     return Object.keys(functions)
       .filter(isMissing)
       .map((name) => `${file} has no function ${name}`);

@@ -127,6 +127,12 @@ export class EpochChecks {
 
   /** Called just before a supervisor or an agent deletes a member's data. */
   deleting(host: string, data: DataDirectory): void {
+    const isRestored = data.clusterId === this.#current?.clusterId && this.#current.firstData !== null;
+    if (isRestored && (this.#options.stateOf(data.clusterId) ?? data).members.has(data.memberId)) {
+      this.#options.onViolation(
+        `S5 violated: the data of member ${data.memberId} is deleted after its epoch was stored`,
+      );
+    }
     const old = this.#oldClusters.get(data.clusterId);
     if (old === undefined || this.#discarded.has(host)) return;
     const violate = (why: string) =>

@@ -1,0 +1,156 @@
+import type { Mutant } from '../mutant.ts';
+
+/** Bugs in the recovery from a lost quorum. */
+export const RECOVERY_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'recover-beside-live-majority',
+    about: 'a new epoch begins although the old members still respond at their addresses',
+    scenario: 'orphans-serve',
+    replace: { 'src/reconcile/recovery/lost-quorum.ts': { whoMayStillRun: () => () => null } },
+  },
+  {
+    name: 'recover-after-assumed-end',
+    about: 'a recovery treats a member as stopped because Mesos says that its task or agent is gone',
+    scenario: 'agents-wiped',
+    replace: {
+      'src/reconcile/recovery/fates.ts': {
+        hasEnded:
+          () =>
+          (_pass, { taskEnd, lost }) =>
+            taskEnd !== null || lost?.cause === 'agent-gone',
+      },
+    },
+  },
+  {
+    name: 'recover-without-vouching',
+    about:
+      'an unreachable host counts as switched off after the timeout, although nobody has vouched for that',
+    scenario: 'partition-heals',
+    isQuick: true,
+    replace: {
+      'src/reconcile/recovery/fates.ts': {
+        voucherOf: (original) => (pass, seat) =>
+          seat.absentMs >= pass.spec.recovery.reseedTimeoutMs
+            ? 'the timeout has passed'
+            : original(pass, seat),
+      },
+    },
+  },
+  {
+    name: 'shorter-log-chosen',
+    about: 'a recovery starts from the least advanced disk',
+    scenario: 'uneven-survivors',
+    replace: {
+      'src/reconcile/recovery/sources.ts': {
+        compareLogs: (original) => (left, right) => original(right, left),
+      },
+    },
+  },
+  {
+    name: 'hashes-not-compared',
+    about: 'the founders of a new epoch start although their data files differ',
+    scenario: 'corrupt-transfer',
+    replace: {
+      'src/protocol/recovery/download.ts': {
+        downloadDataFile: () =>
+          async function* ({ members }, file, signal) {
+            yield* members.dataFile(file.from, file, signal);
+          },
+      },
+      'src/member/recovery/data-file.ts': { verifyDataFile: () => async () => {} },
+    },
+  },
+  {
+    name: 'token-reused',
+    about: 'a new epoch has the cluster token of the previous one',
+    scenario: 'disks-lost',
+    replace: { 'src/reconcile/cluster/formation.ts': { tokenOf: () => (cluster) => cluster } },
+  },
+  {
+    name: 'founder-prepared-again',
+    about: 'the founders of a stored epoch are prepared again until they serve',
+    scenario: 'disks-lost',
+    replace: {
+      'src/reconcile/recovery/finish.ts': {
+        finishRecovery: (original) => (pass, membership) => {
+          original(pass, membership);
+          const { number: epoch, attempt, token } = pass.record.epoch;
+          if (pass.record.recoveries.at(-1)?.state !== 'starting') return;
+          for (const seat of pass.record.seats) {
+            if (pass.seen.members.get(seat.id)?.status?.identity?.token !== token) continue;
+            const body = { kind: 'prepare', args: { token } } as const;
+            pass.actions.push({ kind: 'order', seat, body, epoch, attempt, reason: 'again' });
+          }
+        },
+      },
+      'src/member/member-decisions.ts': {
+        workFor: (original) => (view, order) =>
+          original(order.kind === 'prepare' && order.epoch > 1 ? { ...view, identity: null } : view, order),
+      },
+    },
+  },
+  {
+    name: 'old-data-deleted-early',
+    about: 'the data that a recovery started from is deleted as soon as one member serves',
+    scenario: 'no-spare-hosts',
+    replace: {
+      'src/reconcile/recovery/finish.ts': {
+        finishRecovery: (original) => (pass, membership) => {
+          const { size } = pass.record;
+          pass.record.size = 1;
+          original(pass, membership);
+          pass.record.size = size;
+        },
+      },
+    },
+  },
+  {
+    name: 'revision-not-raised',
+    about: 'a new epoch that lacks some writes hands out their revisions again',
+    scenario: 'partition-fenced',
+    replace: {
+      'src/backup/recovery/build.ts': {
+        buildDataFile: (original) => (job, ports) => original({ ...job, raiseAbove: null }, ports),
+      },
+      'src/reconcile/recovery/new-data.ts': { isRaisedEnough: () => () => true },
+    },
+  },
+  {
+    name: 'spliced-beyond-a-fork',
+    about: 'archived revisions are appended to a log that ends with other writes than the archive has',
+    scenario: 'forked-log',
+    isQuick: true,
+    replace: { 'src/backup/recovery/overlap.ts': { containsAll: () => () => true } },
+  },
+  {
+    name: 'no-brake',
+    about: 'the scheduler starts one epoch after another without asking',
+    scenario: 'second-disaster',
+    replace: { 'src/reconcile/recovery/policy.ts': { brakeOf: () => () => null } },
+  },
+  {
+    name: 'pause-ignored',
+    about: 'a new epoch begins while the recovery plan is paused',
+    scenario: 'recovery-paused',
+    replace: {
+      'src/reconcile/recovery/recover.ts': {
+        recover: (original) => (pass, membership) => {
+          const paused = pass.record.plans.paused.splice(0);
+          original(pass, membership);
+          pass.record.plans.paused.push(...paused);
+        },
+      },
+    },
+  },
+  {
+    name: 'authentication-dropped',
+    about: 'a cluster with authentication is recovered from data without it, and nobody is asked',
+    scenario: 'authentication-not-archived',
+    replace: {
+      'src/reconcile/recovery/new-data.ts': {
+        objectionToFile: (original) => (pass, recovery, file) =>
+          original(pass, recovery, { ...file, authentication: true }),
+      },
+    },
+  },
+];
