@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { CrashPlan } from './crash-point.ts';
+import { type CrashPlan, describeCrash } from './crash-point.ts';
+import { createChance } from './prng.ts';
+import { runPlainDisaster } from './recovery/disaster-run.ts';
 import { createWorld, type World } from './world.ts';
 
 /** Runs the same scenario once for each kind of scheduler call, and kills the scheduler at that call. */
@@ -123,3 +125,31 @@ async function runWithTakeOver(plan: CrashPlan): Promise<RunResult> {
     world.end();
   }
 }
+
+describe.each(['disks-lost', 'restore'] as const)('a scheduler crash during the disaster %s', (name) => {
+  /** Returns `false` if the recovery finished before the planned call. */
+  async function crashesAt(plan: CrashPlan): Promise<boolean> {
+    const random = createChance(1).stream('scenario');
+    const world = createWorld({ seed: 1, size: 3, hosts: 5, latencyMs: 1, isArchived: true, debug: false });
+    void world
+      .recordWhere(({ recovery }) => recovery !== null)
+      .then(() => world.planCrash({ ...plan, downMs: 500 }));
+    try {
+      await runPlainDisaster({ world, random, faults: [], say: () => {} }, name);
+      return world.crashes.length > 0;
+    } catch (cause) {
+      throw new Error(describeCrash(plan), { cause });
+    } finally {
+      world.end();
+    }
+  }
+
+  const plans = ['save', 'any order', 'call ACCEPT', 'any archive'].flatMap((kind) =>
+    (['before', 'after'] as const).map((when) => ({ kind, when })),
+  );
+  test.for(plans)('does not change the outcome: $when each $kind', async (plan) => {
+    let nth = 1;
+    while (await crashesAt({ ...plan, nth })) nth += 1;
+    expect(nth).toBeGreaterThan(1);
+  });
+});

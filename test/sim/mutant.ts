@@ -30,6 +30,9 @@ export interface Modules {
   'src/backup/archiver/archiver.ts': typeof import('../../src/backup/archiver/archiver.ts');
   'src/backup/log/archive.ts': typeof import('../../src/backup/log/archive.ts');
   'src/backup/recovery/build.ts': typeof import('../../src/backup/recovery/build.ts');
+  'src/backup/recovery/disk-source.ts': {
+    withLog(extent: unknown, history: object, ports: unknown): Promise<unknown>;
+  };
   'src/backup/recovery/overlap.ts': { containsAll(): boolean };
   'src/framework/adoption/first-start.ts': typeof import('../../src/framework/adoption/first-start.ts');
   'src/framework/archiving/archive-opening.ts': typeof import('../../src/framework/archiving/archive-opening.ts');

@@ -12,6 +12,9 @@ export async function leaveStrayReservation(stage: Stage): Promise<void> {
   say(`${host} is drained until its member has been replaced and the record has been lost`);
   await world.drain(host);
   await world.runUntil('the member is replaced', () => !world.seatHosts().includes(host), 300_000);
+  // The master forgets the reservations of an agent that it cannot reach, so the adoption misses this one.
+  world.reboot(host);
+  await world.run(20_000);
   await world.wipeRecord();
   await waitFor(world, () => world.record()?.epoch.phase === 'formed', 300_000);
   await settle(stage);

@@ -3,7 +3,7 @@ import { describeCrash } from '../crash-point.ts';
 import { startMessageFaults } from '../faults-of-network.ts';
 import { sendRecoveryCommand } from '../faults-of-pods.ts';
 import { simArtifact } from '../sim-config.ts';
-import { type Stage, switchOff, switchOn, waitFor } from './disaster.ts';
+import { type Stage, sceneOf, switchOff, switchOn, waitFor } from './disaster.ts';
 
 /* What else goes wrong before and during a recovery. */
 
@@ -19,12 +19,31 @@ const CRASH_KINDS = [
   'order discard',
 ];
 
-/** Operations that are still in progress when the disaster strikes. */
-export const OPERATIONS: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
+/** What else is going on when the disaster strikes. */
+export const CIRCUMSTANCES: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   'during a replacement': async ({ world, random }) => {
     const slot = `etcd-${random.integer(0, world.size - 1)}`;
     world.send({ kind: 'pod', verb: 'replace', slot, by: 'operator', force: false });
     await waitFor(world, () => world.record()?.intent != null, 10_000);
+  },
+  'without a scheduler': async ({ world, random }) =>
+    world.killScheduler('by the scenario', random.between(3_000, 30_000), 'all'),
+  'while the archive lags': async (stage) => {
+    const { world, random } = stage;
+    const reconnect = isolate(stage, world.archive?.host ?? null);
+    await world.run(random.between(0, 15_000));
+    void world.clock.sleep(random.between(0, 30_000)).then(reconnect);
+  },
+  'after a disk was rolled back': async (stage) => {
+    const { world, random } = stage;
+    // If the only disk is rolled back together with its floor, no other copy shows what was lost.
+    if (world.size === 1) return;
+    const host = random.pick(world.seatHosts());
+    const restoreDisk = world.copyDisk(host);
+    await world.run(random.between(8_000, 20_000));
+    switchOff(stage, [host]);
+    restoreDisk();
+    switchOn(stage, [host]);
   },
   'during scaling': async ({ world, random }) => {
     world.scale(random.pick([1, 3, 5].filter((size) => size !== world.size && size <= world.hosts.length)));
@@ -79,6 +98,12 @@ const COMPLICATIONS: Readonly<Record<string, (moment: Moment) => (() => void) | 
     const agentId = world.loseHost(host);
     return () => void world.markGone(agentId);
   },
+  'majority lost again': (moment) => {
+    const agents = sceneOf(moment).majority.map(moment.world.loseHost);
+    return () => {
+      for (const agentId of agents) void moment.world.markGone(agentId);
+    };
+  },
   'host cut off': (moment) => isolate(moment, moment.host),
   'master failed over': ({ world, durationMs }) =>
     void (world.mastersFail ? world.failOverMaster(durationMs) : world.resetConnections()),
@@ -97,7 +122,7 @@ const COMPLICATIONS: Readonly<Record<string, (moment: Moment) => (() => void) | 
   },
 };
 
-function isolate({ world }: Moment, host: string | null): (() => void) | undefined {
+function isolate({ world }: Stage, host: string | null): (() => void) | undefined {
   if (host === null) return undefined;
   world.network.isolate(host);
   return () => world.network.reconnect(host);

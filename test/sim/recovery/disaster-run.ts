@@ -5,7 +5,7 @@ import type { DisasterName } from '../scenario-names.ts';
 import { formCluster, HEALTHY_WITHIN_MS, isHealthy, settle } from '../settling.ts';
 import { workDirectoryOf } from '../sim-mesos.ts';
 import type { World, WorldOptions } from '../world.ts';
-import { complicate, OPERATIONS } from './complications.ts';
+import { CIRCUMSTANCES, complicate } from './complications.ts';
 import { type Ending, type Stage, sceneOf, waitFor } from './disaster.ts';
 import { DISASTERS } from './disasters.ts';
 import { createOperator, PATIENCE_MS } from './operator.ts';
@@ -49,13 +49,13 @@ export async function runPlainDisaster(run: DisasterRun, name: DisasterName): Pr
 export async function runComplicatedDisaster(run: DisasterRun, name: DisasterName): Promise<void> {
   const { world, random } = run;
   const calm = new AbortController();
-  const complications = random.pick([0, 1, 2, 3, 4]);
+  const complications = random.pick([1, 2, 3, 4, 6]);
   for (let count = 0; count < complications; count += 1) void complicate(run, calm.signal);
   // Some clusters run long enough to have compacted their history.
   await formCluster(world, random.chance(0.1) ? random.between(60_000, 90_000) : random.between(0, 8_000));
-  if (random.chance(0.3)) {
-    const [operation, begin] = random.pick(Object.entries(OPERATIONS));
-    note(run, operation);
+  if (random.chance(0.5)) {
+    const [circumstance, begin] = random.pick(Object.entries(CIRCUMSTANCES));
+    note(run, circumstance);
     await begin(run);
     await world.run(random.pick([random.between(0, 50), random.between(0, 6_000)]));
   }
@@ -92,7 +92,7 @@ async function strike(run: DisasterRun, name: DisasterName): Promise<Ending> {
   const { recoveries } = world.epochs;
   note(run, name);
   await DISASTERS[name].strike(sceneOf(run));
-  const operator = createOperator(world);
+  const operator = createOperator(world, run.random.pick(['all', 'all', 'disks', 'archive']));
   const struckAtMs = world.clock.monotonicMs();
   let troubleAtMs = struckAtMs;
   let isStuck = false;

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../src/base/ports.ts';
-import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
+import { type ClusterRecord, seatsOf } from '../../../src/protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../../../src/protocol/record/recovery.ts';
 import type { OperatorCommand } from '../../../src/reconcile/commands.ts';
 import type { RecoverySpec } from '../../../src/reconcile/observation.ts';
@@ -111,8 +111,8 @@ export class EpochChecks {
 
   commandSent(command: OperatorCommand): void {
     if (command.kind === 'discard-disk') {
-      const disk = this.#record?.oldDisks.find(({ seat }) => seat.id === command.seat);
-      if (disk !== undefined) this.#discarded.add(disk.seat.host);
+      const seats = this.#record === null ? [] : seatsOf(this.#record);
+      for (const { id, host } of seats) if (id === command.seat) this.#discarded.add(host);
     }
     if (command.kind !== 'recover' && command.kind !== 'restore') return;
     const { mayDropAuthentication, hostsOff } = command;
@@ -140,7 +140,6 @@ export class EpochChecks {
     if (old.sources.has(data.memberId)) {
       if (!old.isSuccessorWhole) violate('before the new epoch has all its members');
       if (!old.isSuccessorArchived) violate('before the new epoch is archived');
-      return;
     }
     const { values } = storeAt(data, data.log.length);
     const key = old.lost.find((lost) => values.has(lost));
@@ -176,10 +175,9 @@ export class EpochChecks {
     const { clusterId, source } = record.epoch;
     const previous = this.#current;
     this.founding.recordStored(record);
-    if (this.#record?.recovery != null && record.recovery === null && clusterId === previous?.clusterId) {
-      // An approval may outlive an attempt, but not the outage.
-      if (record.outage === null) this.#request = null;
-    }
+    // An approval ends with its outage.
+    if (this.#record?.outage != null && record.outage === null && clusterId === previous?.clusterId)
+      this.#request = null;
     if (clusterId === null || clusterId === previous?.clusterId || this.isOld(clusterId)) return;
     const after = source.kind === 'restored' ? this.founding.founded(clusterId) : null;
     this.#current = { clusterId, firstData: after };
@@ -192,6 +190,8 @@ export class EpochChecks {
       this.#options.onViolation(`S7 violated: cluster ${clusterId} is stored without a report`);
       return;
     }
+    // A request that was refused or never arrived excuses nothing.
+    if (report.by === null) this.#request = null;
     await this.#replace(previous.clusterId, { before, after }, report.members, report.result);
   }
 

@@ -1,3 +1,4 @@
+import type { SourceChoice } from '../../../src/protocol/record/recovery.ts';
 import type { RecoveryOutlook } from '../../../src/protocol/recovery/outlook.ts';
 import { resumeAll } from '../faults-of-pods.ts';
 import type { World } from '../world.ts';
@@ -15,7 +16,8 @@ const REACTION_MS = 5_000;
 export const PATIENCE_MS = 60_000;
 const by = 'operator';
 
-export function createOperator(world: World): Operator {
+/** @param preferred the source that the operator chooses if it is offered. Otherwise the scheduler chooses. */
+export function createOperator(world: World, preferred: SourceChoice = 'all'): Operator {
   const { clock } = world;
   let shown = { text: '', sinceMs: 0 };
   let actedAtMs = Number.NEGATIVE_INFINITY;
@@ -29,21 +31,28 @@ export function createOperator(world: World): Operator {
       if (outlook === null || outlook.state === 'recovering' || !isReady()) return;
       if (nowMs - shown.sinceMs < (outlook.state === 'asking' ? REACTION_MS : PATIENCE_MS)) return;
       actedAtMs = nowMs;
-      respond(world, outlook);
+      respond(world, outlook, preferred);
     },
     tidyUp: () => {
       if (!isReady()) return;
-      for (const { seat, state } of world.record()?.oldDisks ?? []) {
-        const isOutOfReach = world.agentIdOf(seat.host) !== seat.agentId;
-        if (state !== 'kept' && !(state === 'unread' && isOutOfReach)) continue;
+      const { oldDisks = [], keptOldData = [] } = world.record() ?? {};
+      const unwanted = oldDisks.filter(
+        ({ seat, state }) =>
+          state === 'kept' || (state === 'unread' && world.agentIdOf(seat.host) !== seat.agentId),
+      );
+      for (const seat of [...unwanted.map((disk) => disk.seat.id), ...keptOldData]) {
         actedAtMs = clock.monotonicMs();
-        world.send({ kind: 'discard-disk', seat: seat.id, by });
+        world.send({ kind: 'discard-disk', seat, by });
       }
     },
   };
 }
 
-function respond(world: World, { state, message, members, outage, choices }: RecoveryOutlook): void {
+function respond(
+  world: World,
+  { state, message, members, outage, choices }: RecoveryOutlook,
+  preferred: SourceChoice,
+): void {
   const record = world.record();
   if (record?.plans.paused.some(({ plan }) => plan === 'recovery') === true) {
     resumeAll(world);
@@ -61,6 +70,7 @@ function respond(world: World, { state, message, members, outage, choices }: Rec
   for (const { agentId, fate } of choices.length === 0 ? members : []) {
     if (fate === 'unreachable') void world.markGone(agentId);
   }
+  const source = choices.find((choice) => choice.source === preferred)?.source ?? null;
   const mayDropAuthentication = message.includes('--allow-no-authentication');
-  world.send({ kind: 'recover', by, outage, source: null, hostsOff: unreachable, mayDropAuthentication });
+  world.send({ kind: 'recover', by, outage, source, hostsOff: unreachable, mayDropAuthentication });
 }

@@ -85,14 +85,20 @@ export function createSimRecovery(options: SimRecoveryOptions): SimRecovery {
           async *dataFile(url, wanted, signal) {
             const bytes = await gather(peers.dataFile(url, wanted, signal), signal);
             await clock.sleep(random.between(10, 1_000), signal);
-            // Changing a value leaves a valid database, so only the hash can reveal the damage.
-            if (isDue('corruptTransfers')) bytes.write('K', Math.max(0, bytes.lastIndexOf(LEDGER_PREFIX)));
-            yield bytes;
+            yield isDue('corruptTransfers') ? corrupted(bytes) : bytes;
           },
         },
       };
     },
   };
+}
+
+/** Changes the client's data but leaves a valid database, so that only the hash can reveal the damage. */
+function corrupted(file: Buffer): Buffer {
+  return Buffer.from(
+    file.toString('latin1').replaceAll(LEDGER_PREFIX, LEDGER_PREFIX.toUpperCase()),
+    'latin1',
+  );
 }
 
 function answerOf({ network, etcd, members, isOff }: SimRecoveryOptions, from: string, url: URL): PortAnswer {

@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { explain } from '../report.ts';
+import { runSeed } from '../run-seed.ts';
+import { DISASTER_NAMES, type ScenarioName } from '../scenario-names.ts';
+
+async function hashOfPassingRun(scenario: ScenarioName, seed: number): Promise<string> {
+  const report = await runSeed({ seed, scenario, storage: 'persistent', mutant: null });
+  expect(report.failure, explain(report)).toBeNull();
+  return report.hash;
+}
+
+test.for(DISASTER_NAMES)('the disaster %s ends as expected', async (name) => {
+  await hashOfPassingRun(name, 1);
+});
+
+test('the same seed produces the same disaster', async () => {
+  expect(await hashOfPassingRun('disasters', 1)).toBe(await hashOfPassingRun('disasters', 1));
+});
