@@ -142,11 +142,12 @@ function hasDisk(world: World): boolean {
   );
 }
 
-/** Repairs the network, switches all hosts on, and reinstalls those that were destroyed or marked gone. */
+/** Repairs network and archive, switches all hosts on, and reinstalls those that were destroyed or marked gone. */
 function replaceHardware({ world, say }: Stage): void {
   say('the hosts and the network are repaired');
   void world.markWipedGone();
   world.network.healAll();
+  world.archive?.heal();
   for (const host of world.hosts) {
     if (world.isMarkedGone(host)) world.loseHost(host);
     world.suspectData(host, false);
