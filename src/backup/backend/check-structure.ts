@@ -5,6 +5,16 @@ import { BackendError } from './backend-error.ts';
 import { keyOf } from './key-value.ts';
 import { checkRevisionKey } from './revision-key.ts';
 
+/** The protobuf tags of the records that etcd decodes at startup. A record that it cannot decode makes it exit. */
+const RECORD_TAGS: ReadonlyMap<string, readonly number[]> = new Map([
+  [String(BUCKETS.key), [0x0a, 0x10, 0x18, 0x20, 0x2a, 0x30]],
+  [String(BUCKETS.lease), [0x08, 0x10, 0x18]],
+  [String(BUCKETS.authUsers), [0x0a, 0x12, 0x1a, 0x22]],
+  [String(BUCKETS.authRoles), [0x0a, 0x12]],
+]);
+const WIRE_TYPE_MASK = 7;
+const VARINT_BYTES_MAX = 10;
+
 /**
  * Checks every page that is in use, and returns the other pages. Throws a `BoltError` or a {@link BackendError} if the
  * structure is damaged. bbolt has no checksums for its data, so only a hash can reveal an altered value.
@@ -17,16 +27,44 @@ export async function checkStructure({ database }: EtcdBackend): Promise<FreePag
       const bucket = await database.root.bucket(name);
       for await (const leaf of bucket?.checkedLeaves(freePages) ?? []) {
         if (leaf.hasBuckets) throw new BackendError('malformed', 'found an unexpected nested bucket');
-        if (name.equals(BUCKETS.key)) checkRecords(leaf);
+        checkRecords(leaf, name);
       }
     }
   }
   return freePages;
 }
 
-function checkRecords(leaf: Leaf): void {
+function checkRecords(leaf: Leaf, bucket: Buffer): void {
+  const name = String(bucket);
+  const tags = RECORD_TAGS.get(name);
+  if (tags === undefined) return;
+  const holdsKeys = bucket.equals(BUCKETS.key);
   for (let index = 0; index < leaf.count; index += 1) {
+    const record = leaf.value(index);
+    if (!isWellFormed(record, tags))
+      throw new BackendError('malformed', `a record in the "${name}" bucket is damaged`);
+    if (!holdsKeys) continue;
     checkRevisionKey(leaf.key(index));
-    keyOf(leaf.value(index));
+    keyOf(record);
   }
+}
+
+/** Whether the record consists of complete fields with these tags. Decoding millions of records would be too slow. */
+function isWellFormed(record: Buffer, tags: readonly number[]): boolean {
+  let offset = 0;
+  while (offset < record.length) {
+    const tag = record[offset] ?? 0;
+    if (!tags.includes(tag)) return false;
+    offset += 1;
+    const limit = offset + VARINT_BYTES_MAX;
+    let value = 0;
+    for (let byte = 0x80, factor = 1; byte >= 0x80; offset += 1, factor *= 128) {
+      if (offset === limit) return false;
+      byte = record[offset] ?? 0;
+      value += (byte & 0x7f) * factor;
+    }
+    // Every field is either an integer or a length that is followed by its bytes.
+    if ((tag & WIRE_TYPE_MASK) !== 0) offset += value;
+  }
+  return offset === record.length;
 }

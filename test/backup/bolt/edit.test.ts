@@ -105,3 +105,21 @@ test('the structure check finds a wrong branch key, and a page that two buckets 
   shared.bytes.copy(shared.bytes, rootOf('lease'), rootOf('key'), rootOf('key') + 8);
   await expect(check(shared)).rejects.toThrow('is used twice');
 });
+
+test.for([
+  ['key', 'a zeroed end', '0a016b00000000'],
+  ['key', 'a value that is too long', '0a016b2a0976'],
+  ['key', 'an incomplete integer', '0a016b1080'],
+  ['lease', 'an integer that is too long', `08${'ff'.repeat(10)}01`],
+  ['authUsers', 'a field of the wrong type', '0801'],
+] as const)('the structure check finds a record in the %s bucket with %s', async ([bucket, , hex]) => {
+  const damaged: Pairs = [[firstKeyOf(2n), Buffer.from(hex, 'hex')]];
+  const file = await writeDatabase(
+    new Map<string, Pairs>([
+      ['key', []],
+      ['meta', []],
+      [bucket, damaged],
+    ]),
+  );
+  await expect(check(file)).rejects.toThrow(`a record in the "${bucket}" bucket is damaged`);
+});

@@ -4,6 +4,7 @@ import { checkedDatabase } from '../../../src/backup/backend/snapshot-file.ts';
 import { examineDisk } from '../../../src/backup/recovery/examine.ts';
 import { UnusableSourceError } from '../../../src/backup/recovery/unusable-source.ts';
 import { ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
+import { encodeFields } from '../../../src/etcd/protobuf.ts';
 import { compacted, type ModelBackend } from '../backend/history-model.ts';
 import { createMemoryFile } from '../memory-file.ts';
 import { never } from '../sample-log.ts';
@@ -182,7 +183,7 @@ describe('the newest users and roles are kept', () => {
         ['authRevision', Buffer.from([0, 0, 0, 0, 0, 0, 0, revision])],
         ['authEnabled', Buffer.from([Number(enabled)])],
       ],
-      authUsers: [[user, Buffer.from('x')]],
+      authUsers: [[user, encodeFields([[1, user]])]],
     },
   });
   test.for([
