@@ -1,22 +1,27 @@
-import fs, { mkdir, mkdtemp, readdir, rm, truncate, writeFile } from 'node:fs/promises';
+import fs, { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { planSalvage } from '../../src/backup/recovery/salvage-plan.ts';
+import { fileNumber } from '../../src/backup/wal/format.ts';
+import { encodeFields } from '../../src/etcd/protobuf.ts';
 import { createFileVolume, type FileVolume } from '../../src/member/file-volume.ts';
 import { RECOVERY_LAYOUT } from '../../src/member/volume.ts';
 import { exists } from '../../src/member/volume-files.ts';
+import { withMemberFiles } from '../../src/runtime/recovery/member-disk.ts';
+import { writeDatabase } from '../backup/bolt/database.ts';
+import { NEVER, writeLog } from '../backup/wal/sample-logs.ts';
 import { adopted, draft, identity, owner, writeDraftData } from './member-volume.ts';
 
-const hex = (value: number): string => value.toString(16).padStart(16, '0');
-const SEGMENTS = [0, 1, 2, 3].map((number) => `${hex(number)}-${hex(number * 100)}.wal`);
-/** The second newest snapshot lies in the second segment. */
-const SNAPSHOTS = [50, 150, 350].map((index) => `${hex(2)}-${hex(index)}.snap`);
+const LOG = writeLog('e1.1 e1.2 | e1.3 e1.4 | e1.5 e1.6 | e1.7 e1.8', encodeFields([[4, 'put']]));
+const SEGMENTS = [...LOG.keys()];
 
-const defaultLog = (volume: FileVolume): string => join(volume.dataDirectory(1), 'member', 'wal');
-const oldLog = (volume: FileVolume): string => volume.logDirectory(1) ?? defaultLog(volume);
+const oldLog = (volume: FileVolume): string =>
+  volume.logDirectory(1) ?? join(volume.dataDirectory(1), 'member', 'wal');
+const oldDatabase = (volume: FileVolume): string => join(volume.dataDirectory(1), 'member', 'snap', 'db');
 
-async function volumeWithDraft(hasWalVolume: boolean): Promise<FileVolume> {
+async function volumeWithDraft(hasWalVolume: boolean, appliedIndex = 3): Promise<FileVolume> {
   const parent = await mkdtemp(join(tmpdir(), 'etcd-mesos-draft-'));
   onTestFinished(async () => await rm(parent, { recursive: true }));
   const [data, walPath] = [join(parent, 'data'), join(parent, 'wal')];
@@ -24,13 +29,14 @@ async function volumeWithDraft(hasWalVolume: boolean): Promise<FileVolume> {
   const volume = createFileVolume(data, hasWalVolume ? { walPath } : {});
   await volume.open({ ...owner, walVolumeId: hasWalVolume ? 'wal-1' : null });
   await volume.createData({ ...identity, started: true });
-  for (const [directory, names] of [
-    [oldLog(volume), [...SEGMENTS, '0.tmp']],
-    [join(volume.dataDirectory(1), 'member', 'snap'), SNAPSHOTS],
-  ] as const) {
+  for (const directory of [oldLog(volume), dirname(oldDatabase(volume))])
     await mkdir(directory, { recursive: true });
-    for (const name of names) await writeFile(join(directory, name), name);
-  }
+  for (const name of [...SEGMENTS, '0.tmp']) await writeFile(join(oldLog(volume), name), LOG.get(name) ?? '');
+  const meta = [[Buffer.from('consistent_index'), Buffer.from(fileNumber(appliedIndex), 'hex')] as const];
+  await writeFile(
+    oldDatabase(volume),
+    (await writeDatabase(new Map(Object.entries({ key: [], meta })))).bytes,
+  );
   await writeDraftData(data);
   await volume.markDraft(draft);
   return volume;
@@ -74,14 +80,30 @@ describe.for([false, true])('with a WAL volume: %s', (hasWalVolume) => {
     }
     expect(steps).toBeGreaterThan(8);
   });
+
+  test.for([
+    { applied: 2, kept: 4 },
+    { applied: 4, kept: 3 },
+    { applied: 7, kept: 2 },
+  ])(
+    'an old log that is applied up to entry $applied keeps $kept segments for a salvage',
+    async ({ applied, kept }) => {
+      const volume = await volumeWithDraft(hasWalVolume, applied);
+      await volume.adoptDraft(adopted);
+      expect(await readdir(oldLog(volume))).toEqual(SEGMENTS.slice(-kept));
+      const disk = { dataDirectory: volume.dataDirectory(1), logDirectory: volume.logDirectory(1) };
+      const plan = await withMemberFiles(disk, async (files) => await planSalvage(files, 99, NEVER));
+      expect(plan.entries).toHaveLength(8 - applied);
+    },
+  );
 });
 
-test('an old log that leaves too little of the WAL volume to a joining member moves to the data volume', async () => {
+test('a joining member with a damaged database frees the WAL volume without using the data volume', async () => {
   const volume = await volumeWithDraft(true);
-  for (const name of SEGMENTS) await truncate(join(oldLog(volume), name), 64_000_000);
+  await writeFile(oldDatabase(volume), 'damaged');
   await volume.createData({ ...identity, epoch: 2 });
-  expect(await readdir(defaultLog(volume))).toEqual(SEGMENTS.slice(1));
-  expect(await readdir(join(oldLog(volume), '..'))).toEqual(['log.json']);
+  expect(await readdir(oldLog(volume))).toEqual(SEGMENTS.slice(-2));
+  expect(await readdir(join(volume.dataDirectory(1), 'member'))).toEqual(['snap']);
   await volume.removeEpochsBefore(2);
   expect(await exists(join(oldLog(volume), '..'))).toBe(false);
 });

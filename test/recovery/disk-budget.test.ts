@@ -18,7 +18,8 @@ import { until } from '../wait.ts';
 const MIB = 2 ** 20;
 /** The volumes are kept in memory, so the test needs about three times the quota plus 512 MiB. */
 const QUOTA_BYTES = Number(process.env['QUOTA_MIB'] ?? 512) * MIB;
-const PROGRAM_BYTES = 160_000_000;
+/** A volume for a smaller quota does not hold the program. */
+const PROGRAM_BYTES = QUOTA_BYTES < 160 * MIB ? 0 : 160_000_000;
 const LOG_BYTES = 512 * MIB;
 const VALUE = 'x'.repeat(MIB / 2);
 

@@ -1,7 +1,7 @@
-import { rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { copyFile, mkdir, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { type DataDraft, draftSchema } from '../../protocol/recovery/jobs.ts';
-import { syncDirectory } from '../durable-file.ts';
+import { syncDirectory, writeSynced } from '../durable-file.ts';
 import {
   identitySchema,
   RECOVERY_LAYOUT,
@@ -21,7 +21,7 @@ import {
   type VolumeRoots,
   writeJson,
 } from '../volume-files.ts';
-import { copyLog, shrinkOldLogs } from './old-logs.ts';
+import { shrinkOldLogs } from './old-logs.ts';
 
 /* The file operations that complete, adopt and delete a draft. Each one is safe to repeat after a crash. */
 
@@ -75,6 +75,16 @@ export async function adoptDraft(roots: VolumeRoots, identity: StoredIdentity): 
   await syncDirectory(join(roots.data, RECOVERY_LAYOUT.directory));
   await rm(join(target, MARK));
   if (roots.wal !== null) await rm(join(target, 'data', 'member', 'wal'), { recursive: true });
+}
+
+async function copyLog(log: string, target: string): Promise<void> {
+  await mkdir(target, { mode: 0o700 });
+  for (const name of await namesIn(log)) {
+    await copyFile(join(log, name), join(target, name));
+    await writeSynced(join(target, name), 'a', '');
+  }
+  await syncDirectory(target);
+  await syncDirectory(dirname(target));
 }
 
 export async function removeWorkFiles({ data }: VolumeRoots): Promise<void> {

@@ -28,21 +28,19 @@ export function createFileRecoveryDisk(options: FileRecoveryDiskOptions): Recove
   const pathOf = (name: keyof typeof RECOVERY_LAYOUT): string =>
     path.join(volume.roots().data, RECOVERY_LAYOUT[name]);
   const freeBytes = async (): Promise<number> => await freeBytesAt(volume.roots().data);
-  const diskOf = async (epoch: number): Promise<DiskPaths> => {
-    const log = volume.logDirectory(epoch);
-    // `shrinkOldLogs` may have moved the log into the data directory.
-    const logDirectory = log !== null && (await exists(log)) ? log : null;
-    return { dataDirectory: volume.dataDirectory(epoch), logDirectory };
-  };
+  const diskOf = (epoch: number): DiskPaths => ({
+    dataDirectory: volume.dataDirectory(epoch),
+    logDirectory: volume.logDirectory(epoch),
+  });
   const clearDataFile = async (): Promise<void> => {
     await rm(pathOf('dataFile'), { force: true });
     if (!(await exists(pathOf('directory')))) await mkdir(pathOf('directory'), { mode: 0o700 });
   };
   return {
     freeBytes,
-    readLog: async (epoch, signal) => await readDiskLog(await diskOf(epoch), signal),
+    readLog: async (epoch, signal) => await readDiskLog(diskOf(epoch), signal),
     async salvage(epoch, extent, { signal, onProgress }) {
-      const disk = await diskOf(epoch);
+      const disk = diskOf(epoch);
       await clearDataFile();
       if (await exists(databaseOf(disk))) requireRoom((await stat(databaseOf(disk))).size, await freeBytes());
       const limit =
