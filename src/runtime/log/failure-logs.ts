@@ -1,6 +1,6 @@
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import type { Clock, Logger, Processes, RunningProcess } from '../../base/ports.ts';
+import type { Clock, Logger, Processes } from '../../base/ports.ts';
 
 /** The number of output lines that are saved when a process fails. */
 const LAST_LINES = 400;
@@ -26,19 +26,26 @@ export function withFailureLogs(processes: Processes, logs: FailureLogs): Proces
           spec.onLine?.(line, source);
         },
       });
-      void writeLastLines(running, lines, logs);
-      return running;
+      let wasKilled = false;
+      void running.exit.then(async ({ code, signal }) => {
+        const wasStopped = signal === 'SIGTERM' || (signal === 'SIGKILL' && wasKilled);
+        if (code !== 0 && !wasStopped && lines.length > 0) await writeLastLines(lines, logs);
+      });
+      return {
+        ...running,
+        signal: (signal) => {
+          wasKilled ||= signal === 'SIGKILL';
+          running.signal(signal);
+        },
+      };
     },
   };
 }
 
 async function writeLastLines(
-  running: RunningProcess,
   lines: readonly string[],
   { directory, clock, log }: FailureLogs,
 ): Promise<void> {
-  const { code, signal } = await running.exit;
-  if (code === 0 || signal === 'SIGTERM' || lines.length === 0) return;
   const time = new Date(clock.wallMs()).toISOString().replaceAll(':', '-');
   try {
     await writeFile(path.join(directory, `etcd-failure-${time}.log`), `${lines.join('\n')}\n`);

@@ -15,7 +15,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-async function run(script: string): Promise<readonly string[]> {
+async function run(script: string, kills = false): Promise<readonly string[]> {
   const lines: string[] = [];
   const processes = withFailureLogs(createProcesses(), { directory, clock, log: silentLogger });
   const spec = {
@@ -25,8 +25,20 @@ async function run(script: string): Promise<readonly string[]> {
     env: { PATH: process.env['PATH'] ?? '' },
   };
   const running = await processes.start({ ...spec, onLine: (line) => lines.push(line) });
+  if (kills) {
+    await until('the first line', 5_000, () => lines.length > 0);
+    running.signal('SIGKILL');
+  }
   await running.exit;
   return lines;
+}
+
+async function expectLogs(text: string): Promise<void> {
+  await until('the expected failure logs', 5_000, async () => {
+    const names = await readdir(directory);
+    const texts = await Promise.all(names.map((name) => readFile(join(directory, name), 'utf8')));
+    return texts.sort().join('') === text;
+  });
 }
 
 it('the last lines of a failed process are written to a separate file', async () => {
@@ -46,9 +58,11 @@ it('writes no failure log for a stopped process, and keeps only the newest failu
   await run('echo done');
   await run('echo stopped; kill -TERM $$');
   for (let failure = 0; failure < 7; failure += 1) await run(`echo ${failure}; exit 1`);
-  await until('the newest five', 5_000, async () => {
-    const names = await readdir(directory);
-    const texts = await Promise.all(names.map((name) => readFile(join(directory, name), 'utf8')));
-    return texts.sort().join('') === '2\n3\n4\n5\n6\n';
-  });
+  await expectLogs('2\n3\n4\n5\n6\n');
+});
+
+it('writes a failure log for a killed process only if something else killed it', async () => {
+  await run('echo stopped; exec sleep 30', true);
+  await run('echo out of memory; kill -KILL $$');
+  await expectLogs('out of memory\n');
 });
