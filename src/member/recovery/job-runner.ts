@@ -37,6 +37,8 @@ const RETRY_MS_MAX = 30_000;
 const ABORT_MS_MAX = 30_000;
 /** Jobs report progress for every chunk, which is too often to rebuild the status. */
 const PROGRESS_MS = 250;
+/** A job that reports no progress for this long is stuck. Copying or syncing a large database reports none. */
+const SILENT_MINUTES_MAX = 10;
 
 interface CurrentJob {
   readonly job: Job;
@@ -51,6 +53,8 @@ interface CurrentJob {
 export class JobRunner {
   readonly #options: JobRunnerOptions;
   #current: CurrentJob | null = null;
+  /** When the latest job was started or last reported progress. */
+  #progressAtMs = 0;
   /** Resolves once no job is using the volume. */
   #idle: Promise<void> = Promise.resolve();
 
@@ -58,8 +62,13 @@ export class JobRunner {
     this.#options = options;
   }
 
+  /** A call to a hanging disk cannot be aborted, so a stuck job keeps running and is reported with a problem. */
   status(): JobStatus | null {
-    return this.#current?.status ?? null;
+    const status = this.#current?.status ?? null;
+    const silentMs = this.#options.clock.monotonicMs() - this.#progressAtMs;
+    if (status?.state !== 'running' || silentMs < SILENT_MINUTES_MAX * 60_000) return status;
+    const problem = `the job has made no progress for ${SILENT_MINUTES_MAX} minutes; check the agent’s disk`;
+    return { ...status, progress: null, problem };
   }
 
   /** The data file that the latest job has built. `withdrawn` aborts before the file is changed or deleted. */
@@ -84,6 +93,7 @@ export class JobRunner {
       current.status = { ...current.status, state: 'running' };
     } else return;
     this.#current = current;
+    this.#progressAtMs = this.#options.clock.monotonicMs();
     this.#idle = this.#idle.then(async () => await this.#attempt(current, access));
   }
 
@@ -139,8 +149,9 @@ export class JobRunner {
     let publishAtMs = 0;
     const onProgress: JobWatch['onProgress'] = (progress) => {
       current.status = { ...current.status, progress };
-      if (clock.monotonicMs() < publishAtMs) return;
-      publishAtMs = clock.monotonicMs() + PROGRESS_MS;
+      this.#progressAtMs = clock.monotonicMs();
+      if (this.#progressAtMs < publishAtMs) return;
+      publishAtMs = this.#progressAtMs + PROGRESS_MS;
       onChange();
     };
     return await work.run(current.job, { volume, access, signal, onProgress });

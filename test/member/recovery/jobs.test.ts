@@ -3,7 +3,6 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { SalvageError } from '../../../src/backup/recovery/salvage-error.ts';
 import { READERS_MAX } from '../../../src/member/recovery/data-file-server.ts';
 import { createJobWork } from '../../../src/member/recovery/job-work.ts';
-import type { DiskLog } from '../../../src/member/recovery/recovery-disk.ts';
 import type { Members } from '../../../src/protocol/members-port.ts';
 import { TRANSFER_STALL_MS } from '../../../src/protocol/recovery/download.ts';
 import { type Job, type JobStatus, NO_RECOVERY_WORK } from '../../../src/protocol/recovery/jobs.ts';
@@ -33,7 +32,7 @@ const DRAFT: Job = {
   token: NEW_TOKEN,
   members: [{ name: 'etcd-0', peerUrl }],
 };
-const LOG: DiskLog = {
+const LOG = {
   reading: { last: { term: '2', index: '12' }, damage: null },
   clusterId: 'abc',
   memberId: 'f1',
@@ -116,6 +115,19 @@ describe('read-log', () => {
     await run(READ_LOG);
     await world.clock.advance(60_000);
     expect(member.status()).toMatchObject({ phase: 'stopped', recovery: { job: { state: 'done' } } });
+  });
+
+  test('reports a hanging disk as a problem, and finishes if the disk responds again', async () => {
+    await member.bootstrap();
+    const reading = Promise.withResolvers<typeof LOG>();
+    model.readLog = async () => await reading.promise;
+    await begin(READ_LOG);
+    await world.clock.advance(9 * 60_000);
+    expect(recovery().job).toMatchObject({ state: 'running', problem: null });
+    await world.clock.advance(61_000);
+    expect(recovery().job).toMatchObject({ progress: null, problem: expect.stringContaining('no progress') });
+    reading.resolve(LOG);
+    expect(await run(READ_LOG)).toMatchObject({ state: 'done', problem: null });
   });
 
   test('reports a blank volume', async () => {
