@@ -18,6 +18,7 @@ export interface MemberFiles {
 export interface DiskLog {
   readonly reading: LogReading;
   readonly commitIndex: bigint;
+  /** The IDs that the log contains, or `null` if they cannot be read. */
   readonly clusterId: string | null;
   readonly memberId: string | null;
 }

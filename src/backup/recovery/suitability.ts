@@ -25,7 +25,7 @@ export function checkSize(snapshotBytes: number, quotaBytes: number): void {
   if (snapshotBytes - HASH_BYTES <= quotaBytes) return;
   throw new UnusableSourceError(
     'unsuitable',
-    `the snapshot has at least ${formatBytes(snapshotBytes)}, which exceeds the quota of ${formatBytes(quotaBytes)}`,
+    `the snapshot is at least ${formatBytes(snapshotBytes)}, which exceeds the quota of ${formatBytes(quotaBytes)}`,
     {
       hint: 'Raise --quota-backend-bytes, or compact and defragment the original cluster and take a new snapshot.',
     },

@@ -98,7 +98,7 @@ function recordAt(bytes: Buffer, start: number): { type: number; storedCrc: numb
 
 /**
  * Whether part of the frame was never written, and nothing follows the frame. etcd does not require the latter, so it
- * takes a zeroed sector amid acknowledged entries for the end of the log.
+ * mistakes a zeroed sector between acknowledged entries for the end of the log.
  */
 async function isTornAt(file: ReadableFile, offset: number): Promise<boolean> {
   const nextSector = offset - (offset % SECTOR_BYTES) + SECTOR_BYTES;

@@ -39,7 +39,7 @@ export async function verifyDataFile(disk: RecoveryDisk, sha256: string, watch: 
     throw new JobError('unusable', `the data file has SHA-256 ${found} instead of ${sha256}`);
 }
 
-/** Writes a stream in large pieces, because a network delivers small ones and each write is a trip to a thread. */
+/** Writes a stream in large pieces, because a network delivers small ones and each write has a fixed cost. */
 export async function fillDataFile(
   file: EditableFile,
   chunks: AsyncIterable<Uint8Array>,
@@ -66,7 +66,7 @@ export async function fillDataFile(
 
 const MAKE_ROOM = 'free up space on the agent’s disk';
 
-/** Throws a {@link JobError} that says how much space is lacking. */
+/** Throws a {@link JobError} that says how much more space is needed. */
 export function requireRoom(neededBytes: number, freeBytes: number): void {
   if (neededBytes <= freeBytes) return;
   const [needed, lacking] = [neededBytes, neededBytes - freeBytes].map(formatBytes);

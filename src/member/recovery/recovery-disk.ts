@@ -1,6 +1,7 @@
 import type { EditableFile } from '../../backup/bolt/file-port.ts';
 import type { JobProgress, SalvageExtent } from '../../backup/recovery/build-ports.ts';
-import type { DataDraft, Job, LogReading } from '../../protocol/recovery/jobs.ts';
+import type { DiskLog } from '../../backup/recovery/salvage-plan.ts';
+import type { DataDraft, Job } from '../../protocol/recovery/jobs.ts';
 
 export type DraftJob = Extract<Job, { kind: 'write-draft' }>;
 
@@ -10,7 +11,7 @@ export type DraftJob = Extract<Job, { kind: 'write-draft' }>;
  */
 export interface RecoveryDisk {
   /** Reads the write-ahead log of an epoch. A missing or damaged log is a result, not an error. */
-  readLog(epoch: number, signal: AbortSignal): Promise<DiskLog>;
+  readLog(epoch: number, signal: AbortSignal): Promise<Omit<DiskLog, 'commitIndex'>>;
   /**
    * Replaces the data file with a copy of the epoch's database, and applies the log to the copy. Rejects with a
    * `SalvageError` whose code is `damaged` if another attempt cannot succeed.
@@ -27,13 +28,6 @@ export interface RecoveryDisk {
   /** Moves the data file into a new data directory for this member. `MemberVolume.markDraft` completes the draft. */
   writeDraft(job: DraftJob): Promise<Pick<DataDraft, 'clusterId' | 'memberId'>>;
   freeBytes(): Promise<number>;
-}
-
-export interface DiskLog {
-  readonly reading: LogReading;
-  /** The IDs that the log contains, or `null` if they cannot be read. */
-  readonly clusterId: string | null;
-  readonly memberId: string | null;
 }
 
 export interface JobWatch {
