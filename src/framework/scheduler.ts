@@ -12,6 +12,7 @@ import {
 import type { MasterHeaders } from '../mesos/credentials.ts';
 import type { MasterSource } from '../mesos/master-source.ts';
 import { createOperatorClient } from '../mesos/operator-client.ts';
+import type { RestorePreview, RestoreQuery } from '../protocol/api/recoveries.ts';
 import type { Activity } from '../protocol/api/view.ts';
 import type { Members } from '../protocol/members-port.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
@@ -33,7 +34,7 @@ import { createStatusWatch } from './members/status-watch.ts';
 import { MesosDriver } from './mesos/driver.ts';
 import { describeRemoval } from './mesos/registration.ts';
 import { createRecordKeeper } from './record-keeper.ts';
-import { type ResolvedRestore, type RestoreRequest, resolveRestore } from './recovery/archive-queries.ts';
+import { resolveRestore } from './recovery/archive-queries.ts';
 import { createGateway, type Gateway } from './recovery/gateway.ts';
 import type { RecoveryPorts } from './recovery/recovery-ports.ts';
 import { createRecoveryWork } from './recovery/recovery-work.ts';
@@ -69,7 +70,7 @@ export interface Scheduler {
    * Checks that the archive can restore the requested point. Rejects with a `RestoreError` if it cannot, and with an
    * `ArchiveError`, `ArchiveStoreError` or `DeadlineError` if there is no readable archive.
    */
-  resolveRestore(request: RestoreRequest): Promise<ResolvedRestore>;
+  resolveRestore(request: RestoreQuery): Promise<RestorePreview>;
   /** Lists the recovery reports, oldest first. Never rejects. */
   reports(): Promise<readonly RecoveryReport[]>;
   readonly serveSource: Gateway;

@@ -126,8 +126,8 @@ type Begin = <T>(error: (message: string) => Error, work: () => Promise<T>) => P
 function archiveWithin(archive: ArchiveAccess, begin: Begin): ArchiveAccess {
   return {
     ...archive,
-    open: async (signal) => {
-      const store = await begin(notWritten, async () => await archive.open(signal));
+    open: async (signal, options) => {
+      const store = await begin(notWritten, async () => await archive.open(signal, options));
       return storeWithin(store, begin);
     },
   };

@@ -55,7 +55,12 @@ export interface SchedulerConnectionOptions {
 
 /** Events are delivered synchronously, in order of arrival. */
 export type ConnectionEvent =
-  | { readonly kind: 'subscribed'; readonly frameworkId: string; readonly master: MasterInfo | null }
+  | {
+      readonly kind: 'subscribed';
+      readonly frameworkId: string;
+      readonly master: MasterInfo | null;
+      readonly url?: string;
+    }
   | { readonly kind: 'event'; readonly event: Exclude<SchedulerEvent, { type: 'SUBSCRIBED' | 'HEARTBEAT' }> }
   /** The subscription failed or was lost, so all offers are invalid. The connection retries after `retryMs`. */
   | { readonly kind: 'disconnected'; readonly error: MesosError; readonly retryMs: number };
@@ -207,7 +212,7 @@ export class SchedulerConnection {
       const frameworkId = framework_id.value;
       const silenceMs = silenceMsFor(heartbeat_interval_seconds);
       log.info('subscribed', { master, frameworkId, silenceMs });
-      onEvent({ kind: 'subscribed', frameworkId, master: master_info });
+      onEvent({ kind: 'subscribed', frameworkId, master: master_info, url: master });
       return;
     }
     if (event.type === 'UNKNOWN') {

@@ -17,14 +17,15 @@ import type { CliResult } from './run-cli.ts';
 async function run(
   args: string,
   answer: string,
-  before: PublishedView,
+  before: PublishedView | (() => PublishedView),
   report: RecoveryReport = RECOVERY_REPORT,
 ): Promise<Omit<CliResult, 'signal'> & { readonly commands: readonly OperatorCommand[] }> {
   const commands: OperatorCommand[] = [];
   const after = viewWith({ last: { ...report, tookMs: 1, loss: report.result?.loss ?? null } });
+  const current = typeof before === 'function' ? before : () => before;
   const server = await startApiServer(
     () =>
-      apiOf(commands.length === 0 ? before : after, {
+      apiOf(commands.length === 0 ? current() : after, {
         reports: () => Promise.resolve([report]),
         submit: (command) => {
           commands.push(command);
@@ -72,6 +73,16 @@ describe('recover', () => {
     });
   });
 
+  test('does not approve a loss that has grown while the question was open', async () => {
+    let boundMs = 0;
+    const result = await run('recover --host-off agent-1', 'y\n', () => {
+      boundMs += 60_000;
+      const choice = { source: 'all', keeps: 'a disk', loss: { kind: 'possible', boundMs } } as const;
+      return viewWith({ outlook: { ...OUTLOOK, choices: [choice] } });
+    });
+    expect(result).toMatchObject({ code: 1, commands: [], stderr: expect.stringContaining('have changed') });
+  });
+
   test('--yes does not vouch for a host', async () => {
     const result = await run('recover --yes', '', outage);
     expect(result).toMatchObject({
@@ -102,6 +113,15 @@ describe('restore --into-cluster', () => {
   ] as const)('rejects the options "%s"', async ([options, message]) => {
     const result = await run(`restore --into-cluster --yes${options}`, '', viewWith({}));
     expect(result).toMatchObject({ code: 2, commands: [], stderr: expect.stringContaining(message) });
+  });
+});
+
+test('recovery discard asks before it deletes the old data of a running member', async () => {
+  const view = viewWith({ keptOldData: [{ seat: 's0', slot: 'etcd-0', hostname: 'agent-0' }] });
+  expect(await run('recovery discard s0', 'y\n', view)).toMatchObject({
+    code: 0,
+    commands: [{ kind: 'discard-disk', seat: 's0' }],
+    stderr: expect.stringContaining('The member keeps running. Delete its old data?'),
   });
 });
 

@@ -151,6 +151,7 @@ describe('subscribing', () => {
         kind: 'subscribed',
         frameworkId: 'F-0000',
         master: { id: 'M1', hostname: 'm1', port: 5050 },
+        url: 'http://m1:5050',
       },
       { kind: 'event', event: { type: 'OFFERS', offers: { offers: [] } } },
       { kind: 'event', event: { type: 'UNKNOWN', name: 'NOVELTY' } },

@@ -7,6 +7,7 @@ import { type LogItem, readLog } from '../log/log-reader.ts';
 import { type LogRun, listRuns, revisionAt, timeOf } from '../log/log-runs.ts';
 import type { LogPosition } from '../log/log-segments.ts';
 import { RestoreError } from './restore-error.ts';
+import { timeText } from './restore-target.ts';
 
 /**
  * An epoch and the earlier epochs that it was restored from. An ancestor's log is used only up to the revision from
@@ -62,6 +63,31 @@ export async function findAncestry(
   }
   fulls.sort(byRevision);
   return { epoch, branches, runs, fulls, damaged, head: headOf(runs, fulls) };
+}
+
+/**
+ * Returns the epoch that was running at `atMs`, or `null` for the newest epoch. The newest epoch's ancestry is not
+ * enough for earlier times, because it lacks the revisions that a restore has discarded.
+ */
+export async function epochAtTime(
+  archive: Archive,
+  atMs: number,
+  signal: AbortSignal,
+): Promise<number | null> {
+  const epochs = (await scanEpochs(archive, signal)).sound.map(({ document }) => document);
+  const nextAt = epochs.findIndex(({ createdAtMs }, at) => at > 0 && createdAtMs > atMs);
+  const [running, next] = [epochs[nextAt - 1], epochs[nextAt]];
+  if (running === undefined || next === undefined) return null;
+  const isInOrder = epochs.slice(nextAt).every(({ createdAtMs }) => createdAtMs > atMs);
+  if (isInOrder && next.epoch === running.epoch + 1) return running.epoch;
+  const why = isInOrder ? `epoch ${running.epoch + 1} is missing or damaged` : 'the scheduler’s clock jumped';
+  throw new RestoreError(
+    'bad-target',
+    `cannot tell which epoch was running at ${timeText(atMs)}, because ${why}`,
+    {
+      hint: `Select one with --epoch. Available epochs: ${epochs.map(({ epoch }) => epoch).join(', ')}.`,
+    },
+  );
 }
 
 /** Returns only the log and the usable full backups that the epoch itself has archived. */

@@ -1,9 +1,17 @@
 import { EtcdBinaryError, readEtcdVersion } from '../../protocol/etcd-versions.ts';
+import { laterOf } from '../backend/revision-key.ts';
 import { startOfFull } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import type { Moment } from '../log/log-moments.ts';
-import { type Ancestry, findAncestry, isLogged, revisionAtTime, timeOfRevision } from './ancestry.ts';
+import {
+  type Ancestry,
+  epochAtTime,
+  findAncestry,
+  isLogged,
+  revisionAtTime,
+  timeOfRevision,
+} from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
 import { RestoreError } from './restore-error.ts';
 import { type RestoreTarget, timeText } from './restore-target.ts';
@@ -39,7 +47,7 @@ export interface RestorableRange {
 /**
  * Plans a restore to `target`. Rejects with a {@link RestoreError} (`bad-target`) for an unknown epoch or a future
  * time. If the archive does not cover the target, the code is `unreachable` and the hint lists the restorable ranges.
- * @param options.epoch defaults to the latest epoch
+ * @param options.epoch defaults to the epoch that was running at the target time, or else the latest epoch
  * @param options.nowMs the current wall-clock time
  */
 export async function planRestore(
@@ -51,12 +59,14 @@ export async function planRestore(
     readonly signal: AbortSignal;
   },
 ): Promise<RestorePlan> {
-  const { epoch = null, nowMs, signal } = options;
+  const { nowMs, signal } = options;
   if (target.kind === 'time' && target.atMs > nowMs) {
     throw new RestoreError('bad-target', `${timeText(target.atMs)} is in the future`, {
       hint: `The current time is ${timeText(nowMs)}. To restore the latest revision, specify "head".`,
     });
   }
+  const epoch =
+    options.epoch ?? (target.kind === 'time' ? await epochAtTime(archive, target.atMs, signal) : null);
   const ancestry = await findAncestry(archive, epoch, signal);
   const revision = await revisionFor(archive, ancestry, target, { nowMs, signal });
   const fulls =
@@ -134,7 +144,11 @@ async function revisionFor(
   const onDoubt = (candidates: readonly Moment[]): void => {
     throw ambiguous(target.atMs, candidates);
   };
-  return await revisionAtTime(archive, ancestry, target.atMs, { ...options, onDoubt });
+  const archived = await revisionAtTime(archive, ancestry, target.atMs, { ...options, onDoubt });
+  const { parent, createdAtMs } = ancestry.epoch.document;
+  if (archived === null || parent === null || target.atMs < createdAtMs) return archived;
+  // An epoch that was recovered from a disk can begin with revisions that were never archived.
+  return laterOf(archived, BigInt(parent.forkRevision));
 }
 
 /** Returns the full backups from which `revision` can be restored, newest first. */

@@ -47,7 +47,11 @@ export function register(command: Command): void {
       'A revision, a time such as 2026-03-01T09:30:00Z, or "head" (the newest revision)',
       'head',
     )
-    .option('--epoch <number>', 'Epoch to restore from; default: the newest', parseEpoch)
+    .option(
+      '--epoch <number>',
+      'Epoch to restore from; default: the newest, or the one running at the time in --to',
+      parseEpoch,
+    )
     .addOption(
       new Option('--snapshot-file <file>', 'Write a file for `etcdutl snapshot restore`')
         .conflicts('dataDir')

@@ -44,7 +44,7 @@ export function printConsequences(flags: ApprovalFlags, consequences: readonly s
   const texts = [...consequences];
   if (hostOff.length > 0) {
     texts.push(
-      `You vouch that etcd is not running on ${hostOff.join(', ')}. Otherwise two clusters may accept writes.`,
+      `You confirm that etcd is not running on ${hostOff.join(', ')}. Otherwise two clusters may accept writes.`,
     );
   }
   if (allowNoAuthentication)

@@ -23,11 +23,15 @@ interface Flags extends ApprovalFlags {
 }
 
 const HELP = `
-Shows what has become of each member and what each choice keeps, then asks.
+Shows the state of each member and what each choice keeps, then asks.
 Nothing changes unless you answer yes. Details: docs/recovery.md
 
 Exit code: 0 if the cluster is serving again, 1 if you decline, if there is
 nothing to recover, or if the recovery fails.`;
+
+const ASSUMPTION =
+  'This bound assumes that the lost hosts accepted no writes after they stopped responding. If they kept serving ' +
+  'clients behind a broken network, those writes are lost too.';
 
 export function register(command: Command): void {
   command.addOption(
@@ -55,17 +59,25 @@ async function recover(flags: Flags): Promise<void> {
     });
   }
   assertHostsOff(view, flags);
+  const hasBound = loss.kind === 'possible' && loss.boundMs !== null;
+  const hasLostHosts = outlook.members.some(({ fate }) => ['unreachable', 'ended', 'gone'].includes(fate));
   printConsequences(flags, [
     `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(loss)}.`,
+    ...(hasBound && hasLostHosts ? [ASSUMPTION] : []),
   ]);
   if (!(await confirm('Recover now?', flags))) return;
   assertUnchanged(choice, outlookIn(await client.view()));
   await approve(client, flags, { path: '/v1/recover', body: { outage: outlook.outage, source } });
 }
 
-/** Another disk can fail while the question is open, and the operator has not agreed to lose that one too. */
+/** The possible loss can grow while the question is open, for example if another disk fails. */
 function assertUnchanged(shown: RecoveryChoice, { choices }: RecoveryOutlook): void {
-  if (choices.some(({ keeps, loss }) => keeps === shown.keeps && loss.kind === shown.loss.kind)) return;
+  if (
+    choices.some(
+      ({ keeps, loss }) => keeps === shown.keeps && describeLoss(loss) === describeLoss(shown.loss),
+    )
+  )
+    return;
   throw new RecoveryCommandError('no-source', 'the choices have changed since they were shown', {
     hint: 'Nothing was changed. Run etcd-mesos recover again.',
   });

@@ -46,7 +46,7 @@ export function register(command: Command): void {
       printReport(usesArchive(show) ? report : await withKeyNames(report, flags), flags);
     });
   addQueryOptions(command.command('discard'))
-    .description('Destroy a volume that a recovery has left behind')
+    .description('Delete old data that a recovery has left behind')
     .argument('<seat>', 'The seat from `recovery list`', parseNonEmpty)
     .option('--yes', 'Do not ask for confirmation')
     .addOption(tokenFileOption())
@@ -94,12 +94,15 @@ export function printReport(report: RecoveryReport, { json }: QueryFlags): void 
 
 async function discard(seat: string, flags: QueryFlags & { readonly yes?: true }): Promise<void> {
   const { recovery } = await (await connect(flags)).view();
-  const disk = recovery.oldDisks.find((one) => one.seat === seat);
+  const inUse = recovery.keptOldData.find((one) => one.seat === seat);
+  const disk = inUse ?? recovery.oldDisks.find((one) => one.seat === seat);
   // For any other seat, the scheduler explains why there is nothing to discard.
   if (disk !== undefined && flags.yes !== true) {
-    const volume = `the old volume of ${disk.slot} on ${disk.hostname}`;
-    process.stderr.write(textOf(paragraph(`Any writes that exist only on ${volume} will be lost for good.`)));
-    if (!(await confirm('Destroy the volume?', flags))) return;
+    const data = `the old data of ${disk.slot} on ${disk.hostname}`;
+    process.stderr.write(textOf(paragraph(`Any writes that exist only in ${data} will be lost for good.`)));
+    const question =
+      inUse === undefined ? 'Destroy the volume?' : 'The member keeps running. Delete its old data?';
+    if (!(await confirm(question, flags))) return;
   }
   await operate(flags, {
     path: `/v1/old-disks/${encodeURIComponent(seat)}/discard`,

@@ -30,15 +30,16 @@ const STATES: Readonly<Record<RecoveryReport['state'], string>> = {
   cancelled: 'the members’ data was not changed',
 };
 
-const DISK_STATES: Readonly<Record<OldDisk['state'], string>> = {
+const DISK_STATES: Readonly<Record<OldDisk['state'] | 'in-use', string>> = {
   unread: 'will be examined if it returns',
   recovered: 'has nothing new, and will be released',
   kept: 'kept, because it may hold writes that were not recovered',
+  'in-use': 'in use; its old data is kept, because the recovery did not use it',
 };
 
 /** The output of `etcd-mesos recovery list`. */
 export function renderRecoveries(
-  { reports, outlook, running, oldDisks = [] }: Recoveries,
+  { reports, outlook, running, oldDisks = [], keptOldData = [] }: Recoveries,
   paint: Paint,
 ): string {
   const rows = reports.map(({ id, decidedAtMs, kind, result }) => [
@@ -50,10 +51,12 @@ export function renderRecoveries(
   ]);
   const now =
     running == null ? outlook?.message : `${describeKind(running.kind)}: ${describeStep(running.step)}`;
-  const disks = oldDisks.flatMap(({ slot, hostname, seat, state }) => [
-    statusLine(slot, `seat ${seat} on ${hostname}`),
-    statusLine(null, DISK_STATES[state]),
-  ]);
+  const disks = [...oldDisks, ...keptOldData.map((one) => ({ ...one, state: 'in-use' as const }))].flatMap(
+    ({ slot, hostname, seat, state }) => [
+      statusLine(slot, `seat ${seat} on ${hostname}`),
+      statusLine(null, DISK_STATES[state]),
+    ],
+  );
   return textOf([
     ...(rows.length === 0
       ? ['there are no recovery reports']

@@ -10,8 +10,11 @@ export interface ArchiveAccess {
   readonly place: string;
   /** The ID of a permanently lost archive that a new archive may replace (`--archive-given-up`), or `null`. */
   readonly givenUp: string | null;
-  /** Opens the archive store for writing, or rejects with an `ArchiveStoreError`. Safe to call repeatedly. */
-  open(signal: AbortSignal): Promise<ArchiveStore>;
+  /**
+   * Opens the archive store for writing, or rejects with an `ArchiveStoreError`. Safe to call repeatedly.
+   * @param options.mayBeReadOnly accept a store that can only be read, for example because its disk is full
+   */
+  open(signal: AbortSignal, options?: { readonly mayBeReadOnly: boolean }): Promise<ArchiveStore>;
   /** Connects to a member's client port. */
   readonly connect: ArchiverOptions['connect'];
   /**

@@ -71,7 +71,10 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
     signal,
   );
   const parent = await parentOf(archive, input.record, signal);
-  const epoch = await beginEpoch(archive, { ...epochOf(input.record), parent, atMs: clock.wallMs() }, signal);
+  const { source, openedAtMs } = input.record.epoch;
+  // A restore to a time chooses the epoch by this value, and the archive may have been unavailable for a while.
+  const atMs = source.kind === 'restored' ? Math.floor(openedAtMs) : clock.wallMs();
+  const epoch = await beginEpoch(archive, { ...epochOf(input.record), parent, atMs }, signal);
   await dropCancelledFulls(archive, epoch, record, signal);
   return { archive, epoch, record };
 }
@@ -85,7 +88,7 @@ export async function openToRead(
   signal: AbortSignal,
 ): Promise<ArchiveStore> {
   return boundedStore(
-    await withDeadline(clock, READ_MS, signal, (within) => access.open(within)),
+    await withDeadline(clock, READ_MS, signal, (within) => access.open(within, { mayBeReadOnly: true })),
     clock,
     READ_MS,
   );

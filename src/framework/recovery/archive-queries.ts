@@ -8,23 +8,9 @@ import { planRestore, restorableRanges } from '../../backup/restore/restore-plan
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
+import type { RestorePreview, RestoreQuery } from '../../protocol/api/recoveries.ts';
 import type { ArchiveEnd } from '../../reconcile/recovery/requests.ts';
 import type { Archiving } from '../archiving/archiving.ts';
-
-export interface RestoreRequest {
-  /** `head`, a revision or a time. */
-  readonly to: string;
-  /** `null` selects the newest epoch. */
-  readonly epoch: number | null;
-}
-
-export interface ResolvedRestore {
-  readonly point: ArchivePoint;
-  readonly revision: string;
-  /** When the revision was archived, or `null` if unknown. */
-  readonly atMs: number | null;
-}
 
 const EMPTY: ArchiveEnd = { newestEpoch: 0, highestRevision: '0', restorable: null };
 const RESOLVE_MS = 25_000;
@@ -64,8 +50,8 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
 
 export async function resolveRestore(
   { archiving, clock }: { readonly archiving: Pick<Archiving, 'open'>; readonly clock: Clock },
-  { to, epoch }: RestoreRequest,
-): Promise<ResolvedRestore> {
+  { to, epoch }: RestoreQuery,
+): Promise<RestorePreview> {
   const target = parseTarget(to);
   return await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
     const archive = await requireArchive(archiving, signal);

@@ -58,8 +58,8 @@ type Outcome = { readonly problem: string | null };
 type Surveyed = ArchiveEnd | { readonly problem: string };
 
 const PROBE_INTERVAL_MS = 1_000;
-/** A result gets this old only if the scheduler was suspended. It then says nothing about the present. */
-const PROBE_AGE_MS_MAX = 6_000;
+/** A probe or a request gets this old only if the scheduler has stalled. It is then out of date. */
+const AGE_MS_MAX = 6_000;
 const FENCE_RETRY_FIRST_MS = 5_000;
 const FENCE_RETRY_MAX_MS = 5 * 60_000;
 const SURVEY_INTERVAL_MS = 30_000;
@@ -74,14 +74,20 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
   const fences = new RequestedWork<Outcome>(onChange);
   const surveys = new RequestedWork<Surveyed>(onChange);
   const files = new RequestedWork<Outcome>(onChange);
+  let passedAtMs = 0;
+  const isRecent = (atMs: number): boolean => clock.monotonicMs() - atMs < AGE_MS_MAX;
   return {
     passed: (pass) => {
+      passedAtMs = clock.monotonicMs();
       const { probe, fence, survey, archiveFile: file } = pass.decision.requests;
       const { epoch, outage } = pass.record;
       const version = `${epoch.number} ${outage?.id}`;
       const of = ({ id, task }: Seat) => ({ id, version: `${version} ${task}` });
       probes.follow(probe.map((seat) => ({ ...of(seat), work: probing(parts, seat, epoch.clusterId) })));
-      fences.follow(fence.map((seat) => ({ ...of(seat), work: fencing(parts, seat) })));
+      // The host may have come back while the scheduler was suspended or could not complete a pass.
+      const isStillDue = async (seat: Seat, signal: AbortSignal): Promise<boolean> =>
+        (await probeAddresses(parts, seat, epoch.clusterId, signal)) !== 'answers' && isRecent(passedAtMs);
+      fences.follow(fence.map((seat) => ({ ...of(seat), work: fencing(parts, seat, isStillDue) })));
       surveys.follow(survey === null ? [] : [{ id: survey, version, work: surveying(parts) }]);
       files.follow(
         file === null
@@ -90,7 +96,7 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
       );
     },
     observe: () => {
-      const recent = probes.results().filter(([, { atMs }]) => clock.monotonicMs() - atMs < PROBE_AGE_MS_MAX);
+      const recent = probes.results().filter(([, { atMs }]) => isRecent(atMs));
       return {
         addresses: new Map(recent.map(([seat, { state }]) => [seat, state])),
         fenced: new Map(fences.results()),
@@ -115,7 +121,12 @@ function probing(parts: RecoveryWorkParts, seat: Seat, clusterId: string | null)
   };
 }
 
-function fencing(parts: RecoveryWorkParts, { slot, hostname, agentId }: Seat): Work<Outcome> {
+function fencing(
+  parts: RecoveryWorkParts,
+  seat: Seat,
+  isStillDue: (seat: Seat, signal: AbortSignal) => Promise<boolean>,
+): Work<Outcome> {
+  const { slot, hostname, agentId } = seat;
   const { clock, monitor, audit } = parts;
   const { fence } = parts.recovery;
   return async (publish, signal) => {
@@ -129,6 +140,8 @@ function fencing(parts: RecoveryWorkParts, { slot, hostname, agentId }: Seat): W
       publish({ problem });
       if (problem === null) return;
       await clock.sleep(backoffMs(tries, FENCE_RETRY_FIRST_MS, FENCE_RETRY_MAX_MS), signal);
+      while (!signal.aborted && !(await isStillDue(seat, signal)))
+        await clock.sleep(PROBE_INTERVAL_MS, signal);
     }
   };
 }

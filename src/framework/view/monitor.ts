@@ -64,6 +64,7 @@ const ZERO_COUNTERS = {
 
 export function createMonitor({ clock, config, counted, onActivity }: MonitorOptions): Monitor {
   const offers = createOfferJournal();
+  let masterUrl: string | undefined;
   let counters = ZERO_COUNTERS;
   let lines: readonly ActivityLine[] = [];
   let record: ClusterRecord | null = null;
@@ -86,6 +87,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
     report,
     onMesosEvent: (event) => {
       if (event.kind === 'subscribed') {
+        masterUrl = event.url;
         const version = event.master?.version ?? 'of unknown version';
         report({ slot: null, text: `subscribed as ${event.frameworkId}`, reason: `master ${version}` });
         isMasterLost = false;
@@ -144,6 +146,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
           subscribed: view.subscribed,
           frameworkId: view.frameworkId ?? record?.framework.id ?? null,
           master: view.master,
+          masterUrl,
           problem: view.problem,
           suppressed: mesos.isSuppressed,
           offersHeld: view.offers.size,

@@ -19,8 +19,15 @@ export function recoveryOf({ record, observation, decision }: SchedulerSnapshot)
       hostname,
       ...disk,
     })),
+    keptOldData: keptOldDataOf(record),
     last: last === undefined ? null : summaryOf(last),
   };
+}
+
+function keptOldDataOf({ seats, keptOldData }: ClusterRecord): PublishedRecovery['keptOldData'] {
+  return seats
+    .filter(({ id }) => keptOldData.includes(id))
+    .map(({ id, slot, hostname }) => ({ seat: id, slot, hostname }));
 }
 
 export function runningRecoveryOf(record: ClusterRecord, seen: Observation | null): RunningRecovery | null {
@@ -49,11 +56,12 @@ export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonl
     const message = `the cluster was recovered ${formatAge(ageMs)} ago, and ${describeLoss(result.loss)}. See etcd-mesos recovery show ${id}`;
     return [{ code: 'loss-possible', message }];
   });
-  const kept = record.oldDisks
+  const disks = record.oldDisks
     .filter(({ state }) => state === 'kept')
-    .map(({ seat }) => ({
-      code: 'old-disk-kept',
-      message: `the old volume of ${seat.slot} on ${seat.hostname} may hold writes that were not recovered. Copy what you need, then run etcd-mesos recovery discard ${seat.id}`,
-    }));
+    .map(({ seat }) => ({ ...seat, seat: seat.id }));
+  const kept = [...disks, ...keptOldDataOf(record)].map(({ seat, slot, hostname }) => ({
+    code: 'old-disk-kept',
+    message: `the old data of ${slot} on ${hostname} may hold writes that were not recovered. Copy what you need, then run etcd-mesos recovery discard ${seat}`,
+  }));
   return [...losses, ...kept];
 }

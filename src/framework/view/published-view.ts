@@ -54,7 +54,7 @@ export function publishedViewOf(
     plans: plansOf(snapshot, config.spec),
     uninstall: uninstallOf(snapshot),
     mesos: {
-      master: masterUrlOf(mesos.master),
+      master: masterUrlOf(mesos),
       subscribed: mesos.subscribed,
       frameworkId: mesos.frameworkId,
       failoverTimeoutMs: config.framework.failoverTimeoutMs,
@@ -138,7 +138,9 @@ function disruptionStepOf({ begun, kind, task }: Disruption, seat: Seat | undefi
   return seat.taskEnd === null ? 'stopping the task' : 'relaunching the task';
 }
 
-function masterUrlOf(master: SchedulerSnapshot['mesos']['master']): string | null {
+function masterUrlOf({ master, masterUrl }: SchedulerSnapshot['mesos']): string | null {
+  // A master does not report its scheme, and its certificate may not cover the address that it reports.
+  if (masterUrl?.startsWith('https:') === true) return masterUrl;
   const host = master?.address?.ip ?? master?.address?.hostname ?? master?.hostname;
   const port = master?.address?.port ?? master?.port;
   if (host === undefined || port === undefined) return null;

@@ -35,6 +35,8 @@ export interface MesosState {
   readonly subscribed: boolean;
   readonly frameworkId: string | null;
   readonly master: MasterInfo | null;
+  /** The URL at which the scheduler last subscribed. */
+  readonly masterUrl?: string | undefined;
   /** Why the scheduler is not subscribed. */
   readonly problem: string | null;
   readonly suppressed: boolean;

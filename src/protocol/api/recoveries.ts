@@ -27,15 +27,17 @@ const runningRecoverySchema = z.object({
 });
 export type RunningRecovery = z.infer<typeof runningRecoverySchema>;
 
+const volumeSchema = z.object({ seat: z.string(), slot: z.string(), hostname: z.string() });
+
 /** The `recovery` field of `GET /v1/view`. */
 export const recoveryViewSchema = z.object({
   /** `null` while the cluster has a quorum. */
   outlook: outlookSchema.nullable(),
   running: runningRecoverySchema.nullable(),
   /** The volumes of earlier epochs that are still reserved. */
-  oldDisks: z.array(
-    z.object({ ...oldDiskSchema.shape, seat: z.string(), slot: z.string(), hostname: z.string() }),
-  ),
+  oldDisks: z.array(z.object({ ...oldDiskSchema.shape, ...volumeSchema.shape })),
+  /** The volumes of current members that also hold old data which a recovery did not use. */
+  keptOldData: z.array(volumeSchema),
   /** A summary of the newest report. `loss` is `null` if that recovery was cancelled. */
   last: z
     .object({
@@ -50,7 +52,13 @@ export const recoveryViewSchema = z.object({
 });
 export type PublishedRecovery = z.infer<typeof recoveryViewSchema>;
 
-export const NO_RECOVERY: PublishedRecovery = { outlook: null, running: null, oldDisks: [], last: null };
+export const NO_RECOVERY: PublishedRecovery = {
+  outlook: null,
+  running: null,
+  oldDisks: [],
+  keptOldData: [],
+  last: null,
+};
 
 /** The response to `GET /v1/recoveries`. The reports are sorted oldest first, and contain no key names. */
 export const recoveriesAnswerSchema = recoveryViewSchema
@@ -70,7 +78,7 @@ export const recoverRequestSchema = z.strictObject({
   ...approval,
 });
 
-/** The query of `GET /v1/restore`. An `epoch` of `null` selects the newest epoch. */
+/** The query of `GET /v1/restore`. `epoch` defaults to the one that was running at that time, or else the newest. */
 export const restoreQuerySchema = z.strictObject({
   to: archivePointSchema.shape.target,
   epoch: archivePointSchema.shape.epoch.nullable().default(null),

@@ -103,7 +103,7 @@ export function markGoneLines({ recovery, mesos }: PublishedView, isDcos: boolea
   const hosts = new Map(unreachable.map(({ agentId, hostname }) => [agentId, hostname]));
   return [
     statusLine(null, 'If a host is switched off, mark its agent as gone. This cannot be undone.'),
-    statusLine(null, 'You vouch that etcd is not running there and will not resume.'),
+    statusLine(null, 'This confirms that etcd is not running there and will not resume.'),
     statusLine(null, highlight('If it is only cut off, two clusters may accept writes.', 'warning')),
     ...[...hosts].map(([agentId, hostname]) =>
       statusLine(

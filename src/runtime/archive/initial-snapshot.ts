@@ -1,10 +1,12 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { unescape as percentDecoded } from 'node:querystring';
 import { ArchiveError } from '../../backup/errors.ts';
 import { openArchive } from '../../backup/log/archive.ts';
-import { createHashCheck } from '../../backup/log/full.ts';
+import { UnusableSourceError } from '../../backup/recovery/unusable-source.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
+import { checkSnapshotStream } from '../../backup/restore/snapshot-check.ts';
 import { boundedStore, boundedStream } from '../../backup/store/bounded-store.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import { describeError } from '../../base/errors.ts';
@@ -41,7 +43,7 @@ export function initialSnapshotOf(
   });
   const open = async (signal: AbortSignal): Promise<RecoverySource> => {
     if (isHttpUrl(location)) return fileOf((within) => download(transport, new URL(location), within));
-    const found = isInS3(location) ? null : await stat(location);
+    const found = isInS3(location) ? null : await stat(resolve(location));
     if (found?.isFile() === true)
       return fileOf(() => createReadStream(location, { highWaterMark: CHUNK_BYTES }));
     const plain = await openArchiveStore(placeOf(location, options), { readOnly: true }, signal);
@@ -55,10 +57,7 @@ export function initialSnapshotOf(
       await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
       return;
     }
-    const hashes = createHashCheck('the file');
-    for await (const part of source.read(signal)) hashes.update(part);
-    hashes.assertSealed();
-    ({ sizeBytes } = hashes);
+    sizeBytes = await checkSnapshotStream(source.read(signal), options.quotaBytes);
   };
   return {
     place,
@@ -73,11 +72,14 @@ export function initialSnapshotOf(
 
 function unusable(place: string, error: unknown): OptionsError {
   const message = `--initial-snapshot ${place} cannot be used: ${describeError(error)}`;
+  const ownHint = error instanceof UnusableSourceError ? error.hint : undefined;
   const hint =
     error instanceof ArchiveError && KEY_CODES.has(error.code)
       ? `Set ${KEY_OPTION} to the key of that archive, or remove it if the archive is not encrypted.`
       : 'Specify a complete, uncompressed file from `etcdctl snapshot save`, or an archive with a full backup.';
-  return new OptionsError([{ code: 'bad-value', where: '--initial-snapshot', message, hint }]);
+  return new OptionsError([
+    { code: 'bad-value', where: '--initial-snapshot', message, hint: ownHint ?? hint },
+  ]);
 }
 
 /** Leaves out the user, the password and the query, which holds the signature of a presigned URL. */

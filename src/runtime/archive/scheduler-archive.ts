@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { Archive } from '../../backup/log/archive.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
-import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { cautiousClock, retain } from '../../backup/upkeep/retention.ts';
 import { type ArchiveVerification, verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
 import { describeError } from '../../base/errors.ts';
@@ -36,16 +36,23 @@ export async function archiveAccessOf(
   const { archiveKeyFile } = options;
   const key = archiveKeyFile === null ? null : await readArchiveKey('--archive-key-file', archiveKeyFile);
   let opened: ArchiveStore | null = null;
+  const open = async (readOnly: boolean, signal: AbortSignal): Promise<ArchiveStore> => {
+    const store = await openArchiveStore(place, { readOnly }, signal);
+    return key === null ? store : sealedStore(store, key);
+  };
   const ageClock = cautiousClock(clock);
   return {
     place: place.archive,
     givenUp: options.archiveGivenUp,
-    open: async (signal) => {
-      if (opened === null) {
-        const store = await openArchiveStore(place, { readOnly: false }, signal);
-        opened = key === null ? store : sealedStore(store, key);
+    open: async (signal, { mayBeReadOnly } = { mayBeReadOnly: false }) => {
+      try {
+        opened ??= await open(false, signal);
+        return opened;
+      } catch (error) {
+        if (!mayBeReadOnly || !(error instanceof ArchiveStoreError)) throw error;
+        const refuse = (): Promise<never> => Promise.reject(error);
+        return { ...(await open(true, signal).catch(refuse)), put: refuse, remove: refuse, growing: null };
       }
-      return opened;
     },
     connect: (url) => createStreamClient({ url }, clock),
     openSpool: async () => {

@@ -20,7 +20,7 @@ export { parseTarget, timeText } from '../../backup/restore/restore-target.ts';
 export interface RestoreRequest
   extends Pick<SnapshotOptions, 'archive' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax'> {
   readonly target: RestoreTarget;
-  /** The epoch to restore. Defaults to the newest epoch. */
+  /** The epoch to restore. See `planRestore` for the default. */
   readonly epoch?: number | undefined;
   readonly programs: NamedPrograms;
   readonly output: SnapshotOutput | DataDirectoryOutput;

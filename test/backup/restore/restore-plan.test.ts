@@ -229,6 +229,30 @@ describe.for([
   });
 });
 
+test('a time selects the state that the cluster had then, even if a restore has discarded it', async () => {
+  const place = await sampleArchive(createMemoryArchiveStore());
+  await full(place, 10, 50);
+  await write(place, 11, 60);
+  const { position } = await findLogEnd(place.archive, place.epoch, never);
+  const fork = async (epoch: number, forkRevision: string, atMs: number) => {
+    const parent = { epoch: 1, forkRevision, logEnd: { ...position, lastRevision: '60' } };
+    await beginEpoch(place.archive, { epoch, clusterId: 'abc', parent, atMs }, never);
+  };
+  const at = async (atMs: number) => (await planned(place, time(atMs))).revision;
+  await fork(2, '20', 2000);
+  expect([await at(1150), await at(1500), await at(1999), await at(2000)]).toEqual([15n, 50n, 60n, 20n]);
+  await fork(3, '40', 3000);
+  expect([await at(1500), await at(2500), await at(3500)]).toEqual([50n, 20n, 40n]);
+
+  const needsEpoch = { code: 'bad-target', hint: expect.stringContaining('--epoch') };
+  await fork(5, '70', 5000);
+  await expect(at(4500), 'epoch 4 is missing').rejects.toMatchObject(needsEpoch);
+  await expect(at(5500), 'revision 70 was only on a disk').rejects.toMatchObject({ code: 'unreachable' });
+  await fork(6, '30', 2400);
+  await expect(at(2500), 'the clock went back').rejects.toMatchObject(needsEpoch);
+  expect((await planned(place, time(2500), 2)).revision).toBe(20n);
+});
+
 test('an empty archive is reported as empty', async () => {
   const place = await sampleArchive(createMemoryArchiveStore({ grows: true }));
   await expect(planned(place, HEAD)).rejects.toMatchObject({

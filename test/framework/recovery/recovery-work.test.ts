@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { NO_ARCHIVING } from '../../../src/framework/archiving/archiving.ts';
 import type { PortAnswer, RecoveryPorts } from '../../../src/framework/recovery/recovery-ports.ts';
 import { createRecoveryWork } from '../../../src/framework/recovery/recovery-work.ts';
@@ -30,15 +30,17 @@ function world(ports: Partial<RecoveryPorts>, archiving = NO_ARCHIVING) {
   });
   onTestFinished(work.stop);
   const request = async (requests: Partial<RecoveryRequests>, forMs = 10) => {
-    work.passed({
-      record: RECORD,
-      seen: { members: new Map() },
-      decision: { requests: { ...NO_REQUESTS, ...requests } },
-    });
-    await clock.advance(forMs);
+    for (let leftMs = forMs; leftMs > 0; leftMs -= 5_000) {
+      work.passed({
+        record: RECORD,
+        seen: { members: new Map() },
+        decision: { requests: { ...NO_REQUESTS, ...requests } },
+      });
+      await clock.advance(Math.min(leftMs, 5_000));
+    }
     return work.observe();
   };
-  return { members, audited, request };
+  return { clock, members, audited, request };
 }
 
 test.each([
@@ -88,6 +90,21 @@ test('a fence command is audited and retried until it succeeds, and its result c
   expect(await fenced(10, 'next-task')).toBe('no power switch');
   await request({}, 600_000);
   expect(calls).toBe(4);
+});
+
+test('a fence command is not retried on an outdated request, or while etcd responds', async () => {
+  let answer: PortAnswer = { kind: 'unknown' };
+  const fence = vi.fn(() => Promise.reject(new Error('no power switch')));
+  const { clock, request } = world({ fence, probe: () => Promise.resolve(answer) });
+  await request({ fence: [SEAT] }, 6_000);
+  fence.mockClear();
+  await clock.advance(60_000);
+  answer = { kind: 'responds', clusterId: 'abc' };
+  await request({ fence: [SEAT] }, 60_000);
+  expect(fence).not.toHaveBeenCalled();
+  answer = { kind: 'unknown' };
+  await request({ fence: [SEAT] }, 2_000);
+  expect(fence).toHaveBeenCalledOnce();
 });
 
 test('a failed survey is retried, but archiving a file is given up', async () => {

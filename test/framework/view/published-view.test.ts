@@ -323,6 +323,21 @@ describe('the published view of a recovery', () => {
     expect(codesAfter(3)).toContain('old-disk-kept');
   });
 
+  it('lists and warns about the old data of a running member', () => {
+    const shown = published({ ...snapshot(null), record: { ...formed, keptOldData: ['s1', 'released'] } });
+    expect(shown.recovery.keptOldData).toMatchObject([{ seat: 's1', slot: 'etcd-1' }]);
+    expect(shown.warnings).toContainEqual({
+      code: 'old-disk-kept',
+      message: expect.stringContaining('recovery discard s1'),
+    });
+  });
+
+  it('shows the address at which a master with TLS is reached', () => {
+    const known = snapshot(null);
+    const masterUrl = 'https://master.example:5050';
+    expect(published({ ...known, mesos: { ...known.mesos, masterUrl } }).mesos.master).toBe(masterUrl);
+  });
+
   it('logs each event once', () => {
     const history = [formed, running, running, recovered, recovered];
     const lines = history.flatMap((after, at) => recordChanges(history[at - 1] ?? after, after));

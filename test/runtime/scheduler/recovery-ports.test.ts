@@ -4,12 +4,14 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { buffer } from 'node:stream/consumers';
+import { gzipSync } from 'node:zlib';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
 import { describeError, hintOf } from '../../../src/base/errors.ts';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { openDirectoryArchiveStore } from '../../../src/runtime/archive/directory-archive-store.ts';
 import { initialSnapshotOf } from '../../../src/runtime/archive/initial-snapshot.ts';
+import { archiveAccessOf } from '../../../src/runtime/archive/scheduler-archive.ts';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { fenceCommandOf } from '../../../src/runtime/scheduler/fence-command.ts';
 import { probePort } from '../../../src/runtime/scheduler/port-probe.ts';
@@ -93,7 +95,17 @@ describe('--initial-snapshot', () => {
   test('accepts only a complete snapshot file', async () => {
     const bytes = await buffer(createFakeMember().snapshot());
     expect(await check(await fileWith(bytes))).toBe('usable');
-    expect(await check(await fileWith(bytes.subarray(0, -32)))).toContain('valid checksum');
+    const causes = {
+      'is empty': '',
+      'is not an etcd snapshot': '<html>Please log in</html>',
+      'is compressed with gzip': gzipSync(bytes),
+      'is truncated: it has 8192 of': bytes.subarray(0, 8192),
+      'copied from a data directory': bytes.subarray(0, -32),
+      'valid checksum': Buffer.from(bytes).fill(7, 9000, 9010),
+      'Raise --quota-backend-bytes': Buffer.concat([bytes], 17 * 2 ** 20),
+    };
+    for (const [cause, content] of Object.entries(causes))
+      expect(await check(await fileWith(content), '--quota-backend-bytes=16MiB')).toContain(cause);
     expect(await check(`${await fileWith('')}.gone`)).toContain('no such file');
   });
 
@@ -122,4 +134,22 @@ describe('--initial-snapshot', () => {
     expect(await check(directory)).toContain('Set --initial-snapshot-key-file');
     expect(await check(directory, '--initial-snapshot-key-file', keyFile)).toBe('usable');
   });
+});
+
+test('a scheduler can read an archive that it cannot write to', async () => {
+  const { host } = await listening(({ method }, response) => {
+    response.writeHead(method === 'HEAD' ? 200 : 403, { 'content-length': 0 }).end();
+  });
+  vi.stubEnv('AWS_ACCESS_KEY_ID', 'test').stubEnv('AWS_SECRET_ACCESS_KEY', 'test');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const argv = [
+    '--master=127.0.0.1:5050',
+    '--archive=s3://bucket',
+    `--archive-s3-endpoint=http://${host}`,
+    '--archive-s3-path-style',
+  ];
+  const access = await archiveAccessOf(resolveOptions({ argv, environment: {}, file: null }).options, clock);
+  const store = await access?.open(never, { mayBeReadOnly: true });
+  expect(await store?.head('archive.json', never)).toMatchObject({ key: 'archive.json' });
+  await expect(access?.open(never)).rejects.toMatchObject({ code: 'denied' });
 });
