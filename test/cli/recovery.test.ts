@@ -142,3 +142,15 @@ test('status quotes the agent ID in the command that marks it as gone', () => {
     mark_agent_gone: { agent_id: { value: agentId } },
   });
 });
+
+test('status does not show the member of a lost host as running', () => {
+  const view = viewWith({});
+  const lost = {
+    healthy: false,
+    phase: 'running',
+    revision: null,
+    mesosState: 'TASK_GONE_BY_OPERATOR',
+  } as const;
+  const members = view.members.map((member) => ({ ...member, ...lost }));
+  expect(renderStatus({ ...view, members }, plain)).toMatch(/gone_by_operator +no response/);
+});

@@ -18,8 +18,12 @@ test.skipIf(s3Program === null || lacks('etcd', 'setpriv') || lacksZooKeeper())(
   async () => {
     const s3 = await startS3Server(s3Program ?? '');
     onTestFinished(s3.close);
-    vi.stubEnv('AWS_ACCESS_KEY_ID', s3.credentials.accessKeyId);
-    vi.stubEnv('AWS_SECRET_ACCESS_KEY', s3.credentials.secretAccessKey);
+    const environment = {
+      AWS_ACCESS_KEY_ID: s3.credentials.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: s3.credentials.secretAccessKey,
+      AWS_EC2_METADATA_DISABLED: 'true',
+    };
+    for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());
     const world = await startSeveral();
     onTestFinished(({ task }) => world.close(task.result?.state === 'fail'));
@@ -32,7 +36,7 @@ test.skipIf(s3Program === null || lacks('etcd', 'setpriv') || lacksZooKeeper())(
       `${prefix}s3-path-style`,
       `${prefix}key-file=${keyFile}`,
     ];
-    const cli = async (...words: string[]) => await runCli(words, {}, null, SETTLE_MS);
+    const cli = async (...words: string[]) => await runCli(words, environment, null, SETTLE_MS);
     const awaitEndpoints = async (seats: readonly Seat[]) =>
       await until('the endpoints in ZooKeeper', SETTLE_MS, async () => {
         const { data } = await (await world.client.session()).get(world.nodes.endpoints);

@@ -46,7 +46,8 @@ export interface RevisionWatcherStatus {
 const UNKNOWN = 2;
 /** The initial delay before trying the next member. The delay doubles after each failure. */
 const RETRY_FIRST_MS = 50;
-const RETRY_MAX_MS = 5_000;
+/** Short, because writes are not archived between the end of an outage and the next try. */
+const RETRY_MAX_MS = 500;
 /** After a recovery, the archiver starts before the members do. It does not back off during the first 30 s or so. */
 const STARTING_RETRY_MS = 250;
 const STARTING_TRIES = 120;

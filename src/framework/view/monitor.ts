@@ -93,12 +93,8 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
         isMasterLost = false;
       } else if (event.kind === 'disconnected') {
         // Log only the first failure, so that a long outage does not flood the activity log.
-        if (!isMasterLost)
-          report({
-            slot: null,
-            text: 'lost the connection to the Mesos master',
-            reason: event.error.message,
-          });
+        const reason = event.error.message;
+        if (!isMasterLost) report({ slot: null, text: 'lost the connection to the Mesos master', reason });
         isMasterLost = true;
       }
     },

@@ -108,6 +108,16 @@ test('an epoch older than the newest in the archive is refused, but the archive 
   expect(await end()).toMatchObject({ newestEpoch: 2, restorable: null });
 });
 
+test('archiving resumes within a second after a long outage', async () => {
+  const { clock, member, begin } = world();
+  let reached = createFakeMember({ clusterId: 'def' });
+  const kept = begin(FORMED, { connect: (url) => reached.connect(url) });
+  await clock.advance(62_000);
+  reached = member;
+  await clock.advance(1_000);
+  expect(kept.archiving.view().archivedRevision).toBe('1');
+});
+
 test('a flush does not wait for the segment interval', async () => {
   const { clock, member, kept, flush, end } = await archiving({ limits: { segmentMs: 60_000 } });
   await clock.advance(5_000);
