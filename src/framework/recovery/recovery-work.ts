@@ -150,9 +150,10 @@ function surveying({ archiving, clock }: RecoveryWorkParts): Work<Surveyed> {
   return async (publish, signal) => {
     for (let failures = 0; !signal.aborted; ) {
       try {
-        await archiving.flush(signal);
-        publish(await findArchiveEnd(await archiving.open(signal), signal));
-        failures = 0;
+        const writeProblem = await problemOf(archiving.flush(signal));
+        const end = await findArchiveEnd(await archiving.open(signal), signal);
+        publish(writeProblem === null ? end : { ...end, writeProblem });
+        failures = writeProblem === null ? 0 : failures + 1;
       } catch (error) {
         publish({ problem: describeError(error) });
         failures += 1;

@@ -18,7 +18,7 @@ import {
   whoMayStillRun,
 } from './lost-quorum.ts';
 import type { Situation } from './situation.ts';
-import { archiveProblemOf, isArchiveUnread, requestSurvey } from './sources.ts';
+import { archiveProblemOf, isArchiveUnread, requestSurvey, unstoredRevisionsOf } from './sources.ts';
 import { choicesOf, excessOf } from './write-loss.ts';
 
 export const PAUSED = 'the recovery plan is paused';
@@ -58,7 +58,7 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
       pass.seen.archive === null ? 'no archive is configured' : 'the archive has no full backup';
     return { state: 'stuck', message: `no member’s disk can be read, and ${problem ?? archive}` };
   }
-  const objection = problem ?? objectionToActingAlone(pass, fates, best);
+  const objection = problem ?? unstoredRevisionsOf(pass) ?? objectionToActingAlone(pass, fates, best);
   if (objection !== null) return { state: 'asking', message: objection };
   if (due.length > 0) return waiting(fenceHosts(pass, due));
   const { maxLossMs } = pass.spec.recovery;

@@ -11,7 +11,7 @@ import { archiveDisks, readLogs } from './old-data.ts';
 import { hasConfirmedQuorum, trackOutage } from './outage.ts';
 import { considerRecovery, PAUSED, unknownMemberOf } from './policy.ts';
 import { publishSituation, recovering, type Situation, type StepResult } from './situation.ts';
-import { archiveProblemOf, isArchiveUnread, requestSurvey } from './sources.ts';
+import { archiveProblemOf, isArchiveUnread, requestSurvey, unstoredRevisionsOf } from './sources.ts';
 
 /** Detects a lost quorum and advances the recovery. See docs/contributing/spec/recovery.md. */
 export function recover(pass: Pass, membership: Membership | null): void {
@@ -98,5 +98,8 @@ function runStep(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): 
       return stalled(pass, recovery, problem ?? 'reading the archive');
     if (choice !== 'disks') return { state: 'asking', message: problem };
   }
+  const unstored = needsSurvey ? unstoredRevisionsOf(pass) : null;
+  if (unstored !== null && kind === 'restore') return stalled(pass, recovery, unstored);
+  if (unstored !== null && recovery.by === null) return { state: 'asking', message: unstored };
   return STEPS[step](pass, recovery, fates);
 }

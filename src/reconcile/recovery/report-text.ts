@@ -4,11 +4,13 @@ import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { nameOf, type Pass } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { fatesOf } from './fates.ts';
-import { rankedDisks, sourceSeatOf } from './sources.ts';
+import { rankedDisks, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
 
 /** Explains which source a recovery has used, which ones it has skipped, and what its loss bound assumes. */
 export function describeChoice(pass: Pass, recovery: Recovery): string {
   const skipped = recovery.rejected.map(({ problem }) => `Not usable: ${problem}`);
+  if (unstoredRevisionsOf(pass) !== null)
+    skipped.push('Buffered revisions were not used, because the archive accepted no writes');
   const assumed = recovery.kind === 'quorum-loss' ? assumptionOf(pass) : null;
   return [describeSource(recovery), ...skipped, ...(assumed === null ? [] : [assumed])].join('. ');
 }

@@ -35,6 +35,8 @@ export interface ArchiveEnd {
   readonly highestRevision: string;
   /** The latest state that the archive alone can restore. It belongs to the newest epoch. */
   readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
+  /** Set if the archive accepts no writes, so that it may lack revisions that the scheduler has buffered. */
+  readonly writeProblem?: string;
 }
 
 export interface RecoveryObservation {

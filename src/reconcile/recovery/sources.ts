@@ -28,6 +28,12 @@ export function archiveProblemOf(pass: Pass): string | null {
   return hasFailed ? `the archive cannot be read: ${survey.problem}` : null;
 }
 
+/** Returns why the archive may lack buffered revisions. Only an operator can decide to do without them. */
+export function unstoredRevisionsOf(pass: Pass): string | null {
+  const problem = archiveEndOf(pass)?.writeProblem;
+  return problem === undefined ? null : `buffered revisions cannot be stored, and would be lost: ${problem}`;
+}
+
 export function isArchiveUnread(pass: Pass): boolean {
   return pass.seen.archive !== null && archiveEndOf(pass) === null;
 }

@@ -5,7 +5,7 @@ import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { logsNeededOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate } from './fates.ts';
-import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf } from './sources.ts';
+import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
 
 /* Calculates which acknowledged writes a recovery may lose (invariant S7). */
 
@@ -77,7 +77,8 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   const revision = archiveEndOf(pass)?.restorable?.revision ?? null;
   const names = usable.map(({ seat }) => nameOf(seat)).join(', ');
   const onDisk = usable.length === 1 ? `the disk of ${names}` : `the most advanced disk of ${names}`;
-  const archived = `the archive up to revision ${revision}`;
+  const without = unstoredRevisionsOf(pass) === null ? '' : ', but not the revisions that are still buffered';
+  const archived = `the archive up to revision ${revision}${without}`;
   const choices: RecoveryChoice[] = [];
   if (usable.length > 0 && archiveEndOf(pass) !== null) {
     const keeps = `${onDisk}, plus ${revision === null ? 'any later revisions in the archive' : archived}`;

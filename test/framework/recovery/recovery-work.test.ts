@@ -120,3 +120,13 @@ test('a failed survey is retried, but archiving a file is given up', async () =>
     archivedFile: { id: 'f', problem: 'away' },
   });
 });
+
+test('an archive that accepts no writes is still surveyed', async () => {
+  const flush = vi.fn(() => Promise.resolve()).mockRejectedValueOnce(new Error('disk full'));
+  const { request } = world({}, { ...NO_ARCHIVING, flush });
+  expect((await request({ survey: 's' })).survey).toMatchObject({
+    newestEpoch: 0,
+    writeProblem: 'disk full',
+  });
+  expect((await request({ survey: 's' }, 2_000)).survey).not.toHaveProperty('writeProblem');
+});
