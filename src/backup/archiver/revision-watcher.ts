@@ -195,7 +195,7 @@ export class RevisionWatcher {
 
   #skip(gap: Gap): void {
     const { queue, logger, onGap } = this.#options;
-    logger.warn('revisions are missing from the archive', { ...gap });
+    if (gap.reason !== 'begin') logger.warn('revisions are missing from the archive', { ...gap });
     queue.addGap(gap);
     this.#continueAfter(BigInt(gap.to));
     onGap(gap);

@@ -161,7 +161,9 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive-full-after',
     kind: sizeKind('B', MIB, 1024 * GIB),
     initial: GIB,
-    about: 'Take a full backup whenever the revision log has grown by this size, to keep restores fast.',
+    about:
+      'Take a full backup whenever the revision log has grown by this size, to keep restores fast. ' +
+      'The default value is lowered to half of the database quota if that is less.',
     changes: 'restart',
   }),
   archiveProofIntervalMs: option({

@@ -10,6 +10,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
 import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts';
+import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { scheduleOf } from '../../protocol/options/schedule.ts';
 import { withWorkDirectory } from '../machine/local-work-directory.ts';
@@ -65,7 +66,7 @@ export async function archiveAccessOf(
     limits: {
       segmentMs: options.archiveSegmentIntervalMs,
       proofMs: options.archiveProofIntervalMs,
-      logBytesPerFull: options.archiveFullAfterBytes,
+      logBytesPerFull: logBytesPerFullOf(options),
     },
     fullSchedule: scheduleOf(options.archiveFullSchedule),
     retain: async (archive, signal) => {
@@ -125,4 +126,11 @@ export function placeOf(archive: string, options: SchedulerOptions): ArchiveLoca
     ...(options.archiveS3PathStyle === 'true' ? { s3PathStyle: true } : {}),
     ...(caFile === null ? {} : { s3CaFile: caFile }),
   };
+}
+
+/** In a recovery, a member's volume must hold the last full backup and all later revisions. */
+function logBytesPerFullOf({ archiveFullAfterBytes: bytes, quotaBytes }: SchedulerOptions): number {
+  // The DC/OS package always sets the option, so the default is recognized by its value.
+  const isDefault = bytes === ARCHIVE_OPTIONS.archiveFullAfterBytes.initial;
+  return isDefault ? Math.min(bytes, Math.floor(quotaBytes / 2)) : bytes;
 }

@@ -154,3 +154,12 @@ test('a scheduler can read an archive that it cannot write to', async () => {
   expect(await store?.head('archive.json', never)).toMatchObject({ key: 'archive.json' });
   await expect(access?.open(never)).rejects.toMatchObject({ code: 'denied' });
 });
+
+test.for([
+  [[], 32],
+  [['--archive-full-after=100MiB'], 100],
+] as const)('with a quota of 64 MiB and %j, a full backup follows %i MiB of log', async ([more, mib]) => {
+  const argv = ['--master=127.0.0.1:5050', '--archive=unused', '--quota-backend-bytes=64MiB', ...more];
+  const access = await archiveAccessOf(resolveOptions({ argv, environment: {}, file: null }).options, clock);
+  expect(access?.limits.logBytesPerFull).toBe(mib * 2 ** 20);
+});
