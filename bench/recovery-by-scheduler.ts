@@ -87,7 +87,7 @@ function timingOf({ times, decidedAtMs }: RecoveryReport, startMs: number, endMs
 async function untilArchived(api: string, revision: bigint): Promise<void> {
   await until(async () => {
     const { health, archive } = await view(api);
-    if (health.healthyVoters < 3 || archive?.lastFull?.verifiedAtMs == null) return false;
+    if (health.healthyVoters < 3 || archive?.lastFull == null || archive.fullWanted !== null) return false;
     return BigInt(archive.archivedRevision) >= revision;
   }, VIEW_POLL_MS);
 }
