@@ -21,8 +21,12 @@ export async function formCluster(world: World, writingMs: number): Promise<void
 /**
  * Undoes all faults. The cluster must then become healthy and stay healthy for `idleMs`.
  * @param options.approves whether an operator approves a recovery if the scheduler asks
+ * @param options.patienceMs how long the operator waits before deleting a record that was rolled back
  */
-export async function settle(run: Stage, { approves = false, idleMs = 15_000 } = {}): Promise<void> {
+export async function settle(
+  run: Stage,
+  { approves = false, idleMs = 15_000, patienceMs = 5 * 60_000 } = {},
+): Promise<void> {
   const { world } = run;
   const operator = createOperator(world);
   await heal(world);
@@ -40,7 +44,7 @@ export async function settle(run: Stage, { approves = false, idleMs = 15_000 } =
     world.forceUpdate();
     return isHealthy(world);
   };
-  if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain);
+  if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain, patienceMs);
   await world.runUntil('the cluster is healthy again', isHealthyAgain, HEALTHY_WITHIN_MS);
   await checkIdle(world, idleMs);
   const problems = await world.archiveProblems();
@@ -51,18 +55,18 @@ export async function settle(run: Stage, { approves = false, idleMs = 15_000 } =
  * A scheduler may detect that its cluster record is stale and refuse to act. If the cluster does not recover, the
  * operator removes the framework and the record, so that the next scheduler adopts the cluster.
  */
-async function deleteRecord({ world, say }: Stage, isHealthyAgain: () => boolean): Promise<void> {
-  const untilMs = world.clock.monotonicMs() + OPERATOR_WAITS_MS;
+async function deleteRecord(
+  { world, say }: Stage,
+  isHealthyAgain: () => boolean,
+  patienceMs: number,
+): Promise<void> {
+  const untilMs = world.clock.monotonicMs() + patienceMs;
   let isHealthyNow = false;
   const isOver = () => {
     isHealthyNow = isHealthyAgain();
     return isHealthyNow || world.clock.monotonicMs() >= untilMs;
   };
-  await world.runUntil(
-    'the cluster is healthy, or an operator gives up waiting',
-    isOver,
-    OPERATOR_WAITS_MS + 1_000,
-  );
+  await world.runUntil('the cluster is healthy, or an operator gives up waiting', isOver, patienceMs + 1_000);
   if (isHealthyNow) return;
   say('an operator deletes the record');
   world.killScheduler('together with its record', 10_000, 'all');
@@ -70,7 +74,6 @@ async function deleteRecord({ world, say }: Stage, isHealthyAgain: () => boolean
   await world.run(5_000);
   await world.wipeRecord();
 }
-const OPERATOR_WAITS_MS = 5 * 60_000;
 
 const RESUME_AGAIN_MS = 20_000;
 

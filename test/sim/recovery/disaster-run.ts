@@ -193,5 +193,5 @@ async function loseRecord(run: DisasterRun): Promise<void> {
   await world.run(2_000);
   if (isRolledBack) world.rollBackRecord(random.integer(3, 50));
   else await world.wipeRecord();
-  await settle(run, { approves: false, idleMs: 3_000 });
+  await settle(run, { idleMs: 3_000, patienceMs: PATIENCE_MS });
 }
