@@ -51,6 +51,23 @@ export async function runComplicatedDisaster(run: DisasterRun, name: DisasterNam
   const calm = new AbortController();
   const complications = random.pick([1, 2, 3, 4, 6]);
   for (let count = 0; count < complications; count += 1) void complicate(run, calm.signal);
+  if (name === 'initial-snapshot') {
+    // This cluster forms by a recovery, so the complications may keep it from becoming healthy without help.
+    world.startScheduler();
+    world.startWriter();
+    await waitFor(world, () => isHealthy(world), PATIENCE_MS);
+  } else await leadUp(run);
+  const processes = [...world.etcd.running];
+  if ((await strike(run, name)) === 'stuck') return;
+  if (random.chance(0.15) && (await strike(run, random.pick(UNIVERSAL_DISASTERS))) === 'stuck') return;
+  calm.abort();
+  if (random.chance(0.3)) await reviveOldProcess(run, processes);
+  await repair(run);
+  if (world.epochs.recoveries > 0 && random.chance(0.25)) await loseRecord(run);
+}
+
+async function leadUp(run: DisasterRun): Promise<void> {
+  const { world, random } = run;
   // Some clusters run long enough to have compacted their history.
   await formCluster(world, random.chance(0.1) ? random.between(60_000, 90_000) : random.between(0, 8_000));
   if (random.chance(0.5)) {
@@ -59,13 +76,6 @@ export async function runComplicatedDisaster(run: DisasterRun, name: DisasterNam
     await begin(run);
     await world.run(random.pick([random.between(0, 50), random.between(0, 6_000)]));
   }
-  const processes = [...world.etcd.running];
-  if ((await strike(run, name)) === 'stuck') return;
-  if (random.chance(0.15) && (await strike(run, random.pick(UNIVERSAL_DISASTERS))) === 'stuck') return;
-  calm.abort();
-  if (random.chance(0.3)) await reviveOldProcess(run, processes);
-  await repair(run);
-  if (world.epochs.recoveries > 0 && random.chance(0.25)) await loseRecord(run);
 }
 
 /** The disasters that can happen in any world. */
@@ -104,7 +114,7 @@ async function strike(run: DisasterRun, name: DisasterName): Promise<Ending> {
       hasSpares = true;
       replaceHardware(run);
     }
-    isStuck = world.outlook()?.state === 'stuck' && !hasDisk(world);
+    isStuck = world.outlook()?.state === 'stuck' && !hasDisk(world) && (hasSpares || world.archive === null);
     if (!isStuck && !isServing(world)) troubleAtMs = nowMs;
     return nowMs - troubleAtMs >= (isStuck ? PATIENCE_MS : STEADY_MS);
   };
