@@ -92,6 +92,8 @@ export interface MemberView {
   readonly status: MemberStatus | null;
   /** The time since the supervisor last responded, or `Infinity` if it has never responded. */
   readonly ageMs: number;
+  /** How long the request took. The status can be older than `ageMs` by this much. Default 0. */
+  readonly requestMs?: number;
   /** How long status requests to the supervisor have been failing, or 0 if the last request succeeded. */
   readonly failingMs: number;
   /** How long the supervisor has continuously reported that etcd is not serving clients, or 0 if etcd is serving. */

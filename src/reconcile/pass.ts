@@ -1,7 +1,7 @@
 import type { MemberStatus } from '../protocol/member-status.ts';
 import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
-import type { OldDisk } from '../protocol/record/recovery.ts';
+import { OLD_DISKS_MAX, type OldDisk } from '../protocol/record/recovery.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Blocked, Decision, Want } from './decision.ts';
 import { FRESH_MS, type MemberView, type Observation, type Spec, type TaskEvidence } from './observation.ts';
@@ -132,8 +132,15 @@ export function isSurplus({ record }: Pass, slot: string): boolean {
   return slotIndexOf(slot) >= record.size;
 }
 
-/** Takes a seat out of service: its task is killed, its volume is destroyed and its reservation is released. */
+/**
+ * Takes a seat out of service: its task is killed, its volume is destroyed and its reservation is released. A volume
+ * with data that is kept for an operator becomes an old disk instead.
+ */
 export function retire(pass: Pass, seat: DraftSeat, reason: string): void {
+  if (pass.record.keptOldData.includes(seat.id) && seat.lost?.cause !== 'agent-gone') {
+    setAside(pass, seat, { recovery: null, state: 'kept' });
+    return;
+  }
   pass.record.seats = pass.record.seats.filter((other) => other.id !== seat.id);
   pass.record.leaving.push({ seat, reason, sinceMs: pass.seen.wallMs });
   wakeWithin(pass, BUSY_WAKE_MS);
@@ -143,4 +150,24 @@ export function retire(pass: Pass, seat: DraftSeat, reason: string): void {
 export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string): void {
   pass.record.oldDisks = pass.record.oldDisks.filter((other) => other !== disk);
   if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);
+}
+
+/** Moves a seat to `record.oldDisks`. If that list is full, forgets the disk that has been missing the longest. */
+export function setAside(
+  { record, seen }: Pass,
+  seat: DraftSeat,
+  entry: Pick<OldDisk, 'recovery' | 'state'>,
+): void {
+  record.seats = record.seats.filter(({ id }) => id !== seat.id);
+  record.keptOldData = record.keptOldData.filter((id) => id !== seat.id);
+  if (record.oldDisks.length >= OLD_DISKS_MAX) {
+    record.oldDisks.splice(
+      Math.max(
+        0,
+        record.oldDisks.findIndex(({ state }) => state !== 'kept'),
+      ),
+      1,
+    );
+  }
+  record.oldDisks.push({ seat, sinceMs: seen.wallMs, ...entry });
 }

@@ -26,7 +26,7 @@ export function createQuorumHistory(): QuorumHistory {
   return ({ epoch, seats }, members, nowMs) => {
     if (epoch.token !== token) [token, samples, readsAtMs] = [epoch.token, [], new Map()];
     readsAtMs = new Map([...readsAtMs].filter(([seat]) => seats.some(({ id }) => id === seat)));
-    for (const [seat, { status, ageMs }] of members) {
+    for (const [seat, { status, ageMs, requestMs = 0 }] of members) {
       if (status?.identity?.token !== token) continue;
       const { probe, recovery, needsUser } = status;
       const isConfirmed = probe !== null && probe.confirmedMembers !== null;
@@ -34,7 +34,7 @@ export function createQuorumHistory(): QuorumHistory {
       // Older supervisors do not report when their read began.
       const readAgeMs = recovery?.quorumAgeMs ?? (hasQuorum ? (probe?.ageMs ?? 0) + READ_MS_MAX : null);
       if (readAgeMs === null) continue;
-      const atMs = nowMs - ageMs - readAgeMs;
+      const atMs = nowMs - ageMs - requestMs - readAgeMs;
       const previousMs = readsAtMs.get(seat);
       if (previousMs !== undefined && atMs < previousMs + SPACING_MS) continue;
       readsAtMs.set(seat, atMs);

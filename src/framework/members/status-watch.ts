@@ -46,6 +46,7 @@ interface Watch {
   status: MemberStatus | null;
   /** When the supervisor last responded, according to the monotonic clock. */
   answeredAtMs: number;
+  requestMs: number;
   failingSinceMs: number | null;
   /** When Mesos last sent an update for the task. */
   updatedAtMs: number;
@@ -65,6 +66,7 @@ export function createStatusWatch(options: {
   const poll = async (watch: Watch): Promise<void> => {
     const after = watch.status?.sequence;
     const wait = after === undefined ? null : { after, waitMs: WAIT_MS };
+    const askedAtMs = clock.monotonicMs();
     const answerMs = RESPONSE_MS + (wait?.waitMs ?? 0);
     const status = await withDeadline(clock, answerMs, watch.ended.signal, (signal) =>
       members.status(watch.target.url, wait, signal),
@@ -78,6 +80,7 @@ export function createStatusWatch(options: {
     }
     watch.status = status;
     watch.answeredAtMs = clock.monotonicMs();
+    watch.requestMs = watch.answeredAtMs - askedAtMs;
     watch.failingSinceMs = null;
     watch.notServingSinceMs = servesClients(status) ? null : (watch.notServingSinceMs ?? watch.answeredAtMs);
   };
@@ -128,6 +131,7 @@ export function createStatusWatch(options: {
           retry: new AbortController(),
           status: null,
           answeredAtMs: 0,
+          requestMs: 0,
           failingSinceMs: null,
           updatedAtMs: Number.NEGATIVE_INFINITY,
           notServingSinceMs: null,
@@ -173,6 +177,7 @@ function viewOf(watch: Watch, nowMs: number): MemberView {
   return {
     status: watch.status,
     ageMs: watch.status === null ? Number.POSITIVE_INFINITY : nowMs - watch.answeredAtMs,
+    requestMs: watch.requestMs,
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
     // Count only up to the supervisor's last response, because etcd may have recovered since then.
     notServingMs: watch.notServingSinceMs === null ? 0 : watch.answeredAtMs - watch.notServingSinceMs,

@@ -10,11 +10,12 @@ export const outageSchema = z.strictObject({
   /** The generation of the scheduler that last updated this entry. */
   generation: z.number().int().min(1),
   /**
+   * - `serving`: a majority is known to be running, but the scheduler cannot stop it or has not done so yet.
    * - `possible`: enough members are running to form a quorum at any moment.
    * - `unseen`: the members that do not respond could be serving clients without the scheduler noticing.
    * - `impossible`: too few members are running.
    */
-  quorum: z.enum(['possible', 'unseen', 'impossible']),
+  quorum: z.enum(['serving', 'possible', 'unseen', 'impossible']),
   /** The latest time at which the cluster may have acknowledged a write. */
   servedUntilMs: wallMs,
   /** The last time that each member was known to have all acknowledged writes, keyed by seat ID. */
@@ -174,7 +175,7 @@ export const OLD_DISKS_MAX = 32;
 /** The seat of a member that a recovery has left behind. Its etcd is never started again (invariant S8). */
 export const oldDiskSchema = z.strictObject({
   seat: seatSchema,
-  /** The ID of the recovery, or `null` if the disk was found while adopting the cluster. */
+  /** The ID of the recovery, or `null` if it is unknown. */
   recovery: z.string().nullable(),
   sinceMs: wallMs,
   /**

@@ -1,11 +1,20 @@
 import { compareUint64, taskIdOf } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
-import { OLD_DISKS_MAX, type OldDisk, type RecoveryReport } from '../../protocol/record/recovery.ts';
+import type { OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { Examination } from '../../protocol/recovery/jobs.ts';
 import { reinstateSeat } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { relaunchWaitMs } from '../members/timeouts.ts';
-import { block, type Draft, type DraftSeat, isSurplus, nameOf, type Pass, releaseOldDisk } from '../pass.ts';
+import {
+  block,
+  type Draft,
+  type DraftSeat,
+  isSurplus,
+  nameOf,
+  type Pass,
+  releaseOldDisk,
+  setAside,
+} from '../pass.ts';
 import { launchable } from '../versions/artifacts.ts';
 import { liveStatus } from './fates.ts';
 import { killIfSilent, killTask } from './fencing.ts';
@@ -16,25 +25,6 @@ import { compareLogs, rankedDisks } from './sources.ts';
  * Looks after the seats that a recovery has left behind. A disk that returns is read but never started. It is kept if
  * it holds anything that the recovery did not restore (invariant S8).
  */
-
-/** Moves a seat to `record.oldDisks`. If that list is full, forgets the disk that has been missing the longest. */
-export function setAside(
-  { record, seen }: Pass,
-  seat: DraftSeat,
-  entry: Pick<OldDisk, 'recovery' | 'state'>,
-): void {
-  record.seats = record.seats.filter(({ id }) => id !== seat.id);
-  if (record.oldDisks.length >= OLD_DISKS_MAX) {
-    record.oldDisks.splice(
-      Math.max(
-        0,
-        record.oldDisks.findIndex(({ state }) => state !== 'kept'),
-      ),
-      1,
-    );
-  }
-  record.oldDisks.push({ seat, sinceMs: seen.wallMs, ...entry });
-}
 
 export function tendOldDisks(pass: Pass): void {
   if (pass.record.epoch.source.kind === 'adopted') setAsideEarlierEpochs(pass);

@@ -35,7 +35,8 @@ export function trackOutage(pass: Pass, membership: Membership | null): void {
   if (pass.seen.mesos.subscribed) outage.waitedMs += pass.seen.elapsedMs;
   outage.leaderlessMs = areAllLeaderless(fates) ? outage.leaderlessMs + pass.seen.elapsedMs : 0;
   for (const { seat } of fates) noteMember(pass, outage, seat);
-  if (record.recovery === null) noteQuorum(pass, outage, fates);
+  const isStopping = record.recovery?.kind === 'restore' && record.recovery.step === 'read-logs';
+  if (record.recovery === null || isStopping) noteQuorum(pass, outage, fates, isStopping);
   const isQuiet = ({ status }: MemberFate): boolean =>
     status === null || (status.phase === 'running' && status.probe === null);
   pass.requests = { ...pass.requests, probe: fates.filter(isQuiet).map(({ seat }) => seat) };
@@ -127,7 +128,7 @@ export function vouchFor({ record }: Pass, outage: Outage, { task }: DraftSeat, 
  * Moves `servedUntilMs` forward after any period in which the cluster could have served clients unobserved. Hosts that
  * Mesos loses too are assumed to have failed when they stopped responding. The report states that assumption.
  */
-function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[]): void {
+function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[], isStopping: boolean): void {
   const { record, seen } = pass;
   if (!seen.mesos.subscribed && outage.generation !== record.generation) return;
   const isSilent = ({ seat, fate }: MemberFate): boolean => {
@@ -151,9 +152,11 @@ function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[]): v
   const answering = fates.filter(
     ({ seat, status }) => status === null && seen.recovery.addresses.get(seat.id) === 'answers',
   );
-  const isAnswering = answering.length >= needed && seen.wallMs - outage.servedUntilMs >= 1000;
-  if (wasUnwatched || wasUnseen || isAnswering) outage.servedUntilMs = seen.wallMs;
-  outage.quorum = quorum;
+  const isServing = isStopping || answering.length >= needed;
+  const hasServed =
+    outage.quorum === 'serving' && (!isServing || seen.wallMs - outage.servedUntilMs >= JITTER_MS);
+  if (wasUnwatched || wasUnseen || hasServed) outage.servedUntilMs = seen.wallMs;
+  outage.quorum = isServing ? 'serving' : quorum;
   outage.generation = record.generation;
 }
 

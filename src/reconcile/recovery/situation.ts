@@ -23,7 +23,8 @@ export function publishSituation(
     block(pass, 'recovery-needs-approval', null, `${message}. To see the choices, run etcd-mesos recover`);
   } else if (state === 'stuck') block(pass, 'recovery-impossible', null, message);
   else if (state === 'recovering') block(pass, 'recovering', null, message);
-  else if (outage?.quorum === 'impossible') block(pass, 'recovery-waits', null, message);
+  else if (outage?.quorum === 'impossible' || outage?.quorum === 'serving')
+    block(pass, 'recovery-waits', null, message);
   if (outage === null) return;
   pass.outlook = {
     outage: outage.id,
