@@ -1,6 +1,9 @@
 import path from 'node:path';
 import { defineConfig } from 'vitest/config';
 
+// Without credentials, the AWS SDK would ask the metadata service of the machine that runs the tests.
+process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
+
 interface Project {
   readonly include: string[];
   readonly exclude?: string[];

@@ -30,6 +30,7 @@ export async function runCli(
     env: {
       PATH: process.env['PATH'] ?? '',
       HOME: process.env['HOME'] ?? '/',
+      AWS_EC2_METADATA_DISABLED: 'true',
       ...environment,
     },
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -141,7 +141,6 @@ test('a scheduler can read an archive that it cannot write to', async () => {
     response.writeHead(method === 'HEAD' ? 200 : 403, { 'content-length': 0 }).end();
   });
   vi.stubEnv('AWS_ACCESS_KEY_ID', 'test').stubEnv('AWS_SECRET_ACCESS_KEY', 'test');
-  vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
   onTestFinished(() => void vi.unstubAllEnvs());
   const argv = [
     '--master=127.0.0.1:5050',
