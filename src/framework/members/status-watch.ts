@@ -125,17 +125,7 @@ export function createStatusWatch(options: {
       }
       for (const target of wanted.values()) {
         if (watches.has(target.seat)) continue;
-        const watch: Watch = {
-          target,
-          ended: new AbortController(),
-          retry: new AbortController(),
-          status: null,
-          answeredAtMs: 0,
-          requestMs: 0,
-          failingSinceMs: null,
-          updatedAtMs: Number.NEGATIVE_INFINITY,
-          notServingSinceMs: null,
-        };
+        const watch = newWatch(target);
         watches.set(target.seat, watch);
         void keepPolling(watch);
       }
@@ -167,6 +157,20 @@ function nextRetryMs(watch: Watch, retryMs: number, nowMs: number): number {
   const eager = nowMs - (watch.failingSinceMs ?? nowMs) < EAGER_MS;
   if (eager || watch.retry.signal.aborted) return RETRY_FIRST_MS;
   return Math.min(retryMs * 1.5, watch.status === null ? RETRY_AWAITED_MS : RETRY_MAX_MS);
+}
+
+function newWatch(target: WatchTarget): Watch {
+  return {
+    target,
+    ended: new AbortController(),
+    retry: new AbortController(),
+    status: null,
+    answeredAtMs: 0,
+    requestMs: 0,
+    failingSinceMs: null,
+    updatedAtMs: Number.NEGATIVE_INFINITY,
+    notServingSinceMs: null,
+  };
 }
 
 function isEnded(watch: Watch): boolean {

@@ -82,7 +82,7 @@ describe('an agent', () => {
   });
   it('is not gone if a previous agent at its address made an earlier offer', () => {
     const view = viewAfter(subscribed, offered(offer({ agent: 'S0' })), offered(offer()));
-    expect(agentsGoneOf(view, ours).size).toBe(0);
+    expect(agentsGoneOf(view, ours)).toEqual(new Set(['S0']));
   });
   it('is gone if an operator has marked it gone', () => {
     const view = viewAfter(
