@@ -62,8 +62,12 @@ export async function runComplicatedDisaster(run: DisasterRun, name: DisasterNam
   if (random.chance(0.15) && (await strike(run, random.pick(UNIVERSAL_DISASTERS))) === 'stuck') return;
   calm.abort();
   if (random.chance(0.3)) await reviveOldProcess(run, processes);
+  if (world.epochs.recoveries > 0 && random.chance(0.3)) {
+    // Otherwise the old disks return to a scheduler that has forgotten the recovery.
+    if (random.chance(0.5)) await repair(run);
+    await loseRecord(run);
+  }
   await repair(run);
-  if (world.epochs.recoveries > 0 && random.chance(0.25)) await loseRecord(run);
 }
 
 async function leadUp(run: DisasterRun): Promise<void> {
@@ -171,7 +175,7 @@ async function repair(run: DisasterRun): Promise<void> {
   // Members cannot be added while authentication is enabled.
   if (world.epochs.hasAuthentication) world.requireUser('no');
   replaceHardware(run);
-  await settle(run, { approves: true, idleMs: 3_000 });
+  await settle(run, { approves: true, idleMs: 3_000, patienceMs: PATIENCE_MS });
 }
 
 /** Somebody starts an etcd of the old epoch by hand, on its old data and ports. */
@@ -203,5 +207,5 @@ async function loseRecord(run: DisasterRun): Promise<void> {
   await world.run(2_000);
   if (isRolledBack) world.rollBackRecord(random.integer(3, 50));
   else await world.wipeRecord();
-  await settle(run, { idleMs: 3_000, patienceMs: PATIENCE_MS });
+  await world.run(random.between(0, 30_000));
 }
