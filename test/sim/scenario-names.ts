@@ -40,5 +40,11 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
  * `faults` injects random faults, and `disasters` a random disaster with random complications. Every other name stands
  * for one fixed course of events, in which the seed only varies the cluster and the timing.
  */
-export const SCENARIO_NAMES = ['faults', 'disasters', 'stray-reservation', ...DISASTER_NAMES] as const;
+export const SCENARIO_NAMES = [
+  'faults',
+  'disasters',
+  'stray-reservation',
+  'recovery-forgotten',
+  ...DISASTER_NAMES,
+] as const;
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];

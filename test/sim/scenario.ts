@@ -5,6 +5,7 @@ import { startMessageFaults } from './faults-of-network.ts';
 import { type Chance, createChance, type RandomStream } from './prng.ts';
 import {
   endWithDisaster,
+  forgetRecovery,
   runComplicatedDisaster,
   runPlainDisaster,
   worldFor,
@@ -148,6 +149,8 @@ function scriptOf({ scenario = 'faults', seed, storage }: ScenarioOptions, chanc
   const random = chance.stream('scenario');
   if (scenario === 'stray-reservation')
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };
+  if (scenario === 'recovery-forgotten')
+    return { world: worldFor('partition-fenced', random), play: forgetRecovery };
   if (scenario === 'disasters') {
     // Consecutive seeds take the disasters in turn, so that a few dozen seeds cover them all.
     const name = DISASTER_NAMES[seed % DISASTER_NAMES.length] ?? 'disks-lost';

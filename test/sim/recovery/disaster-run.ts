@@ -70,6 +70,14 @@ export async function runComplicatedDisaster(run: DisasterRun, name: DisasterNam
   await repair(run);
 }
 
+/** The record is lost or rolled back after a recovery. Then disks return that hold writes which were not recovered. */
+export async function forgetRecovery(run: DisasterRun): Promise<void> {
+  await formCluster(run.world, 3_000);
+  await strike(run, 'partition-fenced');
+  await loseRecord(run);
+  await repair(run);
+}
+
 async function leadUp(run: DisasterRun): Promise<void> {
   const { world, random } = run;
   // Some clusters run long enough to have compacted their history.
