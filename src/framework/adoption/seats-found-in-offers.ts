@@ -1,4 +1,5 @@
 import { type ClusterRecord, isUninstalling, seatsOf } from '../../protocol/record/cluster-record.ts';
+import { OLD_DISKS_MAX } from '../../protocol/record/recovery.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { isDestroying } from '../../reconcile/cluster/uninstall.ts';
 import type { AgentOffer } from '../placement/agent-offers.ts';
@@ -19,9 +20,10 @@ export interface OfferedSeatsInput {
 }
 
 /**
- * Adds offered seats to the cluster record in three cases:
+ * Adds offered seats to the cluster record in four cases:
  * - While a cluster is being adopted, all of its offered seats are added.
  * - During bootstrap, an unrecorded seat shows that the record is outdated, so the existing cluster is adopted.
+ * - A volume from before a recovery that the record has forgotten is kept as an old disk (invariant S8).
  * - On a first start, a cluster that is found in the offers is adopted instead of creating a new cluster.
  *   If the offers show several clusters, the record is left unchanged and the scheduler refuses to start.
  * An adopted cluster keeps its data, so any recovery for `--initial-snapshot` is dropped.
@@ -31,6 +33,7 @@ export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boole
   // While an uninstall is destroying data, unknown seats are released rather than adopted.
   if (isDestroying(record)) return record;
   if (record.epoch.phase === 'adopting') return withFoundSeats(record, input);
+  if (record.epoch.phase === 'formed') return withOldDisks(record, input);
   if (record.epoch.phase === 'preparing' && !isUninstalling(record)) {
     const known = new Set([...seatsOf(record).map(({ id }) => id), ...input.forgotten]);
     const found = seatsIn(input.offers, record).filter(({ owner }) => owner.cluster === record.cluster);
@@ -79,6 +82,22 @@ function withFoundSeats(record: ClusterRecord, input: OfferedSeatsInput): Cluste
     .flatMap((found) => recordedSeat(found, input) ?? [])
     .slice(0, SEATS_MAX - record.seats.length);
   return seats.length === 0 ? record : { ...record, seats: [...record.seats, ...seats] };
+}
+
+function withOldDisks(record: ClusterRecord, input: OfferedSeatsInput): ClusterRecord {
+  if (record.epoch.number === 1) return record;
+  const known = new Set([...seatsOf(record).map(({ id }) => id), ...input.forgotten]);
+  const isForgotten = (epoch: number): boolean =>
+    epoch < record.epoch.number &&
+    !record.recoveries.some(({ oldEpoch, result }) => result !== null && oldEpoch?.number === epoch);
+  const found = seatsIn(input.offers, record)
+    .filter(
+      ({ owner }) => owner.cluster === record.cluster && !known.has(owner.seat) && isForgotten(owner.epoch),
+    )
+    .flatMap((one) => recordedSeat(one, input) ?? [])
+    .slice(0, OLD_DISKS_MAX - record.oldDisks.length)
+    .map((seat) => ({ seat, recovery: null, sinceMs: input.wallMs, state: 'kept' as const }));
+  return found.length === 0 ? record : { ...record, oldDisks: [...record.oldDisks, ...found] };
 }
 
 /** Returns our framework's offered seats. Seats without a volume are skipped because they hold no data. */

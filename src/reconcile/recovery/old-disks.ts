@@ -4,6 +4,7 @@ import type { OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts'
 import type { Examination } from '../../protocol/recovery/jobs.ts';
 import { reinstateSeat } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
+import { memberOf, membershipOf } from '../members/membership.ts';
 import { relaunchWaitMs } from '../members/timeouts.ts';
 import {
   block,
@@ -27,7 +28,8 @@ import { compareLogs, rankedDisks } from './sources.ts';
  */
 
 export function tendOldDisks(pass: Pass): void {
-  if (pass.record.epoch.source.kind === 'adopted') setAsideEarlierEpochs(pass);
+  const { source, number } = pass.record.epoch;
+  if (source.kind === 'adopted' && number > 1) setAsideEarlierEpochs(pass);
   for (const disk of [...pass.record.oldDisks]) {
     const { seat } = disk;
     const report = pass.record.recoveries.find(({ id }) => id === disk.recovery);
@@ -44,12 +46,18 @@ export function tendOldDisks(pass: Pass): void {
 
 /** An adopted cluster has no reports, so it is unknown whether the data of an earlier epoch was recovered. */
 function setAsideEarlierEpochs(pass: Pass): void {
-  for (const seat of [...pass.record.seats]) {
+  const membership = membershipOf(pass);
+  for (const seat of pass.record.seats.filter(
+    ({ data }) => data?.started === true && data.memberId === null,
+  )) {
     const status = liveStatus(pass, seat);
-    if (status?.identity?.started !== true || seat.data?.started !== true || seat.data.memberId !== null)
-      continue;
-    if (showsEarlierEpoch(seat, status) && !hasUnstartedDraft(pass, status))
-      setAside(pass, seat, { recovery: null, state: 'kept' });
+    if (membership !== null && memberOf(membership, seat) !== undefined) continue;
+    const mayBeOld =
+      status === null
+        ? membership !== null
+        : showsEarlierEpoch(seat, status) && !hasUnstartedDraft(pass, status);
+    if (mayBeOld && pass.record.intent?.remove?.seat !== seat.id)
+      setAside(pass, seat, { recovery: null, state: 'unread' });
   }
 }
 
