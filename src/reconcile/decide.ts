@@ -181,8 +181,10 @@ function permittedActions(pass: Pass): Action[] {
     }
     return withOneClusterChange(pass.actions);
   }
+  const hasOrders = pass.actions.some(({ kind }) => kind === 'order');
   pass.actions.splice(0, pass.actions.length, ...pass.actions.filter((action) => action.kind !== 'order'));
   for (const seat of unfenced) fence(pass, seat);
+  if (pass.record.outage !== null && !hasOrders) return pass.actions;
   block(
     pass,
     'taking-over',

@@ -111,10 +111,10 @@ export async function waitFor(
     previous = view;
     for (const { slot, text, reason } of isQuiet ? [] : newLines) {
       if (options.isBrief === true ? slot === null : isFollowed(slot))
-        printLine(`${slot ?? '-'}: ${text} (${reason})`);
+        printLine(`${prefixOf(slot)}${text} (${reason})`);
     }
     for (const { slot, message } of isQuiet ? [] : newObstacles(view)) {
-      if (slot === null || isFollowed(slot)) printLine(`${slot ?? '-'}: waiting: ${message}`);
+      if (slot === null || isFollowed(slot)) printLine(`${prefixOf(slot)}waiting: ${message}`);
     }
     const result = resultIn(view);
     if (result !== null) {
@@ -130,4 +130,8 @@ export async function waitFor(
 /** Returns the sequence number of the newest activity log line. */
 export function newestActivity(view: PublishedView): number {
   return view.story.at(-1)?.sequence ?? -1;
+}
+
+function prefixOf(slot: string | null): string {
+  return slot === null ? '' : `${slot}: `;
 }
