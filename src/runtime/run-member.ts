@@ -96,14 +96,14 @@ export async function runMember(options: {
   }
 }
 
-/** Returns a function that imports the etcd client on first use, which is while etcd starts. */
+/** Returns a function that imports the etcd client on first use, so that the import runs while etcd is starting. */
 function createClientLoader(clock: Clock): () => Promise<{ connect(url: string): EtcdClient }> {
   const load = async () => {
     const [{ createEtcdClient }, { createHttpTransport }] = await Promise.all([
       import('../etcd/client.ts'),
       import('./http/http-transport.ts'),
     ]);
-    // Node.js writes its compile cache only on a normal exit, but the cache matters most after a crash.
+    // Save the compile cache now. Node.js saves it only on a normal exit, but it is needed most after a crash.
     flushCompileCache();
     const transport = createHttpTransport();
     return { connect: (url: string) => createEtcdClient({ url }, clock, transport) };

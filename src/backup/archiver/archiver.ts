@@ -81,7 +81,7 @@ export interface ArchiverOptions {
   readonly retain: ((signal: AbortSignal) => Promise<void>) | null;
   /** `null` disables scheduled verification. */
   readonly verification: VerificationOptions | null;
-  /** Set if a recovery began the epoch. Its first full backup is then verified and passed to `onFirstFull`. */
+  /** Set if the epoch was created by a recovery. The first full backup is then verified and passed to `onFirstFull`. */
   readonly restored?:
     | { readonly firstRevision: bigint; readonly onFirstFull: (full: Full) => void }
     | undefined;

@@ -76,7 +76,7 @@ export class FullTaker {
   #wake = new AbortController();
   /** The number of log bytes that this archiver has written since the last full backup started. */
   #logBytes = 0;
-  /** The start of the current backup interval. If the clock jumps backwards, this value is capped at the new time. */
+  /** The start of the current backup interval. If the clock is set back before this time, the interval restarts. */
   #countedFromMs = Number.POSITIVE_INFINITY;
 
   constructor(options: FullTakerOptions) {
@@ -88,7 +88,7 @@ export class FullTaker {
     return { lastFull: this.#lastFull, wanted, nextAtMs: this.#nextAtMs(), problem: this.#problem };
   }
 
-  /** Loads the list of full backups. Schedules a new backup if all are older than `base`, the start of the log. */
+  /** Loads the list of full backups. Schedules a new one if none reaches revision `base`, where the log starts. */
   async load(base: bigint, signal: AbortSignal): Promise<void> {
     const { archive, epoch } = this.#options;
     const { sound: fulls } = await scanFulls(archive, epoch, signal);
@@ -96,7 +96,7 @@ export class FullTaker {
     this.#lastFull = newest === undefined ? null : { ...newest, verifiedAtMs: null };
     const isMet = (full: Full): boolean => revisionOf(full) >= base;
     if (fulls.some(isMet)) return;
-    // The members of a restored cluster may still be starting, so its first backup waits for `needFirst`.
+    // After a restore, the members may still be starting. `needFirst` schedules the first backup later.
     if (newest === undefined && this.#options.onFirstFull !== undefined) return;
     this.#need({
       reason: 'the revision log cannot be restored without a new full backup',

@@ -72,7 +72,7 @@ export class LogQueue {
   #head: { readonly entry: LogEntry; isSpooled: boolean } | null = null;
   /** The last revision that was moved from memory to the spool or the archive. */
   #lastRevision: bigint;
-  /** Whether the queued revisions are to be written without waiting for a batch to fill. */
+  /** Whether to write the queued revisions now, without waiting for a full batch. */
   #isHurried = false;
   #problem: string | null = null;
   #turn: Promise<unknown> = Promise.resolve();
@@ -123,7 +123,7 @@ export class LogQueue {
     this.#isHurried = false;
   }
 
-  /** Ends the current or next wait for a batch to fill. */
+  /** Makes {@link ready} stop waiting for a full batch. If it is not waiting now, this applies to its next call. */
   hurry(): void {
     this.#isHurried = true;
     this.#notify();

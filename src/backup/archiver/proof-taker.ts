@@ -19,9 +19,9 @@ export interface ProofTakerOptions {
 
 /** How often to check whether a HashKV request is due. */
 const CHECK_MS = 1_000;
-/** The maximum factor by which the interval between HashKV requests is shortened when etcd compacts often. */
+/** If etcd compacts often, the interval between HashKV requests is shortened by at most this factor. */
 const SPEEDUP_MAX = 16;
-/** The factor by which the interval between HashKV requests grows if no unhashed revisions were compacted. */
+/** The interval between HashKV requests grows by this factor if etcd compacted only revisions that were hashed. */
 const SLOWDOWN = 1.125;
 /** The minimum pause after a HashKV request, as a multiple of the request's duration. Limits the load on etcd. */
 const REST_FACTOR = 10;

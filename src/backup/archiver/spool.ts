@@ -48,7 +48,7 @@ interface OpenFile {
  */
 export class Spool {
   readonly #options: SpoolOptions;
-  /** Oldest first. */
+  /** The spool files, oldest first. */
   readonly #files: SpoolFile[];
   #lastRevision: bigint | null;
   #nextNumber: number;

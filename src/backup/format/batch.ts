@@ -11,7 +11,7 @@ export interface Batch {
   readonly revisions: readonly ArchivedRevision[];
 }
 export interface ArchivedRevision extends RevisionEvents {
-  /** When the revision was received. The batch's `atMs` is both the default and the minimum. */
+  /** When the revision was received. Defaults to the batch's `atMs`, and is never earlier than that. */
   readonly atMs?: number;
 }
 export interface LeaseGrant {

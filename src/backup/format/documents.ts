@@ -102,9 +102,7 @@ export const segmentHeaderSchema = z.strictObject({
   /** The segment's first revision. It equals `previous.lastRevision + 1` unless `gap` is set. */
   firstRevision: uint64Text,
   gap: gapSchema.nullable(),
-  /**
-   * The revision after which the log has no gaps. To use this segment, a restore needs a full backup at least this new.
-   */
+  /** The log has no gaps after this revision. Restoring from this segment needs a full backup at least this new. */
   base: uint64Text,
   /** A copy of the archive's and the epoch's metadata. `null` in spool files and in segments from older releases. */
   lineage: lineageSchema.nullable().default(null),

@@ -29,7 +29,7 @@ export const fullsPrefix = (epoch: number): string => `${epochPrefix(epoch)}full
 export const fullDataKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/data`;
 export const fullKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/full.json`;
 
-/** The ID is hashed because it may contain characters that a key must not. */
+/** The recovery's ID is hashed because it may contain characters that are not allowed in an object key. */
 export function reportKey(recovery: string): string {
   return `${REPORTS_PREFIX}${createHash('sha256').update(recovery).digest('hex').slice(0, 32)}.json`;
 }

@@ -54,9 +54,9 @@ interface SegmentEnd {
 }
 
 /**
- * Checks whether the previous segment has grown since the given header was written. Returns that segment's new end, or
- * `null` if it has not grown. A segment can grow if the old archiver appends revisions during a takeover. Those
- * revisions count as part of the log only while the following segment is empty.
+ * Returns the new end of the previous segment if it has grown since the given header was written, otherwise `null`. A
+ * segment can grow if the old archiver appends revisions during a takeover. Those revisions count as part of the log
+ * only while the following segment is empty.
  */
 async function grownBefore(
   archive: Archive,

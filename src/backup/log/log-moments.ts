@@ -36,8 +36,8 @@ export function revisionByTime(moments: readonly Moment[], atMs: number, nowMs: 
   // `earliest` trusts the timestamps after the jump, while `latest` trusts the timestamps before the jump.
   const earliest = running(times.toReversed(), Math.min).toReversed();
   const highest = running(times.toReversed(), Math.max).toReversed();
-  // If the timestamps never regain their value from before a backward jump, the clock may still be slow. The true time
-  // could then be arbitrarily late.
+  // If the clock jumped backwards and the timestamps never caught up again, the clock may still be slow. There is then
+  // no upper bound for the true time.
   const latest = running(times, Math.max).map((ms, at) =>
     ms > (highest[at] ?? ms) + SKEW_MS ? Number.POSITIVE_INFINITY : ms,
   );
@@ -83,7 +83,7 @@ function trustedIndexes(moments: readonly Moment[], nowMs: number): readonly num
     const skipped = (moments[next]?.revision ?? 0n) - (moments[index]?.revision ?? 0n) - BigInt(next - index);
     return skipped === 0n ? timeOf(at + 1) - timeOf(at) : 0;
   };
-  /** Given a backward clock jump at index `at`, finds the nearest forward jump at least as large on each side. */
+  /** On each side of the backward clock jump at index `at`, finds the nearest forward jump of at least that size. */
   const jumpsAround = (at: number, high: number, low: number): readonly [number, number] => {
     const isAsFar = (index: number): boolean => jumpAfter(index) >= high - low - SKEW_MS;
     const before = trusted.findLastIndex((_, index) => index < at && timeOf(index) <= low && isAsFar(index));

@@ -32,9 +32,7 @@ export async function listRuns(
   const bounds = { first: found.first, last: end.sequence };
   const runs: LogRun[] = [];
   let [sequence, last] = [end.sequence, end.lastRevision];
-  /**
-   * The upper bound for the remaining, older ranges. It is lowered at each gap, as a gap can overlap older segments.
-   */
+  /** The highest revision that an older range may include. Each gap lowers it, as a gap can overlap older segments. */
   let ceiling = end.lastRevision;
   while (sequence >= bounds.first) {
     const newest = await headerOf(archive, epoch, sequence, signal);
@@ -68,7 +66,7 @@ export async function baseOfLog(
   signal: AbortSignal,
 ): Promise<bigint> {
   const runs = await listRuns(archive, epoch, end, signal);
-  // Check both sources, because `runs` misses a gap at the end of the log and the header misses pruned segments.
+  // Use the later of the two values. `runs` omits a gap at the end of the log, and the header ignores pruning.
   return laterOf(BigInt(header.base), runs.at(-1)?.after ?? 0n);
 }
 

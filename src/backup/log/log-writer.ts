@@ -242,7 +242,7 @@ export class LogWriter {
     await segment?.object.close().catch(() => undefined);
   }
 
-  /** Advances the log position past a segment that this writer created in a request whose response was lost. */
+  /** Advances the log position past a segment that this writer did create, although the store's response was lost. */
   async #adoptSegment(sequence: number): Promise<void> {
     for await (const item of this.#readOwn(sequence)) {
       if (item.kind === 'header') this.#base = BigInt(item.header.base);

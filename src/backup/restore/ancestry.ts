@@ -66,8 +66,8 @@ export async function findAncestry(
 }
 
 /**
- * Returns the epoch that was running at `atMs`, or `null` for the newest epoch. The newest epoch's ancestry is not
- * enough for earlier times, because it lacks the revisions that a restore has discarded.
+ * Returns the epoch that was running at `atMs`, or `null` if that is the newest epoch. Always using the newest epoch
+ * would be wrong, because its history lacks the revisions that an earlier restore discarded.
  */
 export async function epochAtTime(
   archive: Archive,

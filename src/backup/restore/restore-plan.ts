@@ -163,8 +163,8 @@ function fullsFor({ runs, fulls }: Ancestry, revision: bigint): readonly Full[] 
 }
 
 /**
- * Whether the backup's users and roles are old enough for a restore to `target`. etcd keeps no history of users and
- * roles, so a point-in-time restore cannot use a backup that started after the target time.
+ * Whether the backup started no later than the target time. etcd keeps no history of users and roles, so a later backup
+ * could contain changes to them that were made after that time.
  */
 function startedByTarget(full: Full, target: RestoreTarget): boolean {
   return target.kind !== 'time' || usersReadAtMs(full) <= target.atMs;

@@ -8,7 +8,7 @@ const HEAD_BYTES = PAGE_HEADER_BYTES + META_BYTES;
 /** The first bytes of a compressed file, in hexadecimal. */
 const COMPRESSORS = { gzip: '1f8b', zstd: '28b52ffd', xz: 'fd377a585a', bzip2: '425a68', zip: '504b0304' };
 
-/** Checks a file from `etcdctl snapshot save` without storing it. Returns its size, or rejects with what is wrong. */
+/** Checks a file from `etcdctl snapshot save` without storing it. Returns its size, or rejects if it is unusable. */
 export async function checkSnapshotStream(
   bytes: AsyncIterable<Uint8Array>,
   quotaBytes: number,

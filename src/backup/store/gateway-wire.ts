@@ -6,8 +6,8 @@ import { ArchiveStoreError, isKey } from './store-port.ts';
 
 /*
  * Members have no credentials for the archive, so they read it through a gateway in the scheduler. A response is a
- * series of frames: kind (u8), payload length (u32, little-endian), payload. The last frame reports success or an error.
- * Without it, a reader could not tell a damaged object, which it may skip, from a broken connection, which it may not.
+ * series of frames: kind (u8), payload length (u32, little-endian), payload. The last frame reports success or an
+ * error, so that a reader can tell a damaged object from a broken connection. Only a damaged object may be skipped.
  */
 
 export const GATEWAY_PATH = '/v1/recovery-source';
@@ -20,7 +20,7 @@ const byteCount = z.number().int().min(0);
 export const gatewayFileSchema = z.enum(['archive', 'initial-snapshot']);
 export type GatewayFile = z.infer<typeof gatewayFileSchema>;
 
-/** The query parameter `call`, as JSON. `download` reads a snapshot file. The last three read an archive. */
+/** The JSON in the query parameter `call`. `download` reads a snapshot. `head`, `read` and `list` read an archive. */
 export const gatewayCallSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('describe') }),
   z.object({ kind: z.literal('download') }),
@@ -42,7 +42,7 @@ const FRAME = { data: 1, end: 2, error: 3 } as const;
 const HEADER_BYTES = 5;
 const ERROR_BYTES_MAX = 64 * 1024;
 
-/** The errors that say something about the data. All others are reported as `unavailable`. */
+/** Errors about the stored data keep their code. All other errors are reported as `unavailable`. */
 const errorSchema = z.object({
   code: z
     .enum(['not-found', 'corrupt', 'unsupported', 'wrong-key', 'not-encrypted', 'unavailable'])
@@ -50,7 +50,7 @@ const errorSchema = z.object({
   message: z.string(),
 });
 
-/** Never throws. An error of `content` becomes the last frame. */
+/** Encodes `content` as frames. Never throws: if reading `content` fails, the error is sent as the last frame. */
 export async function* framed(
   content: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -78,7 +78,7 @@ export async function* unframed(
   body: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let dataBytesLeft = 0;
-  /** The start of a header, or of the last frame. */
+  /** The bytes received so far of the next frame header, or of the final success or error frame. */
   let held = Buffer.alloc(0);
   for await (const chunk of body) {
     for (let rest = chunk; rest.length > 0; ) {

@@ -22,9 +22,7 @@ export interface ArchiveStore {
   read(key: string, options: ReadOptions): AsyncIterable<Uint8Array>;
   /** `null` if there is no such object. */
   head(key: string, signal: AbortSignal): Promise<StoredObject | null>;
-  /**
-   * Lists the objects whose keys start with `prefix`, in bytewise key order. Skips keys up to and including `after`.
-   */
+  /** Lists the objects whose keys start with `prefix`, in bytewise order. Skips keys up to and including `after`. */
   list(prefix: string, options: ListOptions): AsyncIterable<ListedObject>;
   /** Safe to call more than once. */
   remove(key: string, signal: AbortSignal): Promise<void>;

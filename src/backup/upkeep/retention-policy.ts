@@ -87,8 +87,8 @@ export function whatToKeep(
 }
 
 /**
- * A restore abandons the revisions after its target. For each epoch that ended within the retention period, returns the
- * last backup before that period, so that the restore can be undone.
+ * For each epoch that ended within the retention period, returns its last backup from before that period. A restore
+ * discards the revisions after its target, and keeping these backups allows that restore to be undone.
  */
 function startsOfAbandoned(epochs: readonly EpochHoldings[], sinceMs: number): readonly Full[] {
   return epochs.flatMap(({ fulls }, at) => {

@@ -147,7 +147,7 @@ async function segmentsToRemove(
   if (from === undefined) return bounds;
   const holding = await segmentOf(archive, epoch, bounds, from, signal);
   const header = await headerOf(archive, epoch, holding, signal);
-  // Unreadable headers can make `segmentOf` pick the wrong segment. Delete nothing if it may start after `from`.
+  // Unreadable headers can mislead `segmentOf`. Delete only if its segment is known to start at or before `from`.
   if (header === null || BigInt(header.firstRevision) > from) return null;
   // Keep each segment at which a restored epoch branches off from this epoch's log.
   const forks = epochs.flatMap(({ document: { parent } }) =>
@@ -189,8 +189,8 @@ export async function removePlanned(
 }
 
 /**
- * Returns a clock for {@link retain}. If the system clock jumps forward, the next `wallMs()` call ignores the jump, but
- * later calls do not. The delay gives operators a chance to fix the clock before backups expire too early.
+ * Returns a clock for {@link retain} that reports a forward jump of the system clock one `wallMs()` call late. This
+ * gives operators a chance to fix the clock before backups expire too early.
  */
 export function cautiousClock(clock: Clock): Clock {
   const read = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });

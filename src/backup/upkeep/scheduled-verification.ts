@@ -17,8 +17,8 @@ export interface ArchiveVerification {
   /** Human-readable descriptions of the problems that were found. */
   readonly problems: readonly string[];
   /**
-   * The revision range that may be missing events according to a hash mismatch, as decimal strings. The range is
-   * recorded as a gap in the log. Restoring a later revision then requires a full backup taken after the gap.
+   * After a hash mismatch, the range of revisions that may be missing events, as decimal strings. The range is recorded
+   * as a gap in the log. Restoring a later revision then requires a full backup taken after the gap.
    */
   readonly lost: { readonly from: string; readonly to: string } | null;
 }

@@ -22,9 +22,7 @@ export interface StartCheck {
   readonly problems: readonly string[];
 }
 
-/**
- * Restores the latest revision and starts a temporary etcd on it. Verifies the hash and key count that etcd reports.
- */
+/** Restores the latest revision, starts a temporary etcd on it, and verifies the hash and key count from that etcd. */
 export async function startNewest(
   archive: Archive,
   programs: EtcdPrograms,

@@ -9,7 +9,7 @@ export const ENTRY = { normal: 0, membership: 1 } as const;
 export const SEGMENT_BYTES = 64_000_000;
 export const FRAME_HEADER_BYTES = 8;
 
-/** Terms and indexes are numbers, because a segment holds up to a million of them and BigInt is slow. */
+/** Terms and indexes use `number`, because BigInt is slow and a segment can hold a million entries. */
 export interface RaftPosition {
   readonly term: number;
   readonly index: number;
@@ -23,7 +23,7 @@ export interface WalOwner {
 export interface Segment {
   readonly name: string;
   readonly sequence: number;
-  /** The index that followed the last entry when etcd began the segment. */
+  /** The index that the next log entry would have had when etcd created the segment. */
   readonly firstIndex: number;
 }
 
@@ -53,7 +53,7 @@ export function segmentsOf(names: readonly string[]): readonly Segment[] {
 /** Frames are padded to a multiple of 8 bytes, so that a torn write never splits a header. */
 export const paddingOf = (recordBytes: number): number => -recordBytes & 7;
 
-/** The upper half of a frame header, which repeats the size of the padding. */
+/** Returns the upper 32 bits of a frame header, in which etcd records the size of the padding. */
 export function paddingMark(recordBytes: number): number {
   const padding = paddingOf(recordBytes);
   return padding === 0 ? 0 : (0x80 + padding) * 2 ** 24;

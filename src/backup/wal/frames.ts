@@ -4,9 +4,9 @@ import { FieldCursor } from './field-cursor.ts';
 import { FRAME_HEADER_BYTES, paddingMark, paddingOf, RECORD, WalError, walDamage } from './format.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
-/** Far above etcd's request limit. It keeps a damaged header from causing a huge allocation. */
+/** Keeps a damaged header from causing a huge allocation. The limit is far above etcd's request size limit. */
 const RECORD_BYTES_MAX = 128 * 1024 * 1024;
-/** The most bytes that precede a record's data: the frame header, the type, the checksum and the data's length. */
+/** The maximum size of the fields before a record's data: frame header, type, checksum and data length. */
 const PREFIX_BYTES_MAX = FRAME_HEADER_BYTES + 2 + 6 + 5;
 /** The unit that a disk writes atomically. */
 const SECTOR_BYTES = 512;
@@ -30,7 +30,7 @@ export interface FramesEnd {
 }
 
 /**
- * Passes a segment's records to `visit`, up to the first one that is not intact.
+ * Passes a segment's records to `visit`. Stops before the first damaged or incomplete record.
  * @param previousCrc the checksum at the end of the previous segment, or `null` if that segment was not read
  */
 export async function readFrames(
@@ -97,8 +97,8 @@ function recordAt(bytes: Buffer, start: number): { type: number; storedCrc: numb
 }
 
 /**
- * Whether part of the frame was never written, and nothing follows the frame. etcd does not require the latter, so it
- * mistakes a zeroed sector between acknowledged entries for the end of the log.
+ * Whether the frame looks like an interrupted write: part of it was never written, and no data follows it. etcd itself
+ * does not check for later data, so it mistakes a zeroed sector between acknowledged entries for the end of the log.
  */
 async function isTornAt(file: ReadableFile, offset: number): Promise<boolean> {
   const nextSector = offset - (offset % SECTOR_BYTES) + SECTOR_BYTES;
@@ -116,7 +116,7 @@ async function isTornAt(file: ReadableFile, offset: number): Promise<boolean> {
   return false;
 }
 
-/** Returns the size of a frame if its header and its record agree on it. A damaged size could hide later records. */
+/** Returns the frame's size, or `null` if the header and the record disagree. A wrong size could hide later records. */
 async function confirmedFrameBytes(file: ReadableFile, offset: number): Promise<number | null> {
   const prefix = Buffer.alloc(PREFIX_BYTES_MAX);
   await file.readAt(prefix, offset);

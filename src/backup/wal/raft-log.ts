@@ -1,15 +1,15 @@
 import { type RaftPosition, walDamage } from './format.ts';
 
-/** Works out which Raft log a sequence of WAL records describes. It stores one position for each term. */
+/** Reconstructs the Raft log from a sequence of WAL records. Stores only the first position of each term. */
 export class RaftLog {
-  /** The last entry, or the snapshot that replaced it. */
+  /** The position of the last entry, or of the snapshot if a snapshot has replaced the log since then. */
   last: RaftPosition | null = null;
   commitIndex = 0;
   /** The index of the last snapshot that replaced the log, or 0. Earlier entries no longer count. */
   replacedAtIndex = 0;
   readonly #firstIndex: number;
   #termStarts: RaftPosition[] = [];
-  /** etcd records a leader's snapshot before committing it, and ignores it after a crash between the two steps. */
+  /** Snapshots from the leader that are recorded but not committed yet. After a crash, etcd ignores such snapshots. */
   #uncommittedSnapshots: RaftPosition[] = [];
 
   /** @param firstIndex the index in the name of the first segment that is read */

@@ -15,7 +15,7 @@ import {
 import { type RecordVisitor, readFrames } from './frames.ts';
 import { RaftLog } from './raft-log.ts';
 
-/** The files of a directory by name. The code that opened them must close them. */
+/** The open files of a directory, keyed by name. The code that opened the files must close them. */
 export type OpenFiles = ReadonlyMap<string, ReadableFile>;
 
 /** A log entry. Its data stays on disk until {@link readEntryData} is called. */
@@ -31,9 +31,9 @@ export interface WalEntry extends RaftPosition {
 export interface Wal {
   readonly owner: WalOwner | null;
   readonly log: Pick<Readonly<RaftLog>, 'last' | 'commitIndex' | 'replacedAtIndex' | 'termAt'>;
-  /** The consecutive entries after `afterIndex`. They begin later if a snapshot or a purge has removed some. */
+  /** The consecutive entries after `afterIndex`. The first ones may be missing because of a snapshot or a WAL purge. */
   readonly entries: readonly WalEntry[];
-  /** Why records may be missing. A torn final write does not count. */
+  /** The reason why records may be missing, or `null`. An interrupted final write does not count as damage. */
   readonly damage: string | null;
 }
 
@@ -52,7 +52,7 @@ export async function readWal(files: OpenFiles, afterIndex: number, signal: Abor
     const log = new RaftLog(segments[first]?.firstIndex ?? 0);
     const scan: Scan = { afterIndex, log, entries: [], owner: null };
     const damage = await scanSegments(files, segments.slice(first), scan, signal);
-    // A segment without entries does not reveal the last term.
+    // These segments have no entries, so the last term is unknown. Start again from one segment earlier.
     if (log.last === null && first > 0) continue;
     const entries = scan.entries.filter(
       ({ index, term }) => index > log.replacedAtIndex && log.termAt(index) === term,
@@ -97,7 +97,7 @@ async function scanSegments(
     if (end.problem !== null && !(end.isTorn && position === segments.length - 1)) {
       return `${name} is damaged at byte ${end.offset}: ${end.problem}`;
     }
-    // etcd syncs the metadata before it names a segment, so a crash cannot explain this.
+    // etcd syncs the metadata before it gives a segment its final name, so even a crash cannot lose the metadata.
     if (!hasMetadata) return `${name} has no metadata`;
     crc = end.crc;
   }
@@ -139,7 +139,7 @@ function addSnapshot(scan: Scan, data: FieldCursor): void {
 
 function addMetadata(scan: Scan, data: FieldCursor): void {
   const message = data.bytes.subarray(data.offset, data.end);
-  // The cursor only checks the layout here, because it would round the IDs.
+  // The cursor would round the 64-bit IDs, so use it only to check the layout. `decodeFields` reads the IDs.
   data.integer(1);
   data.integer(2);
   data.expectEnd();

@@ -46,7 +46,7 @@ export class WalEncoder {
   }
 }
 
-/** Every WAL message consists of integers, which etcd writes even if they are zero, and optional bytes. */
+/** Encodes a WAL message: integer fields, then an optional bytes field. Like etcd, it also writes zero integers. */
 function message(integers: readonly (number | bigint)[], bytes?: Uint8Array): Buffer {
   const parts = integers.map((value, position) =>
     value > 0 ? encodeFields([[position + 1, BigInt(value)]]) : Buffer.of((position + 1) << 3, 0),

@@ -138,7 +138,7 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
       acknowledgeUpdate(agent, message);
       return;
     case 'apply-operation':
-      // If the operation fails, re-register to report the actual resources, because the master assumes success.
+      // The master assumes that the operation succeeds. If it fails, re-register to report the actual resources.
       if (!applyOperation(agent, message)) register(agent);
       return;
     case 'acknowledge-operation':

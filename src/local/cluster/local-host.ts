@@ -119,7 +119,7 @@ export async function createLocalHost(
   };
 }
 
-/** Kills the processes that `find` returns until there are none. */
+/** Kills the processes that `find` returns, and repeats this until `find` returns none. */
 export async function killAll(
   { clock }: RoleWorld,
   find: (table: ProcessTable) => ReadonlySet<number>,

@@ -170,7 +170,7 @@ function addContainer(
     logger: options.logger,
     onEvent: (taskContainer, event) => {
       report(runtime, taskContainer ?? id, event);
-      // Starting the next executor at once would take CPU time from the task while it starts.
+      // Delay the next spare executor, because starting it now would take CPU time from the starting task.
       if (event.kind === 'running') void options.clock.sleep(REFILL_MS).then(pool.fill);
       if (event.kind === (isShared ? 'executor-ended' : 'exited')) forget(runtime, container);
     },

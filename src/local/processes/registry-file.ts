@@ -6,9 +6,7 @@ import { LocalMesosError } from './local-error.ts';
 
 /** Stores the registry so that it survives a master failover. */
 export interface RegistryStore {
-  /**
-   * Gives this master exclusive write access to the registry. Returns the stored registry, or `null` if none exists.
-   */
+  /** Gives this master exclusive write access. Returns the stored registry, or `null` if none exists. */
   takeOver(masterId: string): Registry | null;
   /** Saves the registry synchronously. Throws with code `registry-taken` if another master has taken over. */
   store(masterId: string, registry: Registry): void;

@@ -25,7 +25,7 @@ const REDIRECTS_MAX = 5;
 const KEY_OPTION = '--initial-snapshot-key-file';
 const KEY_CODES: ReadonlySet<ArchiveError['code']> = new Set(['encrypted', 'not-encrypted', 'wrong-key']);
 
-/** Reads nothing yet, because the option may stay set long after its files are gone. */
+/** Does not read the snapshot yet, because `--initial-snapshot` may stay set long after its files were deleted. */
 export function initialSnapshotOf(
   options: SchedulerOptions,
   { transport, clock }: { readonly transport: HttpTransport; readonly clock: Clock },
@@ -82,7 +82,7 @@ function unusable(place: string, error: unknown): OptionsError {
   ]);
 }
 
-/** Leaves out the user, the password and the query, which holds the signature of a presigned URL. */
+/** Formats a URL for messages. Omits the user, the password and the query, which may hold a presigned signature. */
 const placeOfUrl = ({ origin, pathname }: URL): string => origin + pathname;
 
 async function* download(

@@ -128,9 +128,9 @@ export function placeOf(archive: string, options: SchedulerOptions): ArchiveLoca
   };
 }
 
-/** In a recovery, a member's volume must hold the last full backup and all later revisions. */
+/** Caps the default at half the quota. In a recovery, a volume must hold the last full backup and the log after it. */
 function logBytesPerFullOf({ archiveFullAfterBytes: bytes, quotaBytes }: SchedulerOptions): number {
-  // The DC/OS package always sets the option, so the default is recognized by its value.
+  // Compare with the default value, because the DC/OS package sets this option even if the user did not.
   const isDefault = bytes === ARCHIVE_OPTIONS.archiveFullAfterBytes.initial;
   return isDefault ? Math.min(bytes, Math.floor(quotaBytes / 2)) : bytes;
 }

@@ -11,7 +11,7 @@ export interface DcosCluster {
   readonly tls: HttpTransportOptions;
 }
 
-/** The paths are spelled out because Mesos does not pass the image's PATH to `dcos task exec`. */
+/** Uses absolute paths, because Mesos does not pass the image's PATH to `dcos task exec`. */
 const IN_TASK = `dcos task exec <scheduler task> ${IMAGE_LAYOUT.node} ${IMAGE_LAYOUT.entry} <command>`;
 const FIND_SERVICE = 'Run dcos package list to see the installed services, and select one with --name.';
 
@@ -49,7 +49,7 @@ function routerError(service: string, status: number, method: string): Scheduler
       },
     );
   }
-  // The router checks permissions before it reports an unknown service, so a 403 can also hide a 404.
+  // The Admin Router checks permissions first, so a 403 can also mean that the service does not exist.
   if (status === 403) {
     return new SchedulerClientError('unreachable', `DC/OS denies you access to the service ${service}`, {
       hint: `Ask an administrator for the permission "dcos:adminrouter:service:${service} full".\n${FIND_SERVICE}`,

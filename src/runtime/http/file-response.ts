@@ -64,7 +64,7 @@ function fileReaderOf(response: Response): ReadableStreamBYOBReader | null {
   try {
     return response.body?.getReader({ mode: 'byob' }) ?? null;
   } catch {
-    // A standby scheduler relays the file as an ordinary stream.
+    // The body is an ordinary stream without BYOB support. This happens when a standby scheduler relays the file.
     return null;
   }
 }

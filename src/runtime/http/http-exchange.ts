@@ -9,7 +9,7 @@ export type RequestBody = string | AsyncIterable<Uint8Array> | null;
 
 /**
  * Sends a request, and resolves when the response's headers arrive. Rejects with raw Node.js errors. `signal` also
- * aborts the response's body, unless all of it has arrived.
+ * aborts the download of the response's body, if that is still in progress.
  */
 export function exchange(
   request: ClientRequest,
@@ -17,7 +17,7 @@ export function exchange(
   signal: AbortSignal,
 ): Promise<{ readonly head: IncomingMessage; readonly body: Readable }> {
   return new Promise((resolve, reject) => {
-    // This buffer takes in a short response, so that the connection is released even if the caller never reads it.
+    // Buffer the response, so that a short one releases the connection even if the caller never reads the body.
     const received = new PassThrough();
     let head: IncomingMessage | null = null;
     const fail = (error: Error): void => {
@@ -26,12 +26,12 @@ export function exchange(
     };
     const abort = (): void => fail(new Error('the request was aborted', { cause: signal.reason }));
     signal.addEventListener('abort', abort, { once: true });
-    // The reader gets the error from its iteration.
+    // Avoid an unhandled `error` event. The caller still gets the error when it reads the body.
     received.on('error', () => undefined);
     received.once('close', () => {
       if (head?.readableEnded !== true || !request.writableEnded) request.destroy();
     });
-    // A server may reset the connection after a complete response.
+    // Ignore errors after a complete response, because a server may reset the connection at that point.
     const failUnlessAnswered = (error: Error): void => {
       if (head?.complete !== true) fail(error);
     };
@@ -45,7 +45,7 @@ export function exchange(
       response.on('error', () => fail(new Error('the server closed the connection')));
       resolve({ head, body: response.pipe(received) });
     });
-    // Writing earlier would turn a failed TLS handshake into a generic write error.
+    // Send only once connected. Otherwise a failed TLS handshake would be reported as a generic write error.
     request.once('socket', (socket) =>
       whenConnected(socket, () => {
         if (!signal.aborted) send(request, body, failUnlessAnswered);

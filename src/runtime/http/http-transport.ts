@@ -51,7 +51,7 @@ export function createHttpTransport({
     const target = new URL(url);
     const options = { method, headers: withLength(headers, body), auth: null };
     if (target.protocol !== 'https:') return httpRequest(target, { ...options, agent });
-    // Loading the system's certificates is slow, so it waits for the first HTTPS request.
+    // Loading the system's certificates is slow, so do it only on the first HTTPS request.
     secureAgent ??= new SecureAgent({
       ...pool,
       ...(isInsecure ? { rejectUnauthorized: false } : { secureContext: trustedContext(ca) }),
@@ -88,7 +88,7 @@ export function createHttpTransport({
   };
 }
 
-/** Declares where the body ends. Node.js does not do this for every method, and a relayed length may be wrong. */
+/** Sets Content-Length or Transfer-Encoding. Node.js omits them for some methods, and a relayed length may be wrong. */
 function withLength(headers: SentRequest['headers'], body: RequestBody): SentRequest['headers'] {
   const { 'content-length': _relayed, ...others } = headers;
   if (body === null) return others;

@@ -8,7 +8,7 @@ import { isLoopback } from '../../framework/api/api-access.ts';
 const LOOKUP_TIMEOUT_MS = 5_000;
 /** The wildcard addresses. They are never advertised, because clients cannot connect to them. */
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
-/** Addresses for finding the default route. They are reserved for documentation, so only that route matches them. */
+/** Addresses for finding the default route. They are reserved for documentation, so no other route matches them. */
 const OTHER_MACHINES = ['198.51.100.1', '2001:db8::1'] as const;
 
 /** Returns the local address that this machine uses to reach a host, or `null` if there is no route. */
@@ -66,7 +66,7 @@ async function systemRouteTo(host: string): Promise<string | null> {
   try {
     return await new Promise<string>((done, reject) => {
       socket.once('error', reject);
-      // Any port works, because connecting a UDP socket only selects a route and sends nothing.
+      // The port does not matter, because nothing is sent.
       socket.connect(9, target.address, () => done(socket.address().address));
     });
   } catch {

@@ -4,7 +4,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { describeError } from '../../base/errors.ts';
 import { listeningUrls } from '../machine/listening-urls.ts';
 
-/** Shorter than the timeout in docker/Dockerfile, so that Docker records the reason for a failure. */
+/** Shorter than the health check timeout in docker/Dockerfile, so that Docker can record why the check failed. */
 const ANSWER_MS_MAX = 5_000;
 
 export interface ContainerHealth {
@@ -13,9 +13,9 @@ export interface ContainerHealth {
 }
 
 /**
- * Checks /v1/liveness of the scheduler in this container. The address comes from the kernel, because the options do not
- * reveal it if the port is 0 or the options file has changed. Containers without a scheduler pass: Mesos checks the
- * members, and other commands have nothing to check.
+ * Checks /v1/liveness of the scheduler in this container. Asks the kernel for the scheduler's address, because the
+ * options are no help if the port is 0 or the options file has changed. A container without a scheduler counts as
+ * healthy, because Mesos checks the members and other commands need no check.
  */
 export async function checkContainerHealth(): Promise<ContainerHealth> {
   const pid = await findScheduler();
@@ -42,7 +42,7 @@ async function findScheduler(): Promise<number | null> {
   for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     const commandLine = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
     if (!/^[^\0]*node\0.*etcd-mesos(\.js)?\0scheduler\0/.test(commandLine)) continue;
-    // A container that shares the host's PIDs also sees the schedulers of other containers.
+    // Compare mount namespaces, because with the host's PID namespace, other containers' schedulers are visible too.
     if ((await readlink(`/proc/${pid}/ns/mnt`).catch(() => null)) === ownMounts) return Number(pid);
   }
   return null;

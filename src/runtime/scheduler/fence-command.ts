@@ -10,7 +10,7 @@ const FENCE_MS = 120_000;
 const LAST_OUTPUT_MS = 500;
 const OUTPUT_CHARACTERS_MAX = 400;
 
-/** Rejects with an {@link OptionsError} if the program cannot be run, so that this is not first noticed in an outage. */
+/** Rejects with an {@link OptionsError} if the program cannot be run, so that the mistake is found before an outage. */
 export async function fenceCommandOf(
   program: string,
   timeoutMs: number = FENCE_MS,
@@ -22,7 +22,7 @@ export async function fenceCommandOf(
   }
   return async ({ hostname, agentId }, signal) => {
     signal.throwIfAborted();
-    // An agent chooses its own host name.
+    // Do not trust the host name, because the agent chooses it.
     if (hostname.startsWith('-'))
       throw new Error(`the host name ${printable(hostname)} looks like an option`);
     const problem = await run(program, [hostname, agentId], timeoutMs, signal);
@@ -30,14 +30,14 @@ export async function fenceCommandOf(
   };
 }
 
-/** Returns `null` after exit code 0. Otherwise describes the failure, with the end of the output. */
+/** Returns `null` if the command exits with 0. Otherwise describes the failure, including the end of the output. */
 async function run(
   program: string,
   args: readonly string[],
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<string | null> {
-  // The command gets its own process group, so that no child of a killed script can switch off the host later.
+  // Use a new process group, so that a kill also stops the command's children. They could switch off the host later.
   const child = spawn(program, args, { detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
   const { promise, resolve } = Promise.withResolvers<string | null>();
   const streams = [child.stdout, child.stderr];

@@ -3,7 +3,7 @@ import { GATEWAY_PATH } from '../../backup/store/gateway-wire.ts';
 import { type ApiEnvironment, NOT_READY, problem } from '../../framework/api/api-routes.ts';
 import type { Gateway } from '../../framework/recovery/gateway.ts';
 
-/** Serves the members' gateway on the API's port. It is not one of the API's routes, because it has its own tickets. */
+/** Adds the gateway through which members read the archive. It bypasses the API's routes because it checks tickets. */
 export function withGateway(api: Hono<ApiEnvironment>, gateway: () => Gateway | null): Hono<ApiEnvironment> {
   return new Hono<ApiEnvironment>()
     .get(GATEWAY_PATH, async (context) => {

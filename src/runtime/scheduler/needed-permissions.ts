@@ -25,12 +25,12 @@ export interface NeededPermissions {
 
 interface Assumptions {
   readonly user: string;
-  /** Explains values that the options leave open, and that may be different where the scheduler runs. */
+  /** Explains the values that were assumed because no option sets them. They may differ on the scheduler's machine. */
   readonly notes: readonly string[];
 }
 
 const PACKAGE_USER = 'nobody';
-/** The scheduler's options are invalid without a master. This address is never contacted. */
+/** A placeholder, because the scheduler's options are invalid without a master. This address is never contacted. */
 const ANY_MASTER = { MESOS_MASTER: '', ETCD_MESOS_MASTER: 'zk://master.invalid:2181/mesos' };
 
 /** Works out the permissions of a scheduler with these options. Rejects if the options are invalid. */
@@ -43,7 +43,7 @@ export async function neededPermissions(inputs: Omit<OptionInputs, 'file'>): Pro
     environment: { ...environment, ...ANY_MASTER },
     file: ofPackage ?? file,
   });
-  // Credentials are read only if nothing else names the principal, because they may not exist on this machine.
+  // Read the credentials only if `--principal` is not set, because they may not exist on this machine.
   const principal = options.principal ?? (await accountName(options, environment['MESOS_SANDBOX']));
   const dcos = packageAssumptions(options);
   const mesos = ofPackage === null ? plainAssumptions(options) : dcos;

@@ -4,12 +4,12 @@ import type { PortAnswer } from '../../framework/recovery/recovery-ports.ts';
 
 const PROBE_MS = 1_000;
 
-/** See `RecoveryPorts.probe`. `HttpTransport` cannot be used, because it does not tell whether it has connected. */
+/** See `RecoveryPorts.probe`. Avoids `HttpTransport`, which does not report whether the connection was established. */
 export async function probePort(url: string, signal: AbortSignal): Promise<PortAnswer> {
   const { promise, resolve } = Promise.withResolvers<PortAnswer>();
   const request = (url.startsWith('https:') ? httpsRequest : httpRequest)(url, { agent: false, signal });
   const giveUp = (): void => resolve({ kind: request.socket?.connecting === false ? 'silent' : 'unknown' });
-  // If this process was busy, the response may have arrived already. It is read before `setImmediate` fires.
+  // If this process was busy, a response may be waiting unread. `setImmediate` lets Node.js read it before giving up.
   const timer = setTimeout(() => setImmediate(giveUp), PROBE_MS);
   request.on('error', (error) => resolve({ kind: kindOf(error) }));
   request.on('response', ({ statusCode, headersDistinct }) => {
@@ -27,7 +27,7 @@ export async function probePort(url: string, signal: AbortSignal): Promise<PortA
 }
 
 function kindOf(error: NodeJS.ErrnoException): 'refused' | 'foreign' | 'unknown' {
-  // A host name can have several addresses.
+  // If the host name has several addresses, there is one error for each address.
   const errors: NodeJS.ErrnoException[] = error instanceof AggregateError ? error.errors : [error];
   if (errors.every(({ code }) => code === 'ECONNREFUSED')) return 'refused';
   return error.code?.startsWith('HPE_') === true ? 'foreign' : 'unknown';

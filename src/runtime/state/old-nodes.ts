@@ -11,12 +11,12 @@ export interface OldNodeSearch {
   readonly frameworkName: string;
   /** Where this scheduler stores its state, or `null` if it uses files. */
   readonly state: ZooKeeperUrl | null;
-  /** Where the Mesos masters hold their election, or `null` if they were given by address. */
+  /** The ZooKeeper URL of the Mesos masters, or `null` if the options list the masters' own addresses. */
   readonly masters: ZooKeeperUrl | null;
   readonly connect: (url: ZooKeeperUrl) => ZooKeeper;
 }
 
-/** The path in the default of `etcd.zk`, in package revisions 0 and 1. */
+/** The ZooKeeper path that revisions 0 and 1 of the DC/OS package use by default (option `etcd.zk`). */
 const OLD_DEFAULT_PATH = '/etcd';
 
 /**
@@ -35,7 +35,7 @@ export async function findOldNodes({
     ...[...parents].map(
       (parent) => ({ revision: '0 or 1', path: childPath(parent, `${name}_framework_id`) }) as const,
     ),
-    // An uninstall of revision 2 deletes this node, but leaves its parent.
+    // Check this node rather than its parent, because uninstalling package revision 2 leaves the parent behind.
     { revision: '2', path: `/dcos-service-${name}/FrameworkID` } as const,
   ];
   const ensembles = new Map(

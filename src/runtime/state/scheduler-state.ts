@@ -39,7 +39,7 @@ export interface SchedulerState {
    */
   connected(signal: AbortSignal): Promise<void>;
   readonly masters: MasterSource;
-  /** Searches the ZooKeepers of the state and of the masters for nodes of an older revision of the DC/OS package. */
+  /** Finds nodes left by an older revision of the DC/OS package, in this scheduler's and the masters' ZooKeeper. */
   readonly findOldNodes: () => Promise<readonly OldNode[]>;
   /**
    * Returns the key that signs orders. Only the active scheduler may call this method, because the call can create the
@@ -110,7 +110,7 @@ export async function openStateToRead(options: SchedulerOptions, log: Logger): P
       const url = validZooKeeperUrl(zkState);
       const store = await openZooKeeperStateStore({
         zooKeeper: ensembles.at(url),
-        // Opening the nodes as protected would rewrite their ACLs.
+        // Pass `false`, because opening the nodes as protected would rewrite their ACLs.
         nodes: frameworkNodes(url.path, flattenFrameworkName(frameworkName), false),
         clock: createSystemClock(),
         ids: createSystemIds(),

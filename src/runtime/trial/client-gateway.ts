@@ -13,11 +13,11 @@ export interface GatewayAddress {
   readonly port: number;
 }
 
-/** Runs the proxy inside a trial. The members' own ports are random and change when a member is replaced. */
+/** A proxy that gives a trial cluster one fixed address. Member ports are random and change on replacement. */
 export interface ClientGateway {
   /** The URL for clients on this machine. */
   readonly url: string;
-  /** Starts to forward clients to the cluster of this scheduler. Earlier clients are disconnected. Call it once. */
+  /** Starts forwarding clients to this scheduler's cluster. Until then, connections are closed. Call this only once. */
   follow(schedulerUrl: string): void;
   /** Stops listening and closes all connections. */
   close(): Promise<void>;

@@ -60,7 +60,7 @@ export async function startLocalTrial(
     hostname: `agent-${index + 1}`,
     ...AGENT,
   }));
-  // Keep the API port out of the port ranges that new agents choose. Restarted agents need their previous ranges.
+  // Hold the API port while new agents choose their ports. Skip this on a restart, as agents need their old ranges.
   const apiPort = options.port ?? DEFAULT_PORT;
   const held = apiPort === 0 || existsSync(directory.configFile) ? null : await claimPorts(apiPort, apiPort);
   const cluster = await startMesos({ directory: path.join(directory.path, 'mesos'), agents }).finally(() =>

@@ -73,7 +73,7 @@ function toTask(agentId: string, { frameworkId, role, task, executorId, status, 
   };
 }
 
-/** @param mayBeInFlight whether to keep unreported executors, whose launch may not have reached the agent yet */
+/** @param mayBeInFlight whether to keep executors that the agent omitted, as their launch may still be in transit */
 export function restoreExecutors(
   agent: Agent,
   reported: readonly AgentExecutor[],
