@@ -38,7 +38,7 @@ export interface EtcdEndpoint {
 const ETCD_CALL_MS_MAX = 15_000;
 /** The deadline for calls that process the entire database. Callers set a tighter limit with their signal. */
 const LONG_CALL_MS_MAX = 3_600_000;
-/** The maximum size of a gRPC message. The member list and status of even a seven-member cluster are far smaller. */
+/** The maximum size of a gRPC message. It is far more than the member list or the status of seven members needs. */
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -152,7 +152,6 @@ async function fetchClusterVersion(
   return typeof etcdcluster === 'string' && /^\d+\.\d+\.\d+/.test(etcdcluster) ? etcdcluster : null;
 }
 
-/** Creates a client that reads and writes keys through a single member. */
 export function createKvClient(endpoint: EtcdEndpoint, clock: Clock): KvClient {
   const { call, close } = openChannel(endpoint, clock);
   return {

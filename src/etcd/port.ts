@@ -120,7 +120,7 @@ export interface StreamClient {
 export interface WatchResponse {
   readonly clusterId: string;
   readonly memberId: string;
-  /** The member's current revision. Only a progress notification guarantees that the watch has caught up with it. */
+  /** The member's current revision. The watch may be behind this revision, except in a progress notification. */
   readonly revision: bigint;
   readonly created: boolean;
   readonly cancelled: boolean;

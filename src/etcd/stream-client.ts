@@ -13,8 +13,8 @@ import { EtcdError, type StreamClient, type WatchResponse } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
 /**
- * The HTTP/2 flow-control window. It also limits how much data is buffered for a slow reader. The default of 64 KiB
- * holds only two snapshot messages, so a download would keep waiting for network round trips.
+ * The HTTP/2 flow-control window. The window also limits how much data is buffered for a slow reader. The default of 64
+ * KiB holds only two snapshot messages, so a download would keep waiting for network round trips.
  */
 const FLOW_CONTROL_BYTES = 4 * 1024 * 1024;
 

@@ -12,7 +12,10 @@ export interface SchedulerConfig {
   readonly storage: StorageConfig;
   readonly ports: FixedPorts;
   readonly spec: Spec;
-  /** What members run. If `spec.artifact` is an image, this is the tarball for agents that cannot start it, if any. */
+  /**
+   * The binaries that members run. If `spec.artifact` is an image, this is the fallback tarball, if there is one, for
+   * agents that cannot start the image.
+   */
   readonly artifact: Artifact;
   readonly bootstrap: BootstrapMode;
   /** The uninstall options, or `null` if no uninstall was requested. */
@@ -48,7 +51,7 @@ export interface FrameworkConfig {
   readonly hostname?: string;
   /** The base URL at which proxies reach this scheduler's API. */
   readonly apiUrl?: string;
-  /** The `zk://` address of the node `endpoints`. Absent if the state is stored in files. */
+  /** The `zk://` address of the ZooKeeper node `endpoints`. Absent if the state is stored in files. */
   readonly endpointsNodeUrl?: string;
 }
 
@@ -105,9 +108,9 @@ export interface ImageArtifact {
 }
 
 /**
- * Controls startup when no cluster record is stored. `auto` adopts an existing cluster or else creates a new cluster.
- * `adopt` fails if no cluster exists, and `restore` recovers it from the archive instead. `new` creates a new cluster
- * without adopting one.
+ * Controls startup when no cluster record is stored. `auto`, `adopt` and `restore` all adopt an existing cluster. If
+ * there is none, `auto` creates one, `adopt` fails, and `restore` recovers the cluster from the archive. `new` always
+ * creates a new cluster.
  */
 export type BootstrapMode = 'auto' | 'adopt' | 'restore' | 'new';
 

@@ -144,7 +144,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
 
 /** Returns the supervisors to poll. A supervisor is polled for as long as its task might be running. */
 function watchTargetsOf({ seats, oldDisks }: ClusterRecord, { mesos }: Observation): readonly WatchTarget[] {
-  // The host of an old disk may be gone for good, so it is polled only while Mesos reports the task.
+  // Poll an old disk's supervisor only while Mesos reports its task as alive, because the host may be gone for good.
   const returned = oldDisks
     .filter(({ state, seat }) => state !== 'kept' && mesos.tasks.get(seat.task)?.kind === 'alive')
     .map(({ seat }) => seat);

@@ -66,7 +66,7 @@ interface Confirmed {
   readonly members: readonly EtcdMember[] | null;
 }
 
-/** The cached alarm list. `errors` is a copy of that field of etcd's status from when the list was fetched. */
+/** The cached alarm list, and the `errors` field of etcd's status at the time when the list was fetched. */
 interface KnownAlarms {
   readonly errors: string;
   readonly alarms: Probe['alarms'];
@@ -195,7 +195,7 @@ export class EtcdMonitor {
         if (!signal.aborted) this.#options.onQuorum(atMs);
         return { atMs, needsUser, members: await unlessRefused(client.members(within)) };
       });
-      // Poll at once when a quorum is first confirmed, because only then are a new member's IDs trusted.
+      // Poll right after the first successful quorum check, because a new member's IDs are not trusted before that.
       if (this.#confirmed === null && hasLeader(this.#seen)) this.#pause.abort();
       if (!confirmation.isOutdated) this.#confirmed = confirmed;
     } catch {
@@ -219,9 +219,8 @@ export class EtcdMonitor {
   }
 
   /**
-   * Fetches the alarm list. Each fetch adds a Raft log entry, so it happens only when the `errors` field of etcd's
-   * status changes. That field also mentions the alarms, but its text varies too much between etcd versions to be
-   * parsed.
+   * Fetches the alarm list, but only when the `errors` field of etcd's status changes, because each fetch adds a Raft
+   * log entry. That field also names the alarms, but its text varies too much between etcd versions to be parsed.
    */
   async #readAlarms(signal: AbortSignal): Promise<void> {
     const errors = this.#seen.kind === 'answered' ? this.#seen.status.errors.join('\n') : '';

@@ -63,7 +63,7 @@ const KILL_MS_MAX = 10_000;
 const RECHECK_MS = 5_000;
 /** How long to wait for etcd to log that it accepts peer connections. After that, it is assumed to accept them. */
 const PEERS_MS_MAX = 1_500;
-/** etcd opens its ports before it reads its data, so this limit does not depend on the size of the database. */
+/** How long to wait for etcd to open its ports. etcd opens them before reading its data, whatever the database size. */
 const LISTEN_MS_MAX = 100;
 
 /** Starts etcd, restarts it whenever it exits, and stops it on request. */

@@ -169,9 +169,9 @@ async function writeIdentity(directory: string, identity: StoredIdentity): Promi
 }
 
 /**
- * Stores the fence even on a full disk, where a new scheduler could otherwise neither read the log nor free up space.
- * Overwriting the file needs no new block, and is atomic because the file fits into one sector. The file can grow only
- * by its final newline, so it stays valid if a power loss discards the new length.
+ * Stores the fence even on a full disk. Otherwise, a new scheduler could neither read the log nor free up space. On a
+ * full disk, the file is overwritten in place, which needs no new block and is atomic within one sector. At most the
+ * final newline extends the file, so the JSON stays valid if a power loss discards the new length.
  */
 async function writeFence(root: string, fence: Fence): Promise<void> {
   try {

@@ -219,8 +219,8 @@ function startDraft(view: MemberView, order: Order & { kind: 'start-draft' }): W
       floor: null,
     };
     const work = start(view, { ...order, kind: 'start', args });
-    // etcd answers its peers only after its corruption check, so founders would wait for each other until it times out.
-    // The scheduler has already compared the hashes of their data.
+    // Skip the corruption check on a founder's first start. etcd responds to its peers only after that check, so the
+    // founders would wait for each other until it times out. The scheduler has already compared their data hashes.
     return work.kind === 'start' ? { ...work, unchecked: view.floor === null } : work;
   }
   if (draft?.epoch !== epoch || draft.attempt !== attempt || draft.token !== token) {
@@ -264,7 +264,7 @@ export const REFUSAL_OF: Readonly<Record<DataProblem, OrderProblem>> = {
   corrupt: 'volume-error',
 };
 
-/** Returns a rejection unless etcd is running and its data matches the order's epoch and bootstrap attempt. */
+/** Rejects the order if etcd is not running, or if its data is from a different epoch or bootstrap attempt. */
 function refusalToAsk(view: MemberView, order: Order): Work | null {
   const { identity } = view;
   if (identity === null || view.etcd !== 'running')

@@ -31,7 +31,7 @@ const STOP_GRACE_MS = 8_000;
 /** The delay before retrying an unreadable volume. */
 export const VOLUME_RETRY_MS = 5_000;
 
-/** These orders cannot affect the quorum. Discarding the quorum check would make a single member look degraded. */
+/** Orders that cannot affect the quorum. The last quorum check is kept, or a single member would look degraded. */
 const KEEP_QUORUM: ReadonlySet<OrderKind> = new Set(['compact', 'hash-kv', 'measure-space']);
 
 const NEVER = new AbortController().signal;
@@ -190,7 +190,7 @@ export class MemberEtcd {
     });
     const running = { monitor, client };
     if (!ended.aborted) this.#running = running;
-    // After a refused connection, the gRPC client would back off for longer than etcd needs to start.
+    // Wait for etcd's port. After a refused connection, the gRPC client would back off for longer than etcd's startup.
     await this.process.whenListening();
     await monitor.run(ended);
     client.close();

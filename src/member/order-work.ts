@@ -29,7 +29,7 @@ export interface OrderWorkOptions {
   readonly onChange: () => void;
 }
 
-/** These orders also work if the files of the member's epoch are corrupt, because a recovery replaces that epoch. */
+/** Orders that are allowed even if the current epoch's files are corrupt, because a recovery replaces that epoch. */
 const RECOVERY_ORDERS: ReadonlySet<OrderKind> = new Set(['fence', 'run-job', 'discard']);
 
 /** Executes accepted orders and tracks their progress for the member status. */

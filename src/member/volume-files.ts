@@ -55,7 +55,7 @@ export async function emptyDirectory(directory: string): Promise<void> {
   await mkdir(directory, { mode: 0o700 });
 }
 
-/** Replaces the epoch's directory on the WAL volume with one that has no WAL yet. */
+/** Replaces the epoch's directory on the WAL volume with a new directory that contains no WAL yet. */
 export async function createLogHome(
   walRoot: string,
   { epoch, attempt, token }: StoredIdentity,

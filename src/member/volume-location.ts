@@ -57,7 +57,7 @@ async function endsWithTask(real: string, path: string, location: VolumeLocation
   return !mounts.has(real) && !mounts.has(resolve(location.sandbox, path));
 }
 
-/** Returns the executor's sandbox. In a Mesos pod, it contains the task's sandbox, and both are deleted together. */
+/** Returns the executor's sandbox. In a Mesos pod, the task's sandbox is inside it and is deleted with it. */
 function executorSandbox(sandbox: string): string {
   return /^.*\/executors\/[^/]+\/runs\/[^/]+(?=\/|$)/.exec(sandbox)?.[0] ?? sandbox;
 }

@@ -21,7 +21,7 @@ export interface Trouble {
 }
 
 export interface KnownVolume {
-  /** Whether the volume belongs to this member and its fence is readable, even if the files of an epoch are not. */
+  /** Whether the volume belongs to this member and its fence is readable. An epoch's files may still be unreadable. */
   readonly isOwned: boolean;
   readonly recovery: RecoveryFiles;
   readonly fence: Fence | null;
@@ -30,9 +30,7 @@ export interface KnownVolume {
   readonly data: DataState;
   /** True once a WAL has been seen in this data directory. If the WAL then disappears, data was lost (invariant S5). */
   readonly logSeen: boolean;
-  /**
-   * The highest Raft log position saved on the volume. A position is reported only after it is saved (invariant S4).
-   */
+  /** The highest Raft log position on the volume. Positions are saved before they are reported (invariant S4). */
   readonly floor: LogPosition | null;
   /** Why the volume cannot be used at all. */
   readonly trouble: Trouble | null;
@@ -90,7 +88,7 @@ export class VolumeState {
       this.#note({ fence: await volume.readFence() });
       isOwned = true;
       const identity = await volume.readIdentity();
-      // An order can fail after it has replaced the data.
+      // Reset the cached state if the volume has a newer epoch. An order may have replaced the data and then failed.
       if (identity !== null && identity.epoch > (this.#known.identity?.epoch ?? 0)) {
         this.#note({ floor: null, logSeen: false, dataTrouble: null });
       }
@@ -172,12 +170,12 @@ export class VolumeState {
   }
 
   async removeEpochsBefore(epoch: number): Promise<void> {
-    // Deleting gigabytes takes a while, and must not hold up the writes for the running etcd.
+    // Bypass the write queue. Deleting gigabytes is slow, and must not delay the writes for the running etcd.
     await this.#options.volume.removeEpochsBefore(epoch);
     await this.readRecoveryFiles();
   }
 
-  /** Rechecks which files of a recovery exist. Never rejects, because etcd can run without this knowledge. */
+  /** Rechecks which recovery files exist. Never rejects, because etcd can run even if this check fails. */
   async readRecoveryFiles(): Promise<void> {
     const { volume, log } = this.#options;
     await this.#inTurn(async () => {

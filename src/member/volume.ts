@@ -35,7 +35,7 @@ export interface MemberVolume {
   writeFence(fence: Fence): Promise<void>;
   /** Reads identity.json from the newest epoch's directory. Returns `null` if the volume has no such file. */
   readIdentity(): Promise<StoredIdentity | null>;
-  /** Creates an empty data directory, then writes the identity. Deletes work files and a failed bootstrap's data. */
+  /** Creates an empty data directory, then writes the identity. Deletes recovery files and failed bootstrap data. */
   createData(identity: StoredIdentity): Promise<void>;
   /** Rewrites the identity file without touching the data. */
   writeIdentity(identity: StoredIdentity): Promise<void>;
@@ -66,7 +66,7 @@ export interface MemberVolume {
 }
 export type RecoveryFiles = Pick<RecoveryStatus, 'draft' | 'hasWorkFiles' | 'hasOldEpochs'>;
 
-/** Paths relative to the data volume. A draft includes its small WAL, because the WAL volume may be full. */
+/** Paths relative to the data volume. A draft keeps its small WAL on this volume, as the WAL volume may be full. */
 export const RECOVERY_LAYOUT = {
   directory: 'recovery',
   dataFile: 'recovery/snapshot.db',

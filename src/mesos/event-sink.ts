@@ -140,9 +140,7 @@ interface Found {
 
 /** Finds the object boundaries in a JSON array that arrives in chunks. */
 function createScan(): {
-  /**
-   * Scans one chunk. If the chunk ends inside an offer, returns that offer's start offset. Otherwise returns `null`.
-   */
+  /** Scans one chunk. Returns the start offset of an offer that is incomplete at the end of the chunk, or `null`. */
   over(part: Uint8Array, found: Found): number | null;
 } {
   let depth = 0;

@@ -20,7 +20,7 @@ const LIFE_MS_MAX = 7 * 86_400_000;
 const LIFE_MS_DEFAULT = 300_000;
 /** Minimum delay before a failed login is retried. */
 export const LOGIN_RETRY_MS = 1_000;
-/** The minimum age at which a rejected token is renewed. This prevents a rapid loop of useless logins. */
+/** A rejected token is renewed only if it is at least this old. This prevents a rapid loop of useless logins. */
 export const RENEW_INTERVAL_MS_MIN = 10_000;
 const RESPONSE_BYTES_MAX = 64 * 1024;
 /** The tolerated clock skew between this machine and the login server. A larger skew can make logins fail. */

@@ -1,7 +1,6 @@
 import { hideCredentials } from '../base/hide-credentials.ts';
 import { MesosError } from './errors.ts';
 
-/** Finds the Mesos masters. */
 export interface MasterSource {
   /**
    * Returns the base URLs to try, in order and without a trailing slash, such as `http://10.0.0.1:5050`. The list is

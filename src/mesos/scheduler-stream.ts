@@ -14,7 +14,6 @@ import type { Session } from './session.ts';
 import { SilenceWatch } from './silence-watch.ts';
 import type { SchedulerEvent } from './wire.ts';
 
-/** The scheduler API path, relative to a master's base URL. */
 export const SCHEDULER_PATH = '/api/v1/scheduler';
 /** The timeout for receiving one complete RecordIO record. It applies even if bytes keep trickling in. */
 export const RECORD_MS_MAX = 300_000;

@@ -17,7 +17,6 @@ export class ServiceAccountError extends CodedError<'malformed'> {}
 
 const TEXT_CHARS_MAX = 64 * 1024;
 const KEY_BITS_MIN = 2048;
-/** How long a signed login request is valid. */
 const LOGIN_VALID_MS = 120_000;
 
 const credentialSchema = z.object({

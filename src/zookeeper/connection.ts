@@ -118,7 +118,7 @@ export async function openConnection(
   }
 }
 
-/** Must run before any other request. Otherwise, the client could create nodes that anyone can modify. */
+/** Call this before any other request. Otherwise, the client could create nodes that anyone can modify. */
 async function authenticate(
   connection: Connection,
   credentials: DigestCredentials,

@@ -25,7 +25,7 @@ export function createEndpointsNode({
       await ensureNode(session, path, nodes);
       const { stat } = await session.get(path);
       if (!isActive()) return;
-      // A new node starts out private, and a standby of an earlier release makes the node private again.
+      // Set the ACL on every write. A new node is private, and a standby of an earlier release makes it private again.
       if (nodes.isProtected) await session.setAcl(path, aclOf(nodes, path));
       await session.set(path, Buffer.from(text, 'utf8'), stat.version);
     },

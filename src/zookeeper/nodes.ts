@@ -13,7 +13,7 @@ export interface FrameworkNodes {
   readonly election: string;
   /** The node in which the cluster's client and peer URLs are published for service discovery. */
   readonly endpoints: string;
-  /** Whether the scheduler has ZooKeeper credentials. If so, other users can only read `endpoints`. */
+  /** Whether the scheduler has ZooKeeper credentials. If so, other users may read `endpoints` and nothing else. */
   readonly isProtected: boolean;
   readonly acl: readonly Permission[];
 }

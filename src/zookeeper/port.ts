@@ -16,7 +16,6 @@ export interface SessionOptions {
   readonly signal?: AbortSignal;
   readonly waitMs?: number;
 }
-/** How long to wait for a connection by default. */
 export const SESSION_WAIT_MS = 10_000;
 
 /**

@@ -66,7 +66,7 @@ export async function restrictTree(
     const acl = (await session.acl(node)).filter(
       ({ scheme, perms }) => !(isPublic && scheme === PUBLIC_READ.scheme && perms === PUBLIC_READ.perms),
     );
-    // A single digest entry must be this session's own, because otherwise it could not have read the base node's ACL.
+    // A single digest entry must belong to this session. Otherwise, reading the base node's ACL would have failed.
     const isRestricted = acl.length === 1 && acl[0]?.scheme === 'digest' && acl[0].perms === ALL_PERMS;
     if (!isRestricted || isPublic) await session.setAcl(node, aclOf(nodes, node));
     if (!isRestricted) open.push(node);

@@ -12,8 +12,8 @@ import { isUnconfirmed } from './seats-found-in-offers.ts';
 
 /**
  * Prevents a scheduler from creating a cluster if another cluster already uses the framework name. The check relies on
- * the master's framework list. If that list omits this scheduler's own framework, it may be hiding others too. An
- * operator must then confirm the first start with `--bootstrap=new`.
+ * the master's framework list. If that list omits this scheduler's own framework, the master may be hiding other
+ * frameworks too. An operator must then confirm the first start with `--bootstrap=new`.
  */
 export interface FirstStartCheck {
   readonly isConfirmed: boolean;
@@ -90,8 +90,8 @@ function otherClusterError(name: string, cluster: string, slot: string): Schedul
 
 /**
  * Checks whether the master lists this scheduler's framework. The master silently omits frameworks that the principal
- * may not view. If it omits this framework, it could also be hiding an existing cluster. Retries until the master
- * responds. Rejects if `signal` aborts or a non-retryable `MesosError` occurs.
+ * may not view. If this framework is omitted, the master could also be hiding an existing cluster. Retries until the
+ * master responds. Rejects if `signal` aborts or a non-retryable `MesosError` occurs.
  */
 async function canSeeOwnFramework(
   { ports, log }: FirstStartInput,

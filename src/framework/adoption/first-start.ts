@@ -35,9 +35,9 @@ export interface FirstStartInput {
 export const MASTER_RETRY_MS = 1_000;
 /** How long the scheduler waits for agents to re-register with a newly elected master. */
 const AGENTS_AWAITED_MS = 120_000;
-/** The longest wait for agents that a master without its registry does not expect. */
+/** How long to wait for unlisted agents, in case the master has lost its registry. See {@link mayLackAgents}. */
 const UNLISTED_AGENTS_MS = 30_000;
-/** After one agent has re-registered, the others follow within a ZooKeeper session timeout. */
+/** Once one agent has re-registered, the others follow within this time, which is a ZooKeeper session timeout. */
 const REREGISTERING_MS = 10_000;
 
 /**
@@ -48,7 +48,7 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
   const { config, ports } = input;
   const fresh = (frameworkId: string | null): ClusterRecord => freshRecord({ config, ports, frameworkId });
   const findings = await findInMesos(input, signal);
-  // Only a new cluster is refused. One of ours that already exists must stay manageable, whatever else has its name.
+  // Check for name conflicts only before creating a cluster. An existing etcd-mesos cluster must stay manageable.
   if (findings === null || findings.seats.length === 0 || config.bootstrap === 'new') {
     refuseOldCluster(config.framework, findings?.facts ?? null, (await ports.findOldNodes?.()) ?? []);
   }
@@ -127,9 +127,7 @@ function freshRecord({
   });
 }
 
-/**
- * Waits for the master and its agents, then searches for this framework's seats. Returns `null` if access is denied.
- */
+/** Waits for the master and its agents, then finds this framework's seats. Returns `null` if access is denied. */
 async function findInMesos(
   input: FirstStartInput,
   signal: AbortSignal,
@@ -144,7 +142,7 @@ async function findInMesos(
       const facts = await readMasterFacts(client, signal);
       const findings = { ...findOurs(facts, config.framework.name), facts };
       answeredAtMs ??= clock.monotonicMs();
-      // --bootstrap=new is the operator's way past agents that never return.
+      // Do not wait with --bootstrap=new, so that an operator can start a cluster even if some agents never return.
       if (config.bootstrap === 'new') return findings;
       const mayGrow = clock.monotonicMs() - answeredAtMs < UNLISTED_AGENTS_MS && mayLackAgents(facts, ports);
       if (findings.agentsAwaited === 0 && !mayGrow) return findings;
@@ -172,8 +170,8 @@ async function findInMesos(
 }
 
 /**
- * Masters that were rebuilt together with their ZooKeeper have an empty registry. They report no missing agents, although
- * a cluster may be running on agents that are about to find the new leader in ZooKeeper.
+ * Whether the master's agent list may be incomplete. A master that was rebuilt together with ZooKeeper has an empty
+ * registry, so it reports no missing agents. Yet agents that run a cluster may not have re-registered so far.
  */
 function mayLackAgents({ agents: { agents } }: MasterFacts, { masters, clock }: FirstStartPorts): boolean {
   const usesZooKeeper = masters.changed !== undefined;

@@ -79,8 +79,8 @@ export function findOurs(facts: MasterFacts, name: string): Findings {
 }
 
 /**
- * Returns the frameworks of this name that etcd-mesos has registered. The name alone proves nothing, and a scheduler
- * that took the ID of someone else's framework would kill its tasks. Early releases labelled only their tasks.
+ * Returns the frameworks with this name that etcd-mesos has registered. A matching name is not enough, because reusing
+ * the ID of someone else's framework would kill its tasks. Task labels count too: early releases set no other labels.
  */
 export function ownFrameworks(facts: MasterFacts, name: string): Findings['frameworks'] {
   const withOwnTasks = new Set(ownTasks(facts.tasks, name).map(({ task }) => task.framework_id.value));

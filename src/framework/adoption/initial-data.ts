@@ -11,7 +11,7 @@ import { SchedulerError } from '../scheduler-error.ts';
 import type { FirstStart } from './first-start.ts';
 import { isUnconfirmed } from './seats-found-in-offers.ts';
 
-/* A cluster that is to start with existing data gets a first cluster record with an open recovery. */
+/* To start a cluster with existing data, the scheduler adds a pending recovery to the first cluster record. */
 
 export interface InitialDataPorts {
   readonly clock: Clock;
@@ -45,7 +45,7 @@ export async function withInitialSnapshot(
   }
   log.info('checking the data that the new cluster will start with', { place });
   await snapshot.check(signal);
-  // An open recovery is replaced, because the option may now name a corrected file.
+  // Replace any pending recovery, because the operator may have pointed --initial-snapshot at a corrected file.
   const recovery = newRecovery({
     cluster: record.cluster,
     epoch: record.epoch.number,
@@ -57,7 +57,7 @@ export async function withInitialSnapshot(
   return { ...record, recovery };
 }
 
-/** For `--bootstrap=restore`: turns a new record into that of the archived cluster, which has lost all its members. */
+/** Applies `--bootstrap=restore`. The returned record describes the archived cluster, with all its members lost. */
 export async function startFromArchive(
   fresh: ClusterRecord,
   { archive: access, clock, ids }: InitialDataPorts,

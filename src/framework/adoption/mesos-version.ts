@@ -4,7 +4,7 @@ const OLDEST_SUPPORTED = { major: 1, minor: 9 };
 
 /**
  * Throws a {@link SchedulerError} (`mesos-too-old`) if the master is too old for a new cluster. A missing or
- * unrecognizable version passes, because a custom build of Mesos may report anything.
+ * unrecognizable version is accepted, because a custom build of Mesos may report anything.
  */
 export function refuseOldMesos(version: string | undefined): void {
   const match = /^(\d+)\.(\d+)/.exec(version ?? '');

@@ -6,9 +6,9 @@ import { SchedulerError } from '../scheduler-error.ts';
 import { type MasterFacts, ownFrameworks } from './found-seats.ts';
 
 /*
- * Detects a cluster of an older revision of the DC/OS package `etcd`, or any other framework that has our name. Its
- * members have no supervisors, so they cannot be adopted. A new cluster cannot run beside it either: the two would
- * share their DNS names, and the scheduler of revision 2 destroys the volumes in its role that it does not know.
+ * Detects a cluster that was installed by an older revision of the DC/OS package `etcd`, or any other framework with
+ * our name. Such a cluster has no supervisors, so it cannot be adopted. A new cluster cannot run beside it either,
+ * because both would use the same DNS names. Also, a revision 2 scheduler destroys all unknown volumes in its role.
  */
 
 /** A ZooKeeper node in which an older revision of the package has stored its framework ID. */
@@ -16,18 +16,18 @@ export interface OldNode {
   /** The `zk://` address of the node. */
   readonly url: string;
   readonly revision: '0 or 1' | '2';
-  /** `null` if the node may not be read, and for revision 2, whose node is never stale. */
+  /** `null` if read access to the node is denied. Also `null` for revision 2, which never leaves a stale node. */
   readonly frameworkId: string | null;
 }
 
 export interface OldClusterPorts {
-  /** If absent, only Mesos is searched. Rejects with a `StateStoreError` or a `ZooKeeperError`. */
+  /** Searches ZooKeeper. If absent, only Mesos is searched. Rejects with a `StateStoreError` or a `ZooKeeperError`. */
   readonly findOldNodes?: () => Promise<readonly OldNode[]>;
 }
 
 type Identity = Pick<FrameworkConfig, 'name' | 'role'>;
 
-/** Where revision 2 mounts a member's volume. Its reservations do not name their framework, so this identifies them. */
+/** The mount path that identifies the volumes of package revision 2, whose reservations do not name a framework. */
 const REVISION_2_VOLUME_PATH = 'etcd-data';
 
 const MOVE_STEPS = [
@@ -39,7 +39,7 @@ const MOVE_STEPS = [
 ];
 
 /**
- * Throws a {@link SchedulerError} (`old-cluster`) if Mesos or ZooKeeper shows signs of such a cluster.
+ * Throws a {@link SchedulerError} (`old-cluster`) if Mesos or ZooKeeper shows signs of an old cluster.
  * @param facts `null` if the master denies access
  */
 export function refuseOldCluster(
@@ -77,7 +77,7 @@ function otherFrameworks(facts: MasterFacts, { name }: Identity): readonly strin
 }
 
 function oldVolumes({ agents }: MasterFacts, { name, role }: Identity): readonly string[] {
-  // Revision 2 derives its role from its name, whatever role this scheduler was given.
+  // Also check the role that revision 2 derives from the framework name. It may differ from this scheduler's role.
   const roles = [role, `${flattenFrameworkName(name)}-role`];
   return agents.agents.flatMap(({ agent_info: { hostname }, total_resources: resources }) =>
     resources
@@ -97,8 +97,8 @@ function isOldVolume(resource: Resource): boolean {
 }
 
 /**
- * An uninstall of revision 0 or 1 leaves its node behind. Only a completed framework proves that this has happened: a
- * framework that the master does not list may be hidden by an ACL, or run on agents that a new master has never seen.
+ * Whether the node was left behind when revision 0 or 1 was uninstalled. The master must list the framework as
+ * completed. An unlisted framework may still exist: an ACL may hide it, or a new master may not know its agents.
  */
 function isStale({ frameworkId }: OldNode, facts: MasterFacts | null): boolean {
   const completed = facts?.frameworks.completed_frameworks ?? [];

@@ -4,9 +4,7 @@ import { bodyLimit } from 'hono/body-limit';
 import { isDcosLogin, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import { type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
 
-/**
- * The header that a scheduler adds to a forwarded request. Such a request is not forwarded again or treated as local.
- */
+/** Marks a request as forwarded by a scheduler. Such a request is not forwarded again or treated as local. */
 export const FORWARDED_BY = 'x-etcd-mesos-forwarded-by';
 
 export const BODY_BYTES_MAX = 1024 * 1024;

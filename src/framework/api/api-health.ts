@@ -120,8 +120,8 @@ export interface Liveness {
 }
 
 /**
- * This route succeeds even on a standby scheduler or while etcd is unhealthy. Otherwise, a failed health check could
- * get a working scheduler killed.
+ * Serves `/v1/liveness`, which succeeds even on a standby scheduler or while etcd is unhealthy. Otherwise, a failed
+ * health check could get a working scheduler killed.
  */
 export function livenessRoute(liveness: () => Liveness): ApiRoute {
   return status(

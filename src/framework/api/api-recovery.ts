@@ -69,7 +69,7 @@ export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
   ];
 }
 
-/** Key names are the users' data, so they are not served without the token. */
+/** Removes the names of etcd keys from a report. They are user data, so reading them requires the API token. */
 function withoutKeys(report: RecoveryReport): RecoveryReport {
   const lateDisks = report.lateDisks.map((disk) =>
     disk.found === null ? disk : { ...disk, found: { ...disk.found, keys: [] } },

@@ -40,7 +40,7 @@ export function withUnavailablePage(standby: Hono<ApiEnvironment>): Hono<ApiEnvi
         .catch(() => null);
       const problem = problemSchema.safeParse(body);
       if (!problem.success) return;
-      // The page inherits the headers of the response that it replaces.
+      // Remove the old length, because the page inherits the headers of the JSON response that it replaces.
       context.header('content-length', undefined);
       context.res = await context.html(unavailablePage(problem.data.error), 503, PAGE_HEADERS);
     })

@@ -56,7 +56,7 @@ export function withView(
   };
 }
 
-/** Like {@link withView}, but also waits for the cluster record, so that a starting scheduler never lists no members. */
+/** Like {@link withView}, but responds with 503 until the members are known, rather than with an empty list. */
 export function withMembers(
   view: () => PublishedView | null,
   handler: Parameters<typeof withView>[1],

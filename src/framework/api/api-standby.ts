@@ -207,7 +207,7 @@ function endToEnd(headers: Headers): Record<string, string> {
   return Object.fromEntries([...headers].filter(([name]) => !HOP_BY_HOP.has(name) && !named.includes(name)));
 }
 
-/** The active scheduler has no use for a user's DC/OS login, so it is not sent across the network again. */
+/** Removes the user's DC/OS login token. The active scheduler does not need it, so it is not sent over the network. */
 function withoutDcosLogin(headers: Headers): Headers {
   return new Headers([...headers].filter(([name, value]) => name !== 'authorization' || !isDcosLogin(value)));
 }

@@ -71,7 +71,8 @@ function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] 
       '/v1/state/frameworkId',
       'the framework’s ID, in an array',
       withView(view, (context, { framework, uninstall }) => {
-        // If DC/OS could not read the ID before an uninstall, it removes the scheduler only once there is no ID.
+        // Respond with 404 after an uninstall. If DC/OS failed to read the ID earlier, it waits for the ID to disappear
+        // before it removes the scheduler.
         if (uninstall?.done === true)
           return problem(context, 404, 'the service is uninstalled', 'Stop this scheduler.');
         return framework.id === null

@@ -14,8 +14,8 @@ export interface ArchivePass {
 export interface ArchiveClaim {
   readonly archive: ArchiveRecord;
   /**
-   * The generation of the last scheduler that wrote to the archive, or 0. This scheduler's generation can be lower if
-   * the cluster record was lost or is outdated. Storing the claim raises the generation above this value.
+   * The generation of the last scheduler that wrote to the archive, or 0. If the cluster record was lost or is
+   * outdated, the record's generation can be lower. Storing the claim raises it above this value.
    */
   readonly writtenBy: number;
 }

@@ -72,7 +72,8 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
   );
   const parent = await parentOf(archive, input.record, signal);
   const { source, openedAtMs } = input.record.epoch;
-  // A restore to a time chooses the epoch by this value, and the archive may have been unavailable for a while.
+  // Use the actual start time of a restored epoch, because a point-in-time restore selects the epoch by this value. The
+  // current time could be much later if the archive was unavailable.
   const atMs = source.kind === 'restored' ? Math.floor(openedAtMs) : clock.wallMs();
   const epoch = await beginEpoch(archive, { ...epochOf(input.record), parent, atMs }, signal);
   await dropCancelledFulls(archive, epoch, record, signal);
@@ -106,7 +107,7 @@ export async function findOwnArchive(input: ReadingInput, signal: AbortSignal): 
   return archive;
 }
 
-/** A later epoch shows that the cluster was recovered, and that this scheduler's cluster record predates the recovery. */
+/** Rejects if the archive has a newer epoch, which means that this scheduler's cluster record predates a recovery. */
 async function assertNewestEpoch(
   archive: Archive,
   { epoch }: ClusterRecord,
@@ -124,7 +125,7 @@ async function assertNewestEpoch(
   );
 }
 
-/** Returns the parent for a new `epoch.json`. Returns `null` if the file exists or the parent was never archived. */
+/** Returns the parent epoch for a new `epoch.json`, or `null` if that file exists or the parent was never archived. */
 async function parentOf(
   archive: Archive,
   { epoch: { number, source } }: ClusterRecord,
@@ -142,7 +143,7 @@ async function parentOf(
       logEnd: header === null ? null : { ...position, lastRevision: String(position.lastRevision) },
     };
   } catch (error) {
-    // Damage to the old epoch must not leave the new one without backups.
+    // Continue if the old epoch is damaged, so that the new epoch still gets backups.
     if (!isDamage(error)) throw error;
     return { ...fork, logEnd: null };
   }

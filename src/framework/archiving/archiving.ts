@@ -68,7 +68,6 @@ export interface ArchivingOptions {
   readonly report: (text: string, reason: string) => void;
 }
 
-/** Used when no archive is configured. */
 export const NO_ARCHIVING: Archiving = {
   run: () => Promise.resolve(),
   claimed: (record) => record,
@@ -92,7 +91,7 @@ export function createArchiving(options: ArchivingOptions): ConfiguredArchiving 
   return new ClusterArchiving(options);
 }
 
-/** The state that starts afresh with every epoch. */
+/** The state that is reset for each new epoch. */
 interface EpochState {
   readonly status: ArchivingStatus;
   readonly fulls: VerifiedFulls;
@@ -145,14 +144,14 @@ class ClusterArchiving implements ConfiguredArchiving {
     const before = this.#claims.newest?.record ?? record;
     const isNewEpoch = record.epoch.number !== before.epoch.number;
     if (isNewEpoch) this.#epoch = this.#newEpochState();
-    // Opening the archive again removes the backup that a cancelled restore has left there.
+    // Also restart after a cancelled restore, because reopening the archive deletes that restore's final backup.
     if (isNewEpoch || cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1))
       this.#restartNow();
     this.#claims.passed(pass);
     const { fulls } = this.#epoch;
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== fulls.newest) return;
-    // The archiver takes and verifies the first full backup of a restored epoch without being asked.
+    // Do not request the first full backup of a restored epoch. The archiver takes and verifies it automatically.
     if (!this.#awaitsFirstFull) fulls.want(decision.fullWanted);
   }
 
@@ -179,11 +178,11 @@ class ClusterArchiving implements ConfiguredArchiving {
     if (!isFormed(await this.#claims.firstPass((pass) => pass.record, signal))) return;
     if (this.#isBackingOff) this.#restartNow();
     let progress = { revision: '', atMs: 0 };
-    // The cluster may still be running, so only the revisions received until now are awaited.
+    // Wait only for the revisions received so far, because a running cluster keeps producing new ones.
     for (let last: bigint | null = null; ; ) {
       signal.throwIfAborted();
       const { state } = this.#epoch.status;
-      // A refused archiver cannot store anything, but the archive may still be readable.
+      // Return instead of rejecting. In this state nothing can be stored, but the archive may still be readable.
       if (state.kind === 'refused') return;
       const received = state.kind === 'archiving' ? state.archiver.flush() : null;
       last ??= received;
@@ -202,7 +201,8 @@ class ClusterArchiving implements ConfiguredArchiving {
 
   observe(): ObservedArchive {
     const { status, fulls } = this.#epoch;
-    // The log of a restored epoch starts at the recovered revision, which may have been only on a disk.
+    // Report revision 0 until a restored epoch has a full backup. Its log starts at the recovered revision, but that
+    // revision may have come from a member's disk and be missing from the archive.
     const archived = this.#awaitsFirstFull ? null : status.numbers()?.archivedRevision;
     return { archivedRevision: String(archived ?? 0n), verifiedFull: fulls.newest };
   }
@@ -219,7 +219,7 @@ class ClusterArchiving implements ConfiguredArchiving {
   #restartNow(): void {
     const { status } = this.#epoch;
     if (status.state.kind === 'archiving') status.ended(status.state.archiver);
-    // An archiver that another scheduler has fenced is never restarted, so its refusal stays visible.
+    // Keep the `refused` state if another scheduler has fenced the archiver, because that archiver never restarts.
     if (status.state.kind !== 'refused' || this.#isBackingOff)
       status.state = { kind: 'starting', problem: null };
     this.#restart.abort();

@@ -15,7 +15,7 @@ export interface FinalFullContent {
   readonly read: (signal: AbortSignal) => AsyncIterable<Uint8Array>;
 }
 
-/** The upload may take a minute, plus a second for every MiB. */
+/** The upload timeout is one minute, plus one second per MiB. */
 const UPLOAD_MS = 60_000;
 const BYTES_PER_MS_MIN = 1024;
 
@@ -70,8 +70,8 @@ export function cancelledRestores({ recoveries, epoch }: ClusterRecord): readonl
 }
 
 /**
- * Deletes the final backups of cancelled restores. They include log entries that may never have been committed. The
- * restarted cluster can give the same revisions to other writes, so its log must not be applied to these backups.
+ * Deletes the final backups that cancelled restores have taken. These backups may include uncommitted Raft entries. The
+ * restarted cluster can reuse those revisions for other writes, so its log must not be applied to these backups.
  */
 export async function dropCancelledFulls(
   archive: Archive,

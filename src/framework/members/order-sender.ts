@@ -105,7 +105,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     const before = tries.get(key);
     if (before === undefined || clock.monotonicMs() >= before.notBeforeMs) return false;
     const { settled } = before;
-    // Wait the entire retry delay after a failure, or after a cluster-wide change, which members may see late.
+    // Wait the entire delay after a failure. Do the same after a cluster-wide change, because members may see it late.
     if (settled === null || isClusterChange(action.body)) return true;
     return settled.sequence === options.sequenceOf(settled.seat);
   };

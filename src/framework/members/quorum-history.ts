@@ -4,7 +4,7 @@ import type { MemberView, Observation } from '../../reconcile/observation.ts';
 
 type QuorumEvidence = Pick<Observation, 'revisions' | 'upToDateAgesMs'>;
 
-/** Remembers the members' linearizable reads. After a lost quorum, they show how recent each source is. */
+/** Tracks the members' linearizable reads. After a quorum loss, these show how recent each copy of the data is. */
 export type QuorumHistory = (
   record: ClusterRecord,
   members: ReadonlyMap<string, MemberView>,
@@ -31,14 +31,15 @@ export function createQuorumHistory(): QuorumHistory {
       const { probe, recovery, needsUser } = status;
       const isConfirmed = probe !== null && probe.confirmedMembers !== null;
       const hasQuorum = isConfirmed || needsUser?.quorum === true;
-      // Older supervisors do not report when their read began.
+      // Estimate the age of the read for older supervisors, which do not report when it began.
       const readAgeMs = recovery?.quorumAgeMs ?? (hasQuorum ? (probe?.ageMs ?? 0) + READ_MS_MAX : null);
       if (readAgeMs === null) continue;
       const atMs = nowMs - ageMs - requestMs - readAgeMs;
       const previousMs = readsAtMs.get(seat);
       if (previousMs !== undefined && atMs < previousMs + SPACING_MS) continue;
       readsAtMs.set(seat, atMs);
-      // A supervisor polls the revision before each read, so the revision is only sure to cover the previous read.
+      // Pair the revision with the time of the previous read. The supervisor polls the revision before each read, so
+      // the revision may already be outdated at the time of the latest read.
       if (isConfirmed && previousMs !== undefined)
         samples = withSample(samples, { revision: probe.revision, atMs: previousMs });
     }
@@ -51,7 +52,7 @@ export function createQuorumHistory(): QuorumHistory {
 
 const READ_MS_MAX = 1_000;
 
-/** Adds a sample. If there are too many, drops the one whose neighbours are closest together for their age. */
+/** Adds a sample. At the limit, drops the sample whose removal leaves the smallest gap relative to the gap's age. */
 function withSample(samples: readonly Sample[], next: Sample): readonly Sample[] {
   const last = samples.at(-1);
   if (last === undefined) return [next];

@@ -1,6 +1,6 @@
 import { excerpt } from '../../base/printable-text.ts';
 
-/** Whether Mesos's ACLs caused an error. Operations have no reason code, and Mesos 1.11 writes "no authorized". */
+/** Whether an error is an ACL denial. Operations have no reason code to check. Mesos 1.11 writes "no authorized". */
 export function isDenial(message: string): boolean {
   return /\bnot? authorized to /i.test(message);
 }

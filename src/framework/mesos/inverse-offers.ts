@@ -25,15 +25,15 @@ type Unavailability = NonNullable<Offer['unavailability']>;
 
 export const NO_MAINTENANCE: Maintenance = { windows: new Map(), open: new Map() };
 
-/** A member is moved at most this long before scheduled maintenance, because the schedule may still change. */
+/** How far ahead of scheduled maintenance a member may be moved. Before that, the schedule may still change. */
 export const HORIZON_MS = 24 * 3_600_000;
 /**
- * Maintenance is considered cancelled if Mesos sends no inverse offer for it for this long. Mesos keeps resending
- * inverse offers while maintenance is scheduled on a member's agent. A timeout is needed because Mesos does not report
- * a cancellation once the last inverse offer has been answered.
+ * Maintenance counts as cancelled after this long without an inverse offer. Mesos keeps resending inverse offers while
+ * maintenance is scheduled on a member's agent. A timeout is needed because Mesos does not report a cancellation once
+ * the last inverse offer has been answered.
  */
 const WINDOW_EXPIRY_MS = 300_000;
-/** How long an inverse offer is held while members move off the agent. It is then declined until Mesos resends it. */
+/** How long to hold an inverse offer while members leave the agent. Then it is declined, and Mesos resends it later. */
 const HOLD_MS = 60_000;
 const REFUSE_SHORT_S = 60;
 /** The `refuse_seconds` value used when an inverse offer is accepted or its maintenance is far in the future. */
@@ -54,7 +54,7 @@ export function withInverseOffers(
   return { windows, open };
 }
 
-/** Removes a rescinded inverse offer. Mesos rescinds it to cancel the maintenance or to send a newer offer. */
+/** Removes a rescinded inverse offer. Mesos rescinds one when maintenance is cancelled or a newer offer follows. */
 export function withoutInverseOffer(before: Maintenance, id: string): Maintenance {
   const inverseOffer = before.open.get(id);
   if (inverseOffer === undefined) return before;

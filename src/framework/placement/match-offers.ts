@@ -263,7 +263,8 @@ function releaseSeat(matching: Matching, { seat: id }: Want & { kind: 'release' 
     const operationId = { value: destroyId(id, freshId) };
     agent.operations.push({ type: 'DESTROY', id: operationId, destroy: { volumes: destroy } });
   }
-  // Mesos may offer the name task's share separately. Its release gets no ID, so that it does not count as the seat's.
+  // Mesos may offer the name task's resources separately from the rest of the seat. Unreserve them without an operation
+  // ID, so that success is not mistaken for the release of the entire seat.
   const isPartial = leaving !== undefined && isNameShareAlone(offer, leaving);
   agent.operations.push(...unreserveOperations(unreserve, isPartial ? undefined : unreserveId(id, freshId)));
   return true;

@@ -114,7 +114,7 @@ export function offeredNameShare(
   return taken === null ? null : { task: taken.task, rest: { ...offer, pools: taken.pools } };
 }
 
-/** Takes CPU and memory for a name task from the offer's free resources, for seats that did not reserve any. */
+/** Takes a name task's CPU and memory from the offer's free resources. Used if the seat reserved none for that task. */
 function freeNameShare(
   offer: AgentOffer,
   role: string,

@@ -196,8 +196,8 @@ function isSame(value: string, parameter: string): boolean {
 }
 
 /**
- * Checks a GROUP_BY constraint. Until the members span the required number of groups, only an empty group is allowed.
- * After that, the smallest occupied group is also allowed.
+ * Checks a GROUP_BY constraint. Until the members span the required number of groups, the agent must be in a group
+ * without members. After that, it may also be in the group with the fewest members.
  */
 function groupVerdict(field: string, groups: number, count: number, tally: Tally): Verdict {
   const least = Math.min(...[...tally.slots.values()].map((slots) => slots.length));

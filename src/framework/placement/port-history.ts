@@ -6,7 +6,7 @@ import type { OperatorTask, OperatorTasks } from '../../mesos/operator-types.ts'
 import { readLabels } from '../mesos/labels.ts';
 
 /**
- * When each port was last used by a task outside this etcd cluster, in Unix seconds, keyed by agent ID and port.
+ * The Unix time (in seconds) at which a task outside this etcd cluster last used each port. Keyed by agent ID and port.
  * Recently used ports are avoided because clients of the old task may still connect to them.
  */
 export type PortHistory = ReadonlyMap<string, ReadonlyMap<number, number>>;

@@ -8,8 +8,9 @@ import { labelledFor } from './offered-seats.ts';
 
 /**
  * The state used to decide when to remove a seat from `record.leaving`. A seat is removed once its reservation is gone.
- * A reservation is gone if UNRESERVE succeeded, RESERVE failed, or the agent's offers have omitted it for a while.
- * A seat that is removed too early is still released if it is offered again, but an uninstall does not wait for it.
+ * A reservation is gone if UNRESERVE succeeded, RESERVE failed, or the agent's offers have omitted it for a while. If a
+ * seat is removed too early, the scheduler still releases it when it is offered again. However, an uninstall does not
+ * wait for such a seat.
  */
 export interface ReleaseState {
   /** Maps each seat ID to the monotonic time at which the seat disappeared from its agent's offers. */
@@ -55,7 +56,7 @@ export function settleReleases(
 }
 
 function wasUnreserved(view: MesosView, seat: Seat): boolean {
-  // UNRESERVE can succeed while the volume remains, for example on a disk that an operator has reserved.
+  // Check DESTROY too. UNRESERVE can succeed while the volume remains, for example on a disk reserved by an operator.
   const destroyed = latestOperation(view, destroyId(seat.id, ''));
   if (destroyed !== undefined && isFailedOperation(destroyed.state)) return false;
   const prefix = unreserveId(seat.id, '');

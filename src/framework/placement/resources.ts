@@ -57,7 +57,6 @@ function isOpenTo(reservations: readonly ReservationInfo[], role: string): boole
   return (top.labels?.labels.length ?? 0) === 0 && (top.role === role || role.startsWith(`${top.role}/`));
 }
 
-/** A MOUNT disk, which Mesos cannot split. */
 export interface MountDisk {
   /** The resource exactly as Mesos offered it. */
   readonly resource: Resource;

@@ -68,8 +68,8 @@ function findPorts(
 }
 
 /**
- * Finds a resource pool with `count` free ports that are not in `avoided[0]`. If no pool has enough, the search is
- * repeated with the next list in `avoided`.
+ * Finds a resource pool with `count` free ports, excluding the ports in `avoided[0]`. If no pool has enough, the search
+ * is repeated with the next list in `avoided`.
  */
 function freePorts(
   pools: readonly Pool[],

@@ -31,7 +31,7 @@ export function resizedSeat(
     const pieces = held.filter((resource) => resource.name === name);
     const reservations = pieces[0]?.reservations ?? [];
     const top = reservations.at(-1);
-    // The seat has no reservation of its own for a pre-reserved resource. `fillSeat` allocates that resource later.
+    // Skip a pre-reserved resource, for which the seat has no reservation of its own. `fillSeat` allocates it later.
     if (top === undefined) continue;
     const missing = missingOf(name, { seat, wanted, held: sumOf(pieces, name) });
     if (missing < 0) {
@@ -57,9 +57,9 @@ export function resizedSeat(
 }
 
 /**
- * Returns the amount to reserve, or a negative amount to unreserve. If a crash left the cluster record out of date, the
- * result is computed from `held` instead. `held` is the reserved amount that Mesos offers, which excludes the resources
- * used by a running name task.
+ * Returns the amount to reserve, or a negative amount to unreserve. The current amount normally comes from the cluster
+ * record. If a crash left the record out of date, `held` is used instead.
+ * `held` is the reserved amount that Mesos offers. It excludes the resources of a running name task.
  */
 function missingOf(
   name: (typeof SHARES)[number],

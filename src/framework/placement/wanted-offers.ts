@@ -16,9 +16,7 @@ export function wantedKeys(
     isConfirmed,
     ageMs,
   }: {
-    /**
-     * `false` while a scheduler that starts for the first time is checking for an existing cluster with the same name.
-     */
+    /** `false` during a first start, until the scheduler has ruled out an existing cluster with the same name. */
     readonly isConfirmed: boolean;
     /** The scheduler's uptime, measured with the monotonic clock. */
     readonly ageMs: number;
@@ -59,9 +57,8 @@ function needsOffers({ seat, sinceMs }: Pick<Leaving, 'seat' | 'sinceMs'>, seen:
 }
 
 /**
- * Whether to scan offers for seats that belong to this cluster but are missing from the cluster record. A seat can be
- * missing if its agent was unreachable when the cluster was adopted. If the agent returns, only an offer reveals the
- * seat.
+ * Whether to scan offers for seats of this cluster that the cluster record lacks. A seat can be missing if its agent
+ * was unreachable when the cluster was adopted. If the agent returns, only an offer reveals the seat.
  */
 function scansForStrays(record: ClusterRecord, ageMs: number): boolean {
   const { epoch } = record;

@@ -14,7 +14,7 @@ export interface ProbePorts {
 
 const STATUS_MS = 1_000;
 
-/** Finds out whether a member is still running at its addresses, whatever Mesos says. Never rejects. */
+/** Checks whether a member is still running by probing its ports directly, without relying on Mesos. Never rejects. */
 export async function probeAddresses(
   ports: ProbePorts,
   seat: Seat,
@@ -25,7 +25,7 @@ export async function probeAddresses(
   const peer = await ports.recovery.probe(`${peerUrlOf(seat)}/members`, signal);
   if (peer.kind === 'responds' && clusterId !== null && peer.clusterId === clusterId) return 'answers';
   if (peer.kind === 'silent') return 'frozen';
-  // A supervisor that is still there could start etcd again.
+  // Report `closed` only if the supervisor is gone too, because a running supervisor could start etcd again.
   return peer.kind !== 'unknown' && (await isSupervisorGone(ports, seat, signal)) ? 'closed' : 'unknown';
 }
 

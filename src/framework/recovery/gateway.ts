@@ -32,7 +32,7 @@ export interface GatewayParts {
 }
 
 export function createGateway(parts: GatewayParts): Gateway {
-  /** A build sends thousands of requests with one ticket, so the source is opened only for the first. */
+  /** The source opened for the latest ticket. It is cached because a `build` job sends thousands of requests. */
   let opened: { readonly ticket: string; readonly source: RecoverySource } | null = null;
 
   return async ({ url, headers, signal }) => {

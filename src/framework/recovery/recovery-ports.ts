@@ -7,7 +7,7 @@ export interface RecoveryPorts {
   readonly schedulerUrl: string;
   /** Sends a GET request on a new connection. Resolves within about a second, and never rejects. */
   readonly probe: (url: string, signal: AbortSignal) => Promise<PortAnswer>;
-  /** Runs `--fence-command` with a timeout. Rejects unless it exits with 0. `null` if the option is not set. */
+  /** Runs `--fence-command` with a timeout, and rejects if its exit code is not 0. `null` if the option is not set. */
   readonly fence: ((host: Pick<Seat, 'hostname' | 'agentId'>, signal: AbortSignal) => Promise<void>) | null;
   /** `null` if `--initial-snapshot` is not set. */
   readonly initialSnapshot: InitialSnapshot | null;
@@ -16,7 +16,7 @@ export interface RecoveryPorts {
 /**
  * - `responds`: the status is 200. `clusterId` is etcd's `X-Etcd-Cluster-ID` header, if present.
  * - `refused`: the host refuses the connection.
- * - `foreign`: another kind of server has the port. It does not speak HTTP or does not know the path.
+ * - `foreign`: another kind of server is listening on the port. It does not speak HTTP or does not know the path.
  * - `silent`: the connection is accepted, but no response arrives.
  * - `unknown`: anything else, such as a host that cannot be reached.
  */

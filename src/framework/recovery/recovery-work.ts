@@ -58,14 +58,14 @@ type Outcome = { readonly problem: string | null };
 type Surveyed = ArchiveEnd | { readonly problem: string };
 
 const PROBE_INTERVAL_MS = 1_000;
-/** A probe or a request gets this old only if the scheduler has stalled. It is then out of date. */
+/** The age at which a probe result or a pass's request is outdated. It is reached only if the scheduler has stalled. */
 const AGE_MS_MAX = 6_000;
 const FENCE_RETRY_FIRST_MS = 5_000;
 const FENCE_RETRY_MAX_MS = 5 * 60_000;
 const SURVEY_INTERVAL_MS = 30_000;
 const ARCHIVE_RETRY_FIRST_MS = 1_000;
 const ARCHIVE_RETRY_MAX_MS = 10_000;
-/** The members are stopped while their data is archived, so a restore gives up early. */
+/** The number of attempts to archive the data before a restore. It is low because the members are stopped meanwhile. */
 const ARCHIVE_FILE_TRIES = 3;
 
 export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
@@ -84,7 +84,7 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
       const version = `${epoch.number} ${outage?.id}`;
       const of = ({ id, task }: Seat) => ({ id, version: `${version} ${task}` });
       probes.follow(probe.map((seat) => ({ ...of(seat), work: probing(parts, seat, epoch.clusterId) })));
-      // The host may have come back while the scheduler was suspended or could not complete a pass.
+      // Recheck before retrying the fence command. The host may have returned while the scheduler was stalled.
       const isStillDue = async (seat: Seat, signal: AbortSignal): Promise<boolean> =>
         (await probeAddresses(parts, seat, epoch.clusterId, signal)) !== 'answers' && isRecent(passedAtMs);
       fences.follow(fence.map((seat) => ({ ...of(seat), work: fencing(parts, seat, isStillDue) })));

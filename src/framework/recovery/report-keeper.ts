@@ -10,8 +10,8 @@ import type { Archiving } from '../archiving/archiving.ts';
 import { RequestedWork, type Work } from './requested-work.ts';
 
 /**
- * The cluster record holds only the latest recovery reports. This copies them to the state store's log and to the
- * archive in the background. Every new scheduler checks the copies again, so a crash cannot lose one.
+ * Copies recovery reports to the state store's log and to the archive in the background, because the cluster record
+ * holds only the latest reports. Every new scheduler checks the copies again, so a crash cannot lose a report.
  */
 export interface ReportKeeper {
   /** Called after every pass, once the cluster record is stored. */
@@ -44,7 +44,7 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
   const toLog: Copy = async (reports, signal) => {
     const known = new Map((await logged()).map((report) => [report.id, JSON.stringify(report)]));
     for (const report of reports) {
-      // Parsing puts the properties in the same order as in the entries that were read.
+      // Parse the report so that its properties have the same order as in `known`, and the strings can be compared.
       const entry = JSON.stringify(reportSchema.parse(report));
       if (signal.aborted || known.get(report.id) === entry) continue;
       await store.append('recoveries', entry).catch((error: unknown) => {
@@ -57,7 +57,7 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
     const archive = await archiving.open(signal);
     if (archive !== null) for (const report of reports) await putReport(archive, report, signal);
   };
-  /** Each round waits for the previous one, so that an outdated report is not written after its successor. */
+  /** Runs the copy attempts one after another, so that an outdated report is never written after a newer version. */
   const inRounds = (copy: Copy): Work<never> => {
     let round = Promise.resolve();
     const retry = async (signal: AbortSignal): Promise<void> => {

@@ -3,7 +3,7 @@ export type Work<Result> = (publish: (result: Result) => void, signal: AbortSign
 
 export interface WorkRequest<Result> {
   readonly id: string;
-  /** The work starts again, without its result, if this value changes. */
+  /** If this value changes, the work is restarted and its previous result is discarded. */
   readonly version: string;
   readonly work: Work<Result>;
 }
@@ -14,7 +14,7 @@ interface Running<Result> {
   result: Result | null;
 }
 
-/** Runs work for as long as every pass requests it. Work that is no longer requested is aborted and forgotten. */
+/** Keeps background work running while each pass requests it. Otherwise, aborts the work and discards its result. */
 export class RequestedWork<Result> {
   readonly #running = new Map<string, Running<Result>>();
   readonly #onResult: () => void;

@@ -8,12 +8,12 @@ export function containerOf({ image, containerizer }: ImageArtifact, user: strin
     return { type: 'MESOS', mesos: { image: { type: 'DOCKER', docker: { name: image } } } };
   }
   const parameters = [
-    // The Docker containerizer gives the volumes to the task's user, but does not run the container as that user.
+    // Set the user explicitly. The Docker containerizer applies the task's user to the volumes, but not to the process.
     { key: 'user', value: user },
     { key: 'entrypoint', value: IMAGE_LAYOUT.node },
-    // The image's health check is for schedulers.
+    // Disable the image's health check, which is meant for schedulers.
     { key: 'no-healthcheck', value: 'true' },
-    // The Docker executor copies the output to the sandbox. Docker's own copy would grow without limit.
+    // Disable Docker's log, which would grow without limit. The Docker executor already copies output to the sandbox.
     { key: 'log-driver', value: 'none' },
   ];
   return { type: 'DOCKER', docker: { image, network: 'HOST', parameters } };

@@ -14,7 +14,7 @@ import { VOLUME_PATH, WAL_VOLUME_PATH } from './volume-paths.ts';
 
 /** The environment variable that holds the task ID, so that the task's processes can be identified. */
 export const TASK_VARIABLE = 'ETCD_MESOS_TASK';
-/** An earlier health check would fail because etcd is still starting, and would take CPU time from it. */
+/** The delay before the first health check. While etcd is starting, a check would fail and take CPU time from etcd. */
 const FIRST_CHECK_S = 3;
 
 export interface MemberTaskInput {

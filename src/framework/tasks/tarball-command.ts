@@ -12,18 +12,18 @@ import { VOLUME_PATH } from './volume-paths.ts';
  * volume. See `docs/contributing/decisions/0009-the-program-on-the-volume.md`.
  */
 
-/** The name of the download. tar detects whether it is compressed. */
+/** The file name of the downloaded tarball. tar detects whether the file is compressed. */
 const TARBALL = 'etcd-mesos.tar';
-/** The name of a second download, from which only etcd is used. */
+/** The file name of a second tarball, from which only etcd is used. See {@link MixedArtifact}. */
 const ETCD_TARBALL = 'etcd.tar';
 const IN_SANDBOX = TARBALL_LAYOUT.directory;
 const ON_VOLUME = `${VOLUME_PATH}/${TARBALL_LAYOUT.onVolume}`;
-/** If a volume on a separate disk has less free space, the program is unpacked in the sandbox. */
+/** The free space needed to unpack onto a volume that has its own disk. With less, the sandbox is used instead. */
 const FREE_BYTES_MIN = 512 * 1024 ** 2;
 const HAS_FREE_SPACE = `free=$(stat -f -c '%a * %S' ${VOLUME_PATH}/) && [ $(($free)) -ge ${FREE_BYTES_MIN} ]`;
 const SHARES_DISK = `[ "$(stat -c %d .)" = "$(stat -c %d ${VOLUME_PATH}/)" ]`;
 
-/** Both programs print the same lines, but OpenSSL is four times as fast on some distributions. */
+/** Prefers OpenSSL, which is four times as fast as sha256sum on some distributions. Both print the same lines. */
 const DEFINE_SUMS = 'sums() { openssl dgst -sha256 -r "$@" 2>/dev/null || sha256sum -b "$@"; }';
 /** Links the volume's program into the sandbox. Fails if the volume is mounted with `noexec`. */
 const LINK = `[ -x ${ON_VOLUME}/${TARBALL_LAYOUT.etcd} ] && ${ON_VOLUME}/${TARBALL_LAYOUT.node} --version >/dev/null && ln -s ${ON_VOLUME} ${IN_SANDBOX}`;
@@ -61,14 +61,14 @@ export function tarballCommandOf(
       volumeCopyOf(seat, seat.pinned) === null
         ? UNPACK_IN_SANDBOX
         : `${unpackOnVolume(seat)} || ${UNPACK_IN_SANDBOX}`,
-      // Use a subshell, because the supervisor would never reap `rm`.
+      // Start `rm` from a subshell. Otherwise it would become a child of the supervisor, which would never reap it.
       `(rm -f ${TARBALL} &)`,
       start,
     ].join('\n'),
   };
 }
 
-/** The program runs from the sandbox, because a copy on the volume must match the files of a single tarball. */
+/** Unpacks a mixed artifact into the sandbox, because a copy on the volume must match the files of one tarball. */
 export function mixedCommandOf(
   { supervisor, etcd }: MixedArtifact,
   nodeOptions: string,
@@ -121,7 +121,7 @@ function verifyFiles({ filesSha256 }: VolumeCopy): string {
 
 function unpackOnVolume({ data }: Seat): string {
   return [
-    // If a used volume looks empty, its disk is probably not mounted, so do not write to it.
+    // Do not write to a previously used volume that now looks empty, because its disk is probably not mounted.
     ...(data === null ? [] : [`[ -f ${VOLUME_PATH}/volume.json ]`]),
     `rm -rf ${ON_VOLUME}`,
     `{ ${SHARES_DISK} || { ${HAS_FREE_SPACE}; }; }`,

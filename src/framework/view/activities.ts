@@ -62,7 +62,7 @@ function sizeChanges(before: ClusterRecord, after: ClusterRecord): readonly Acti
 
 function epochChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
   const { epoch } = after;
-  // A recovery announces its own epoch.
+  // Skip an epoch that a recovery has started, because `recoveryChanges` reports it.
   if (after.recoveries.at(-1)?.id !== before.recoveries.at(-1)?.id) return [];
   if (before.epoch.attempt !== epoch.attempt || before.epoch.number !== epoch.number) {
     return [

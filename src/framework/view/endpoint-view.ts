@@ -5,9 +5,9 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { FrameworkConfig } from '../config.ts';
 
 /**
- * Returns the view that follows `previous`, or `previous` itself if nothing has changed. A view is derived from one
- * stored cluster record alone, so it is complete as soon as a scheduler has read the record. It says nothing about
- * health, which each proxy learns from the supervisors.
+ * Returns the next endpoint view, or `previous` if nothing has changed. The view depends only on the stored cluster
+ * record, so it is complete as soon as a scheduler has read the record. The view omits the members' health, because
+ * each proxy gets that from the supervisors.
  */
 export function nextEndpointView(
   previous: EndpointView | null,

@@ -19,7 +19,7 @@ export function missingPermissions(view: MesosView, record: ClusterRecord): read
   return [...deniedPlacements(view, record), ...launches, ...releases];
 }
 
-/** Each retry uses a new seat, so the latest result counts, whichever seat it belongs to. */
+/** Checks the latest RESERVE and CREATE results across all seats, because each retry uses a new seat. */
 function deniedPlacements(view: MesosView, { seats, size }: ClusterRecord): readonly Blocked[] {
   const placed = seats.filter(({ lost, data }) => lost === null && data !== null);
   if (placed.length >= size) return [];

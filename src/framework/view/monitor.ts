@@ -191,7 +191,7 @@ function withPass(
     return hasFailed && old?.taskEnd === null && old.task === seat.task;
   });
   const isIntentClosed = before.intent !== null && before.intent.id !== match.record.intent?.id;
-  // A restore stops the members on purpose.
+  // Do not count a restore as a lost quorum, because it stops the members on purpose.
   const isQuorumLost =
     match.record.recovery?.kind !== 'restore' &&
     decision.health.state === 'quorum-lost' &&

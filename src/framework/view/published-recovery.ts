@@ -46,7 +46,7 @@ function summaryOf(report: RecoveryReport): PublishedRecovery['last'] {
   return { id, kind, state, decidedAtMs, tookMs: totalMsOf(report), loss: result?.loss ?? null };
 }
 
-/** Long enough that a loss on Friday evening is still shown on Monday morning. */
+/** How long to warn about lost data. A loss on Friday evening must still be shown on Monday morning. */
 const LOSS_WARNING_MS = 3 * 86_400_000;
 
 export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonly ViewWarning[] {

@@ -19,7 +19,7 @@ type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
 export function recoveryPhases(record: ClusterRecord, known: Known): Phase[] {
   const whole = clusterSteps(record, known);
   const cluster = whole.length === 0 ? [] : [phaseOf('cluster', 'serial', whole)];
-  // A running recovery has stopped the members on purpose.
+  // Do not list the members as failed during a recovery, which stops them on purpose.
   if (record.epoch.phase !== 'formed' || record.recovery !== null) return cluster;
   const members = slotsOf(record.size)
     .map((slot) => ({ slot, steps: stepsOf(record, known, slot) }))
