@@ -17,7 +17,7 @@ if (major < 22 || (major === 22 && minor < 22)) {
   process.exit(1);
 }
 enterSandbox();
-// A member's path can change with each task. Before Node.js 24.12, the cache would keep one copy for each path.
+// Requires Node.js 24.12. Older versions cache one copy per path, and a member's path can change with each task.
 if (BUILD_ID !== 'source' && (major > 24 || (major === 24 && minor >= 12))) {
   module.enableCompileCache({ directory: join(import.meta.dirname, '.compile-cache'), portable: true });
 }

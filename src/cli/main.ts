@@ -40,7 +40,7 @@ async function main(args: readonly string[]): Promise<void> {
   }
   const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
   surviveLostOutput(isService);
-  // This would slow down the start of a service, so each service decides for itself.
+  // Services make this call themselves if they need it, because calling it this early would slow down their start.
   if (!isService) keepNewSpaceSmall();
   try {
     await program.parseAsync(normalizeBooleanFlags(loaded?.normalize?.(words) ?? words, program), {

@@ -5,7 +5,7 @@ import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 export function register(command: Command): void {
   command.action(async () => {
     const { runMember } = await import('../runtime/run-member.ts');
-    // Schedulers of earlier releases do not pass this option.
+    // Limit V8's young generation here if the launch command did not. Schedulers of earlier releases omit the option.
     if (!process.execArgv.some((option) => option.startsWith('--max-semi-space-size'))) keepNewSpaceSmall();
     const stop = new AbortController();
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => stop.abort());

@@ -102,7 +102,6 @@ export function createLedger(options: LedgerOptions): Ledger {
   };
 }
 
-/** Reads every key that starts with `prefix`. */
 export async function readAll(
   client: KvClient,
   prefix: string,

@@ -12,7 +12,7 @@ export interface ArtifactPin {
   readonly etcd: string | null;
   /** Where agents get the artifact from, or `null` if unknown. */
   readonly source: ArtifactSource | null;
-  /** A hash over the tarball's unpacked files. Without it, the program cannot be kept on the member's volume. */
+  /** A hash of the tarball's unpacked files. If it is absent, the files cannot be kept on the member's volume. */
   readonly filesSha256?: string | undefined;
   /** The SHA-256 of the tarball that has the same software as the image. */
   readonly fallbackSha256?: string | undefined;
@@ -23,7 +23,7 @@ export interface ArtifactPin {
    * artifact, whose ID is stored here.
    */
   readonly supervisor?: string | undefined;
-  /** The task that was already running when this pin was stored, and therefore runs other software. */
+  /** The task that was already running when this value was stored. That task still runs the previous software. */
   readonly replacesTask?: string | undefined;
 }
 

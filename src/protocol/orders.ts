@@ -116,8 +116,8 @@ const kinds = [
     args: z.strictObject({ id: z.string().min(1).max(200), job: jobSchema }),
   }),
   /**
-   * Make the draft with this token the data of the order's epoch, and start etcd on it. The order can be repeated. It is
-   * the first order of a recovery that carries the new epoch (invariant S5).
+   * Turn the draft with this token into the data directory of the order's epoch, and start etcd. The order can be
+   * repeated. All earlier orders of a recovery carry the old epoch (invariant S5).
    */
   z.strictObject({ kind: z.literal('start-draft'), args: z.strictObject({ token: z.string().min(1) }) }),
   /** Delete the files of recovery jobs, or the data of all epochs before the member's current one (invariant S8). */

@@ -14,19 +14,19 @@ const SERVICE_KEYS = [
   'pre_reserved_role',
 ];
 
-/** Stands for the file that DC/OS creates from `service.service_account_secret` when it starts the scheduler. */
+/** A placeholder for the file that DC/OS creates from `service.service_account_secret` for the scheduler. */
 export const ACCOUNT_IN_SECRET_STORE = 'dcos-secret-store';
 
 /**
- * Reduces an options file of the DC/OS package to the options that affect permissions, under keys that the scheduler
- * knows. Returns `null` for any other options file.
+ * Extracts the options that affect permissions from an options file of the DC/OS package, and renames them to the
+ * scheduler's keys. Returns `null` for any other kind of options file.
  */
 export function packagePermissionOptions({ name, content }: OptionFile): OptionFile | null {
   const sections = sectionsSchema.safeParse(content);
   if (!sections.success) return null;
   const { service = {}, node = {}, etcd = {} } = sections.data;
   const relevant = {
-    // The package prefers the key of its first revisions, because `service.name` always has a value.
+    // As in the package, the legacy key takes precedence, because `service.name` always has a value.
     'service.name': etcd['framework-name'] || service['name'],
     'service.user': service['user'],
     'service.service_account': service['service_account'],
@@ -40,7 +40,7 @@ export function packagePermissionOptions({ name, content }: OptionFile): OptionF
   return { name, content: Object.fromEntries([...given, ...misspelledEntries(service)]) };
 }
 
-/** These entries are passed on to be reported as unknown. Dropping them would grant the wrong permissions. */
+/** Returns misspelled keys, so that they are reported as unknown. Ignoring them would yield the wrong permissions. */
 function misspelledEntries(service: Readonly<Record<string, unknown>>): readonly [string, unknown][] {
   return Object.entries(service)
     .filter(([key]) => !SERVICE_KEYS.includes(key) && nearest(key, SERVICE_KEYS) !== null)

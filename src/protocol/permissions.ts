@@ -39,7 +39,7 @@ export function masterAcls(scope: PermissionScope): MesosAcls {
   };
 }
 
-/** An agent that has ACLs authorizes each launch a second time. */
+/** Returns the ACLs for agents. An agent with ACLs authorizes each launch again, after the master has done so. */
 export function agentAcls({ principal, user }: PermissionScope): MesosAcls {
   return { run_tasks: allow(principal, 'users', [user]) };
 }
@@ -58,7 +58,7 @@ export function dcosGrants(scope: PermissionScope): readonly DcosGrant[] {
     grant(`agent:task:user:${user}`, 'create'),
     ...(storage === 'persistent' ? forVolumes : []),
     grant(`master:framework:role:${role}`, 'read'),
-    // Members have no app ID to restrict this to. Mesos lists only the tasks of frameworks that the account may read.
+    // Unrestricted, as members have no app ID. Mesos still lists only tasks of frameworks that the account may read.
     grant('master:task:app_id', 'read'),
     // One Mesos action, VIEW_ROLE, guards a role's weight, quota and reservations. DC/OS names it after the weight.
     ...rolesToView(scope).map((viewed) => grant(`master:weight:role:${viewed}`, 'read')),

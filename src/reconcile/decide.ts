@@ -87,8 +87,9 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
 }
 
 /**
- * A recovery suspends all other work, except for keeping the supervisors running. Its orders do not wait for a majority
- * of the supervisors, because that majority may be lost. The recovery itself fences every supervisor that it reaches.
+ * A recovery suspends all other work, except for keeping the supervisors running. Normally, orders wait until a
+ * majority of the supervisors is fenced. A recovery's orders do not, because that majority may be lost. Instead, the
+ * recovery fences every supervisor that it reaches.
  */
 function decideDuringRecovery(pass: Pass, membership: Membership | null): Decision {
   releaseUnusedSeats(pass, membership);

@@ -36,7 +36,6 @@ export function violationOf(proposal: Proposal): string | null {
 
 type Check = (proposal: Proposal) => string | null;
 
-/** Builds a check that inspects each order and returns the first problem. */
 function checkEachOrder(problemOf: (order: Order, proposal: Proposal) => string | null): Check {
   return (proposal) =>
     firstOf(proposal.decision.actions, (action) =>
@@ -103,7 +102,7 @@ function isExplained(body: OrderBody, { intent, disruption, epoch }: ClusterReco
     case 'member-remove': {
       if (intent === null || !intent.committed) return false;
       const { memberId } = body.args;
-      // An intent that adds a learner may also remove it. Until the learner's ID is recorded, any ID is accepted.
+      // The intent may also remove the learner that it adds. Accept any member ID until the learner's ID is recorded.
       return (
         intent.remove?.memberId === memberId ||
         (intent.add !== null && (intent.add.memberId ?? memberId) === memberId)
@@ -227,7 +226,7 @@ const spareSeat: Check = ({ before, after }) =>
   });
 
 const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
-  // During an outage there is no quorum to protect, unless an operator has requested a restore.
+  // Skip this check during an outage. Either there is no quorum to protect, or an operator has requested a restore.
   if (record.epoch.phase !== 'formed' || isUninstalling(record) || record.outage !== null) return null;
   return firstOf(actions, (action) => {
     const seat = stoppedBy(action, record);

@@ -9,7 +9,7 @@ export interface Spec {
   readonly size: number | null;
   /** Whether to create an empty cluster if no existing members are found (`--bootstrap=new`). Default false. */
   readonly beginsAnew?: boolean;
-  /** Whether to adopt too few members for a quorum, to recover from their disks (`--bootstrap=restore`). */
+  /** Whether to adopt a minority of the members, and recover the cluster from their disks (`--bootstrap=restore`). */
   readonly adoptsMinority?: boolean;
   /** How long bootstrap waits for all members to be ready. After that, a majority is enough. Default 5 s. */
   readonly bootstrapWindowMs: number;
@@ -43,7 +43,7 @@ export interface Spec {
 export interface RecoverySpec {
   /** Whether the scheduler may recover from a lost quorum without asking (`--auto-reseed`). */
   readonly isAutomatic: boolean;
-  /** The longest period of writes that an automatic recovery may lose (`--auto-reseed-max-loss`). Default 10 s. */
+  /** How many milliseconds of writes an automatic recovery may lose (`--auto-reseed-max-loss`). Default 10 s. */
   readonly maxLossMs: number;
   /** The minimum time between two automatic recoveries (`--auto-reseed-interval`). Default 6 h. */
   readonly intervalMs: number;
@@ -92,7 +92,7 @@ export interface MemberView {
   readonly status: MemberStatus | null;
   /** The time since the supervisor last responded, or `Infinity` if it has never responded. */
   readonly ageMs: number;
-  /** How long the request took. The status can be older than `ageMs` by this much. Default 0. */
+  /** How long the status request took. The status may be up to this much older than `ageMs` says. Default 0. */
   readonly requestMs?: number;
   /** How long status requests to the supervisor have been failing, or 0 if the last request succeeded. */
   readonly failingMs: number;
@@ -116,7 +116,7 @@ export interface Observation {
     readonly tasks: ReadonlyMap<string, TaskEvidence>;
     /** The seats that Mesos is currently offering, keyed by seat ID. */
     readonly offered: ReadonlyMap<string, OfferedSeat>;
-    /** Agents that were marked gone or replaced. A replacement has the same address but lacks the member's volume. */
+    /** Agents that were marked gone, or replaced by an agent at the same address that lacks the member's volume. */
     readonly agentsGone: ReadonlySet<string>;
     /** The agents in `agentsGone` that an operator has marked gone, thereby confirming that their hosts are off. */
     readonly markedGone: ReadonlySet<string>;

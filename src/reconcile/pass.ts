@@ -133,8 +133,8 @@ export function isSurplus({ record }: Pass, slot: string): boolean {
 }
 
 /**
- * Takes a seat out of service: its task is killed, its volume is destroyed and its reservation is released. A volume
- * with data that is kept for an operator becomes an old disk instead.
+ * Takes a seat out of service: its task is killed, its volume is destroyed and its reservation is released. If the
+ * volume holds old data that only an operator may discard, the seat moves to `record.oldDisks` instead.
  */
 export function retire(pass: Pass, seat: DraftSeat, reason: string): void {
   if (pass.record.keptOldData.includes(seat.id) && seat.lost?.cause !== 'agent-gone') {
@@ -146,7 +146,7 @@ export function retire(pass: Pass, seat: DraftSeat, reason: string): void {
   wakeWithin(pass, BUSY_WAKE_MS);
 }
 
-/** Queues an old disk's volume for destruction. Nothing can be released on an agent that is gone. */
+/** Forgets an old disk and queues its volume for destruction, unless its agent is gone. */
 export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string): void {
   pass.record.oldDisks = pass.record.oldDisks.filter((other) => other !== disk);
   if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);

@@ -5,7 +5,7 @@ export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
-/** Returns how many voters' logs must be read to be sure that one of them has every committed entry (invariant S7). */
+/** Returns how many voters' logs must be read to be sure of finding every committed entry (invariant S7). */
 export function logsNeededOf(voters: number): number {
   return voters - quorumOf(voters) + 1;
 }

@@ -137,7 +137,7 @@ etcdutl.`,
     });
 }
 
-/** Rejects options of the other kind of restore. Ignoring one could restore the wrong archive or the wrong service. */
+/** Rejects a mix of offline and `--into-cluster` options, which could restore the wrong archive or service. */
 function checkOptions(command: Command, { intoCluster }: Flags): void {
   const given = command.options.filter(
     (option) => command.getOptionValueSource(option.attributeName()) === 'cli',

@@ -8,7 +8,7 @@ export async function confirm(question: string, flags: { readonly yes?: true }):
   if (flags.yes === true) return true;
   process.stderr.write(`${question} [y/N] `);
   const answer = await readLine();
-  // Only a terminal echoes the line break.
+  // End the prompt's line, unless a terminal has already echoed the user's line break.
   if (answer === null || !process.stdin.isTTY) process.stderr.write('\n');
   if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true;
   process.stderr.write(`Nothing was changed.${answer === null ? ' To skip the question, add --yes.' : ''}\n`);

@@ -20,12 +20,12 @@ export function dcosMode(): DcosMode | null {
   return current;
 }
 
-/** Spells the commands that a message suggests the way this user has to type them. Not for JSON or other data. */
+/** Rewrites the commands in a message to `dcos etcd …` in DC/OS mode. Do not use it on JSON or other data. */
 export function withOwnCommands(message: string): string {
   return current?.reword(message) ?? message;
 }
 
-/** The last step of an uninstall on DC/OS, where Marathon would restart a scheduler that is merely stopped. */
+/** Describes the last step of an uninstall on DC/OS. Stopping the scheduler is not enough, as Marathon restarts it. */
 export function howToRemoveService(service: string): string {
   return `run dcos package uninstall etcd --app-id=${service} unless you already have`;
 }

@@ -7,8 +7,8 @@ import { dcosMode } from './dcos-mode.ts';
 export const API_PORT = 23_400;
 
 /**
- * Returns the URL of the scheduler on this machine. In the scheduler's own Marathon task, the port is the one that
- * Marathon assigned. Other tasks can have a PORT_API too, but have neither the package's label nor a Mesos master.
+ * Returns the URL of the scheduler on this machine. Inside the scheduler's Marathon task, uses the port that Marathon
+ * assigned. Any task can have PORT_API, so that task is recognized by the package's label or ETCD_MESOS_MASTER.
  */
 export function defaultSchedulerUrl(environment: Readonly<Record<string, string | undefined>>): string {
   const isSchedulerTask =

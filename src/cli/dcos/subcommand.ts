@@ -71,7 +71,7 @@ export function becomeSubcommand(
     reword: (message) => {
       // Errors in the options of `permissions` point to the help of `scheduler`, which is not offered.
       const text = message.replace('etcd-mesos scheduler --help', `${NAME} permissions --help`);
-      // Without --name, a pasted suggestion would act on another service.
+      // Repeat --name in suggested commands. Otherwise, a pasted command would act on another service.
       const service = givenService();
       return text.replace(suggestion, service === null ? NAME : `${NAME} --name=${service}`);
     },

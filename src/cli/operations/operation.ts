@@ -85,7 +85,7 @@ export async function waitFor(
     readonly before: PublishedView;
     /** If true, only failures are printed. */
     readonly isQuiet: boolean;
-    /** Omits the activity of individual members. Their obstacles are still printed. */
+    /** Omits the activity log lines of individual members. The reasons why a member is blocked are still printed. */
     readonly isBrief?: true;
   },
 ): Promise<void> {

@@ -5,7 +5,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 
-/** Marathon may have to pull the image on another agent, and the Admin Router caches the old address for 30 seconds. */
+/** Allows for Marathon pulling the image on another agent, and for the Admin Router's 30-second address cache. */
 const RESTART_MS_MAX = 5 * 60_000;
 const RETRY_DELAY_MS = 500;
 
@@ -14,7 +14,7 @@ export async function progressView(client: SchedulerClient): Promise<PublishedVi
   const { SchedulerClientError } = await import('../../runtime/http/scheduler-client.ts');
   return await acrossRestart(async () => {
     const view = await client.view();
-    // Before its first pass, a scheduler may show no members and no operation, as if the operation had failed.
+    // Wait for the first pass. Until then, the view may lack the members and the operation, which looks like a failure.
     if (view.counters.passes > 0 || view.uninstall?.done === true) return view;
     throw new SchedulerClientError('not-ready', 'the scheduler has restarted, but has not resumed its work', {
       hint: 'Check the scheduler’s log. The operation continues when the scheduler is ready.',
@@ -41,6 +41,6 @@ export async function acrossRestart<T>(read: () => Promise<T>): Promise<T> {
 
 function isTemporary(error: Error): boolean {
   if (!(error instanceof CodedError)) return false;
-  // Only on DC/OS is a scheduler that has gone away known to come back at the same URL.
+  // Retry an unreachable scheduler only on DC/OS, where it is known to come back at the same URL.
   return error.code === 'not-ready' || (error.code === 'unreachable' && dcosMode() !== null);
 }

@@ -159,7 +159,7 @@ export function statusUrlOf({
   return urlOf(listenMetricsUrls ?? { host: '127.0.0.1', port: defaultStatusPort(first.port) });
 }
 
-/** Rewrites flags with one dash, as Go programs take them, to two dashes. */
+/** Rewrites Go-style flags such as `-master` to `--master`. */
 export function withTwoDashes(words: readonly string[]): readonly string[] {
   const names = proxyOptions({}).map((option) => option.name());
   return words.map((word) => (names.includes(/^-([^=]+)/.exec(word)?.[1] ?? '') ? `-${word}` : word));
@@ -224,6 +224,6 @@ function parseHostPort(text: string): { readonly host: string; readonly port: nu
   const [, name = '', port] = /^(\[.*\]|[^:]*):(\d{1,5})$/.exec(text) ?? [];
   const host = hostKind.parse(name);
   if (host === null || !('value' in host) || Number(port) > 65_535) return null;
-  // Go, and therefore etcd, prefers IPv4 when it listens on this name.
+  // Treat `localhost` as 127.0.0.1, because etcd, like other Go programs, prefers IPv4 when it listens on that name.
   return { host: host.value === 'localhost' ? '127.0.0.1' : host.value, port: Number(port) };
 }

@@ -14,7 +14,7 @@ import { acrossRestart } from '../operations/scheduler-restart.ts';
 import { printReport } from './recovery.ts';
 import { RecoveryCommandError } from './recovery-error.ts';
 
-/* What `recover` and `restore --into-cluster` share: both approve a new epoch and follow it until it serves. */
+/* Code shared by `recover` and `restore --into-cluster`. Both approve a new epoch and wait until it serves clients. */
 
 export interface ApprovalFlags extends OperationFlags {
   readonly hostOff?: readonly string[];
@@ -52,7 +52,7 @@ export function printConsequences(flags: ApprovalFlags, consequences: readonly s
   previewStream(flags).write(textOf(texts.flatMap((text) => ['', ...paragraph(text)])));
 }
 
-/** Saves the operator from confirming a request that the scheduler would reject. */
+/** Throws if an unreachable host is missing from `--host-off`. The scheduler would reject the confirmed request. */
 export function assertHostsOff(
   { recovery: { outlook } }: PublishedView,
   { hostOff = [] }: ApprovalFlags,

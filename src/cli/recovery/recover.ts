@@ -70,7 +70,7 @@ async function recover(flags: Flags): Promise<void> {
   await approve(client, flags, { path: '/v1/recover', body: { outage: outlook.outage, source } });
 }
 
-/** The possible loss can grow while the question is open, for example if another disk fails. */
+/** Throws if the choice has changed while the prompt was open. For example, another failed disk increases the loss. */
 function assertUnchanged(shown: RecoveryChoice, { choices }: RecoveryOutlook): void {
   if (
     choices.some(

@@ -53,7 +53,7 @@ export function register(command: Command): void {
     .action(discard);
 }
 
-/** ETCD_MESOS_ARCHIVE does not count, because it is also set next to a running scheduler, which knows more. */
+/** Ignores ETCD_MESOS_ARCHIVE. It is often set where a scheduler runs, and the scheduler has more information. */
 const usesArchive = (command: Command): boolean => command.getOptionValueSource('archive') === 'cli';
 
 async function readRecoveries(flags: ReadFlags, command: Command): Promise<Recoveries> {
@@ -76,7 +76,7 @@ function findReport(reports: readonly RecoveryReport[], id: string | undefined):
   });
 }
 
-/** Only the key names need the API token, so the rest of the report is shown even without it. */
+/** Adds the key names to the report. They require the API token, so without it the report is returned unchanged. */
 async function withKeyNames(report: RecoveryReport, flags: QueryFlags): Promise<RecoveryReport> {
   if (report.lateDisks.every(({ found }) => found === null || found.changes === 0)) return report;
   try {
@@ -96,7 +96,7 @@ async function discard(seat: string, flags: QueryFlags & { readonly yes?: true }
   const { recovery } = await (await connect(flags)).view();
   const inUse = recovery.keptOldData.find((one) => one.seat === seat);
   const disk = inUse ?? recovery.oldDisks.find((one) => one.seat === seat);
-  // For any other seat, the scheduler explains why there is nothing to discard.
+  // Ask only if the seat has old data. Otherwise, the scheduler's response explains why there is nothing to discard.
   if (disk !== undefined && flags.yes !== true) {
     const data = `the old data of ${disk.slot} on ${disk.hostname}`;
     process.stderr.write(textOf(paragraph(`Any writes that exist only in ${data} will be lost for good.`)));

@@ -18,7 +18,7 @@ import type { Paint } from '../common/colours.ts';
 import { alignColumns } from '../common/output.ts';
 import { labelledLines, labelledSection, paragraph, textOf } from '../common/text-layout.ts';
 
-/** An archive has only the reports. */
+/** Everything except `reports` is optional, because an archive contains only the reports. */
 export type Recoveries = Partial<Omit<RecoveriesAnswer, 'reports'>> & {
   readonly reports: readonly RecoveryReport[];
 };

@@ -17,7 +17,7 @@ const CONSEQUENCE =
 export async function restoreIntoCluster(
   flags: ApprovalFlags & { readonly to: string; readonly epoch?: number },
 ): Promise<void> {
-  // An invalid target gets the same error and exit code as in an offline restore.
+  // Validate the target here, so that a mistake gives the same error and exit code as in an offline restore.
   parseTarget(flags.to);
   const client = await connect(flags);
   const query = new URLSearchParams({ to: flags.to });
@@ -47,7 +47,7 @@ function previewLines(
   const current = [...view.members.map((member) => member.revision), view.recovery.outlook?.knownRevision]
     .map((text) => BigInt(text ?? 0))
     .reduce((highest, next) => (next > highest ? next : highest));
-  // The members' data is archived first, so it becomes part of the current epoch's head.
+  // Restoring to the current epoch's `head` keeps the members' data, because that data is archived first.
   const isLatest = point.epoch === epoch && parseTarget(point.target).kind === 'head';
   const time = atMs === null ? '' : ` of ${timeText(atMs)}`;
   return [

@@ -106,7 +106,6 @@ function memberTable(rows: readonly MemberRow[], paint: Paint, columns: number):
   ];
 }
 
-/** @param command the command that explains the warnings */
 function warningCodeLines(view: PublishedView, command: string): readonly string[] {
   const codes = warningCodes(view);
   return codes.length === 0 ? [] : [`warnings: ${codes.join(', ')}; see ${command}`];

@@ -6,7 +6,7 @@ import * as z from 'zod';
 export const SOURCE_NAMES = ['zookeeper', 'scheduler', 'dns', 'master'] as const;
 export type SourceName = (typeof SOURCE_NAMES)[number];
 
-/** The default client port 2379 gives 2381, which is the usual metrics port of etcd. */
+/** The status port defaults to the client port plus 2. For 2379 this gives 2381, etcd's usual metrics port. */
 export const defaultStatusPort = (clientPort: number): number => (clientPort === 0 ? 0 : clientPort + 2);
 
 const count = z.number().int().min(0);

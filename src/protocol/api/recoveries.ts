@@ -36,7 +36,7 @@ export const recoveryViewSchema = z.object({
   running: runningRecoverySchema.nullable(),
   /** The volumes of earlier epochs that are still reserved. */
   oldDisks: z.array(z.object({ ...oldDiskSchema.shape, ...volumeSchema.shape })),
-  /** The volumes of current members that also hold old data which a recovery did not use. */
+  /** The volumes of current members that also hold old data which was not recovered. */
   keptOldData: z.array(volumeSchema),
   /** A summary of the newest report. `loss` is `null` if that recovery was cancelled. */
   last: z
@@ -78,7 +78,7 @@ export const recoverRequestSchema = z.strictObject({
   ...approval,
 });
 
-/** The query of `GET /v1/restore`. `epoch` defaults to the one that was running at that time, or else the newest. */
+/** The query of `GET /v1/restore`. `epoch` defaults to the epoch that ran at the time `to`, or else to the newest. */
 export const restoreQuerySchema = z.strictObject({
   to: archivePointSchema.shape.target,
   epoch: archivePointSchema.shape.epoch.nullable().default(null),

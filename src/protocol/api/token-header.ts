@@ -1,4 +1,4 @@
-/** Carries the API token where `Authorization` is not available, because DC/OS's Admin Router needs it for itself. */
+/** The header for the API token behind DC/OS's Admin Router, which uses `Authorization` for its own login. */
 export const TOKEN_HEADER = 'x-etcd-mesos-token';
 
 /** Whether the value of an `Authorization` header is a DC/OS login, which is meant for the Admin Router. */

@@ -42,8 +42,8 @@ export function neededDiskMb(walDiskMb: number | null, quotaBytes = QUOTA_BYTES_
 }
 
 /**
- * Whether the data volume may also hold the member's program. The program uses space that is reserved for the third
- * copy of the database, which exists only if a snapshot from the leader arrives during a defragmentation.
+ * Whether the data volume has room for the unpacked tarball. The tarball may use the space reserved for the third copy
+ * of the database. That copy exists only if a snapshot from the leader arrives during a defragmentation.
  */
 export function hasRoomForProgram({ diskMb, walDiskMb }: DiskOptions, quotaBytes: number): boolean {
   return diskMb - neededDiskMb(walDiskMb, quotaBytes) + quotaBytes / MIB >= PROGRAM_MB;

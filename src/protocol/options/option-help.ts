@@ -15,7 +15,6 @@ export function optionHelp(columns = 100): string {
   return [config.join('\n        '), ...blocks].join('\n');
 }
 
-/** Word-wraps text to the given width. */
 export function wrap(text: string, columns: number): readonly string[] {
   const lines: string[] = [];
   for (const word of text.split(' ')) {

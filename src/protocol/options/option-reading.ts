@@ -52,7 +52,7 @@ export interface Given {
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
-/** The number of problems after which "did you mean" hints stop. So many problems usually indicate a wrong file. */
+/** "Did you mean" hints stop after this many problems, which usually mean that the wrong file was given. */
 const NEAREST_MAX = 20;
 
 /** Parses one value. If the value is unusable, adds a problem or warning to `findings` and returns `null`. */

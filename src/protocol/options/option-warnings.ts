@@ -32,7 +32,7 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
   return warnings;
 }
 
-/** Members read the archive through the scheduler's API. A local master suggests that the agents are local too. */
+/** Warns if members cannot reach the API to read backups. If the master is local, the agents probably are too. */
 function loopbackWarnings(options: SchedulerOptions): readonly string[] {
   const { listen, port, masterUrls, archive, initialSnapshot } = options;
   const isLocal = (address: string): boolean => {

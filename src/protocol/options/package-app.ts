@@ -2,8 +2,8 @@ import { excerpt } from '../../base/printable-text.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 
 /**
- * Checks that a Marathon app of the DC/OS package is named after its service. `dcos package install --app-id` renames
- * only the app. Its scheduler would share the cluster of another app, and uninstalling it would destroy that cluster.
+ * Checks that the DC/OS package's Marathon app has the same name as its service. `dcos package install --app-id`
+ * renames only the app. Two apps would then share one cluster, and uninstalling either would destroy that cluster.
  */
 export function packageAppProblems(
   environment: Readonly<Record<string, string | undefined>>,

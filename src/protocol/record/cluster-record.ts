@@ -165,7 +165,7 @@ export const recordSchema = z.strictObject({
   /** The reports of the most recent recoveries, oldest first. */
   recoveries: z.array(reportSchema).max(REPORTS_MAX),
   oldDisks: z.array(oldDiskSchema).max(OLD_DISKS_MAX),
-  /** The seats in use whose volumes also hold data that a recovery could not use. Only an operator can discard it. */
+  /** The seats in use whose volumes also hold old data that was not recovered. Only an operator can discard it. */
   keptOldData: z.array(z.string().min(1)).max(32),
   /** When the last two automatic recoveries started their epochs. The times are adjusted if the wall clock jumps. */
   automaticAtMs: z.array(wallMs).max(2),

@@ -10,7 +10,7 @@ export const outageSchema = z.strictObject({
   /** The generation of the scheduler that last updated this entry. */
   generation: z.number().int().min(1),
   /**
-   * - `serving`: a majority is known to be running, but the scheduler cannot stop it or has not done so yet.
+   * - `serving`: a majority is known to be running, and the scheduler has not stopped it or cannot stop it.
    * - `possible`: enough members are running to form a quorum at any moment.
    * - `unseen`: the members that do not respond could be serving clients without the scheduler noticing.
    * - `impossible`: too few members are running.
@@ -75,9 +75,9 @@ export const recoverySchema = z.strictObject({
   choice: z.enum(SOURCE_CHOICES),
   /** The point that a `restore` goes back to. */
   point: archivePointSchema.nullable(),
-  /** The longest period of writes that may be lost without asking again, or `null` for no limit. */
+  /** How many milliseconds of writes may be lost without further approval, or `null` for no limit. */
   maxLossMs: z.number().min(0).nullable(),
-  /** Whether an operator has agreed to data in which etcd authentication is disabled. */
+  /** Whether an operator accepts recovered data in which etcd authentication is disabled. */
   mayDropAuthentication: z.boolean(),
   members: z.array(memberEvidenceSchema).max(32),
   /** The sources that turned out to be unusable. `source` is a seat ID, `archive` or `initial-snapshot`. */
@@ -91,7 +91,7 @@ export const recoverySchema = z.strictObject({
   waitedMs: z.number().min(0),
   /** The time in the current step during which a member or a job made no progress. */
   stalledMs: z.number().min(0),
-  /** The seats that failed to write a draft. They are founders only if there is no other. */
+  /** The seats that failed to write a draft. They become founders only if no other seat is ready. */
   failedSeats: z.array(z.string().min(1)).max(16),
   times: stepTimesSchema,
   /** The seat that builds the data file, and whether it uses its own disk. */

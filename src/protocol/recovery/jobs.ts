@@ -33,13 +33,13 @@ export const jobSchema = z.discriminatedUnion('kind', [
   /** Stop etcd and find the end of its write-ahead log. etcd stays stopped until it is ordered to start. */
   z.object({ kind: z.literal('read-log') }),
   /**
-   * Build the data file for a new epoch. Unless `raiseAbove` is `null`, the revision is raised to {@link REVISION_BUMP}
-   * above that value or above the data's own revision, whichever is higher, and is marked as compacted.
+   * Build the data file for a new epoch. If `raiseAbove` is set, take the higher of that value and the data's revision,
+   * and add {@link REVISION_BUMP}. The result becomes the file's revision and is marked as compacted.
    */
   z.object({ kind: z.literal('build'), source: sourceSchema, raiseAbove: uint64Text.nullable() }),
   /** Download the data file from the supervisor at `from`. */
   z.object({ kind: z.literal('fetch'), from: url, sha256: sha256Text, sizeBytes: z.number().int().min(0) }),
-  /** Turn the data file into a draft: a complete data directory that stays outside `epoch-<n>` until `start-draft`. */
+  /** Turn the data file into a draft, which is a complete data directory. `start-draft` moves it to `epoch-<n>`. */
   z.object({
     kind: z.literal('write-draft'),
     sha256: sha256Text,
@@ -59,7 +59,7 @@ export type Job = z.infer<typeof jobSchema>;
 export const logReadingSchema = z.object({
   /** The last intact entry, or `null` if the log is missing or unusable. */
   last: logPosition.nullable(),
-  /** Why entries that the member once stored may be missing. A torn final write does not count. */
+  /** Describes any damage that may have destroyed log entries. A torn final write does not count as damage. */
   damage: z.string().nullable(),
 });
 export type LogReading = z.infer<typeof logReadingSchema>;
@@ -71,7 +71,7 @@ export const dataFileSchema = z.object({
   revision: uint64Text,
   /** The revision that etcd will report. It is higher than `revision` if the revision was raised. */
   headRevision: uint64Text,
-  /** The last revision that the old cluster is known to have committed. Later ones come from the end of a log. */
+  /** The last revision known to have been committed. Later revisions come from possibly uncommitted log entries. */
   committedRevision: uint64Text,
   /** The last revision that was taken from the disk, or `null` if no disk was used. */
   diskRevision: uint64Text.nullable(),
@@ -145,8 +145,8 @@ export const recoveryStatusSchema = z.object({
   /** Whether the volume holds data of an epoch before the member's current one. */
   hasOldEpochs: z.boolean(),
   /**
-   * The time since this member began its last successful linearizable read of the current data, or `null` if unknown. A
-   * read that a quorum rejected for lack of a user also counts.
+   * The time since the start of this member's last successful linearizable read of the current data, or `null` if
+   * unknown. A read also counts if a quorum rejected it as unauthenticated.
    */
   quorumAgeMs: z.number().min(0).nullable(),
 });

@@ -11,12 +11,12 @@ import { sha256Text } from './jobs.ts';
  * it and are never compared with another host's wall clock, so clock skew cannot block a recovery.
  */
 
-/** The request header that carries a ticket. URLs would end up in logs. */
+/** The request header that carries a ticket. Tickets are not put in URLs, because URLs end up in logs. */
 export const TICKET_HEADER = 'etcd-mesos-ticket';
-/** How long new requests are accepted. One ticket has to last for all the requests of a large build. */
+/** How long a ticket is valid for new requests. One ticket must last for all requests of a large `build` job. */
 export const TICKET_LIFETIME_MS = 3_600_000;
 
-/** Precedes the signed bytes. An order is JSON and never starts like this, so neither can pass as the other. */
+/** Prefixed to the signed bytes, so that a ticket's signature is never valid for an order (JSON), or vice versa. */
 const SIGNED_PREFIX = 'etcd-mesos ticket 1\n';
 
 const ticketSchema = z.object({
@@ -25,7 +25,7 @@ const ticketSchema = z.object({
   file: z.union([z.enum(['archive', 'initial-snapshot']), sha256Text]),
   /** The task ID of a member, or `scheduler`. */
   recipient: z.string().min(1),
-  /** The generation of the signing scheduler, which identifies the clock that the times refer to. */
+  /** The generation of the scheduler that signed the ticket. The times below come from that scheduler's clock. */
   generation: z.number().int().min(1),
   issuedAtMs: z.number(),
   expiresAtMs: z.number(),

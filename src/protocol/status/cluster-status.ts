@@ -4,7 +4,7 @@ import type { PublishedMember, PublishedPlan, PublishedView } from '../api/view.
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
 import { lastRecoveryLines, markGoneLines, outageLines, runningRecoveryLines } from './recovery-status.ts';
 
-/* What `etcd-mesos status` and the status page say about a cluster. They differ only in layout. */
+/* The text that `etcd-mesos status` and the status page share. The two differ only in layout. */
 
 export const NO_ENDPOINTS = 'none until the cluster has formed';
 export const AFTER_UNINSTALL = 'Stop the scheduler now.';

@@ -9,7 +9,7 @@ export interface Highlight {
 /** A line of text in which some parts are highlighted. */
 export type Phrase = readonly (string | Highlight)[];
 
-/** A phrase and what it is about, such as a slot or a plan. */
+/** A phrase with a label that names its subject, such as a slot or a plan. */
 export interface StatusLine {
   /** `null` if the line is about the whole cluster. */
   readonly label: string | null;

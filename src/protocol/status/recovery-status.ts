@@ -7,7 +7,7 @@ import type { RecoveryReport, WriteLoss } from '../record/recovery.ts';
 import type { RecoveryOutlook } from '../recovery/outlook.ts';
 import { type Highlight, highlight, type StatusLine, statusLine } from './phrase.ts';
 
-/* The words that the status, the plan, the activity log and the reports use for a recovery. */
+/* Describes recoveries for the status, the plan, the activity log and the reports. */
 
 const STEPS: Readonly<Record<string, string>> = {
   detect: 'confirm that the quorum is lost',
@@ -44,7 +44,7 @@ export function describeLoss(loss: WriteLoss): string {
   if (loss.kind === 'complete') return 'no acknowledged write is lost';
   if (loss.kind === 'requested') return 'the cluster has the data that the operator chose';
   if (loss.boundMs === null) return 'an unknown number of acknowledged writes may be lost';
-  // A bound must never be rounded down.
+  // Round up, so that the possible loss is never understated.
   const unitMs = loss.boundMs < 1000 ? 1 : 1000;
   const bound = formatDuration(Math.ceil(loss.boundMs / unitMs) * unitMs);
   return `at most the last ${bound} of writes before the outage may be lost`;

@@ -122,7 +122,6 @@ export function objectionToPausing(pass: Pass, membership: Membership | null, se
   return member === undefined ? null : objectionToStoppingVoter(membership.set, member.id);
 }
 
-/** Whether the task has terminated or the supervisor reports that etcd is not running. */
 export function isDown(pass: Pass, seat: DraftSeat): boolean {
   const phase = freshStatus(pass, seat)?.phase;
   return seat.taskEnd !== null || (phase !== undefined && phase !== 'running' && phase !== 'backing-off');

@@ -186,8 +186,8 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
 }
 
 /**
- * Staggers restarts after an outage. At startup, etcd compares its data with each peer that is listening. A peer that is
- * in the same check does not answer, which costs both members a timeout of seven seconds.
+ * Staggers restarts after an outage. At startup, etcd compares its data with each peer that is listening. A peer that
+ * is running the same check does not answer, so both members wait for a seven-second timeout.
  */
 function waitsForPeer(pass: Pass, seat: DraftSeat): boolean {
   if (pass.record.outage === null || (viewOf(pass, seat)?.notServingMs ?? 0) >= STAGGER_MS_MAX) return false;
@@ -203,7 +203,7 @@ function waitsForPeer(pass: Pass, seat: DraftSeat): boolean {
 
 const STAGGER_MS_MAX = 5_000;
 
-/** The supervisor of such a member rejects `start-draft` and then reports the data as missing. */
+/** Whether a founder's draft is missing. Its supervisor will reject `start-draft`, then report the data as missing. */
 function hasLostDraft(seat: DraftSeat, status: MemberStatus): boolean {
   return showsEarlierEpoch(seat, status) && status.dataProblem === null && status.recovery !== undefined;
 }
@@ -293,17 +293,17 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
         `but is kept until all members are healthy`;
       block(pass, 'surplus-kept', seat.slot, message);
     } else if (offered.has(seat.id) && isNameTaskOver(pass, seat)) {
-      // A task that was just launched has no status yet, but holds its resources. Releasing the rest would leak them.
+      // A newly launched task has no status yet, but uses part of the reservation. Releasing now would leak that part.
       if (evidence === undefined && offered.get(seat.id)?.complete === false) continue;
       pass.wants.push({ kind: 'release', seat: seat.id, reason });
     }
   }
 }
 
-/** A seat with sandbox storage has no reservation, so nothing remains to release once its tasks terminate. */
+/** Whether the seat uses sandbox storage and its tasks have terminated, so that there is nothing left to release. */
 function hasNothingReserved(pass: Pass, { seat, sinceMs }: Leaving): boolean {
   if (seat.storage !== 'sandbox') return false;
-  // Keep a failed seat until a later pass, because placement learns about failed launches from the record.
+  // Keep a failed seat in the record for another pass, so that placement sees the failure and avoids the agent.
   if (consequencesOf(seat)?.shunsAgent === true && sinceMs === pass.seen.wallMs) return false;
   return evidenceOf(pass, seat.task)?.kind === 'over' && isNameTaskOver(pass, seat);
 }

@@ -248,7 +248,7 @@ function reviewRemoval(pass: Pass, membership: Membership): void {
 /** How long to wait for an order to take effect before assuming that it has failed. */
 const ORDER_MS_MAX = 15_000;
 
-/** Whether a scale-down has made the member being added unnecessary, and etcd does not list that member yet. */
+/** Whether a member is being added that etcd does not list yet, and that a scale-down has made unnecessary. */
 function isUnwantedAdditionPending(pass: Pass, { members }: Membership, { add }: Draft<Intent>): boolean {
   const seat = add === null ? undefined : seatById(pass, add.seat);
   if (add === null || seat?.lost?.cause !== 'surplus') return false;

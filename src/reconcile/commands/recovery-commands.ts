@@ -123,7 +123,7 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
   return { ...done(`recovering from ${choice.keeps}`), recovery: id };
 }
 
-/** The operator has accepted the loss that was shown. The scheduler asks again if the actual loss is clearly larger. */
+/** Returns the loss that the operator approved, plus a margin. A larger actual loss needs another approval. */
 function acceptedLossMs({ spec }: Pass, { loss }: RecoveryChoice): number | null {
   const shownMs = loss.kind === 'possible' ? loss.boundMs : 0;
   return shownMs === null ? null : shownMs + Math.max(1, spec.recovery.maxLossMs);
@@ -165,7 +165,7 @@ function restore(pass: Pass, command: RestoreCommand): CommandAnswer {
   return { ...done(message), recovery: id };
 }
 
-/** Records the hosts that the operator declares to be off. Refuses if an unreachable member remains unaccounted for. */
+/** Records the hosts that the operator declares to be off. Refuses if a member on another host is unreachable. */
 function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): CommandAnswer | null {
   const fates = fatesOf(pass);
   for (const host of hostsOff) {

@@ -9,7 +9,7 @@ export function hasUnstartedDraft(
   return recovery?.draft?.token === epoch.token && identity?.token !== epoch.token;
 }
 
-/** Whether the status still describes data from before the epoch that the seat has in the cluster record. */
+/** Whether the supervisor still reports data of an older epoch than the cluster record lists for the seat. */
 export function showsEarlierEpoch({ data }: DraftSeat, { identity }: MemberStatus): boolean {
   return identity !== null && data !== null && identity.epoch < data.epoch;
 }

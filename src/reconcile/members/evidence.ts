@@ -32,7 +32,7 @@ export function recordEvidence(pass: Pass): void {
   }
   for (const leaving of pass.record.leaving) recordTaskState(pass, membership, leaving.seat);
   for (const { seat } of pass.record.oldDisks) {
-    // An old disk may stay away forever. Counting that time would rewrite the cluster record every second.
+    // Do not let `absentMs` grow. An old disk may never return, and the record would be rewritten every second.
     const { absentMs } = seat;
     recordTaskState(pass, membership, seat);
     seat.absentMs = Math.min(seat.absentMs, absentMs);
@@ -62,7 +62,7 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
         if (seat.taskEnd === null && !hasRun(pass, seat, evidence.end) && !needsDownload(evidence.end)) {
           seat.quickEnds += 1;
         }
-        // An agent that reports the exit is back, and is about to offer a disk that the cluster needs.
+        // Restart the timeout. The agent reported the exit, so it is back and will soon offer a disk the cluster needs.
         if (pass.record.outage !== null && evidence.end.source !== 'SOURCE_MASTER') seat.absentMs = 0;
         seat.taskEnd = evidence.end;
         raiseFloor(pass, seat, 0n);

@@ -76,12 +76,12 @@ export function isPortConflict(message: string): boolean {
   return exitStatusIn(message) === TASK_EXIT.portInUse;
 }
 
-/** Whether the task found no usable program on its volume. This does not count as a failed launch. */
+/** Whether the task exited because its volume has no usable copy of the tarball. This is not a failed launch. */
 export function needsDownload({ message }: TaskEnd): boolean {
   return exitStatusIn(message) === TASK_EXIT.needsDownload;
 }
 
-/** Mesos reports these reasons if it fails to get an image or a tarball, or takes too long. */
+/** Whether Mesos failed to fetch the task's image or tarball, or took too long to do so. */
 export function isFailedDownload({ reason }: TaskEnd): boolean {
   return reason === 'REASON_CONTAINER_LAUNCH_FAILED' || reason === 'REASON_EXECUTOR_REGISTRATION_TIMEOUT';
 }

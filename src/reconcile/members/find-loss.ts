@@ -97,9 +97,9 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
 }
 
 /**
- * Returns how long to wait for Mesos to offer a seat without data again after the seat's task has terminated. The
- * timeout is shorter if the task never ran, because the reservation may not exist. If the seat is offered after the
- * timeout, the scheduler releases it.
+ * Returns how long to wait for an offer of a seat whose task has terminated and which has no data. The timeout is
+ * shorter if the task never ran, because the reservation may not exist. If the seat is offered after the timeout, the
+ * scheduler releases it.
  */
 function offerTimeoutMs({ standing }: TaskEnd): number {
   return standing === 'ended' ? 10_000 : 3_000;

@@ -202,7 +202,7 @@ export function healthOf(
   if (pass.record.epoch.phase !== 'formed') return { state: 'forming', ...base };
   if (pass.outlook !== null && pass.outlook.state !== 'waiting') return { state: 'quorum-lost', ...base };
   if (silent.length > 0) return { state: 'needs-user', ...base };
-  // An etcd that was restarted without a quorum serves its peers, but answers no status request.
+  // An etcd restarted without a quorum answers its peers, but no status requests. Report this as a lost quorum.
   const isStranded =
     pass.record.outage?.quorum === 'impossible' &&
     members.some(({ status }) => status?.etcd?.servesPeers === true && status.phase === 'running');

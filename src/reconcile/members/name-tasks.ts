@@ -27,7 +27,6 @@ export function servesClients(status: MemberStatus): boolean {
   return status.phase === 'running' && status.probe !== null && status.probe.leaderId !== null;
 }
 
-/** Whether the seat's name task has terminated or does not exist. */
 export function isNameTaskOver(pass: Pass, seat: DraftSeat): boolean {
   return seat.nameTask === null || evidenceOf(pass, seat.nameTask.task)?.kind === 'over';
 }

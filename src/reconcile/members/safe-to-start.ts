@@ -146,8 +146,8 @@ function isAhead(one: DraftSeat, other: DraftSeat): boolean {
 }
 
 /**
- * Whether so many members may have been removed that they could form a quorum of their own. This takes at least two
- * members. Even a single-member cluster grows to two voters before its old member is removed.
+ * Whether the members that may have been removed are numerous enough to form a quorum of their own. One member is never
+ * enough, because even a single-member cluster grows to two voters before its old member is removed.
  */
 function isTooMany(pass: Pass): boolean {
   const slots = new Set(

@@ -44,7 +44,6 @@ export function removeUnknown(pass: Pass, membership: Membership | null): void {
   }
 }
 
-/** Like {@link unknownTasks}, but excludes name tasks. */
 export function unknownMembers(pass: Pass): readonly UnknownTask[] {
   return unknownTasks(pass).filter(({ task }) => !isNameTaskId(task));
 }

@@ -7,8 +7,8 @@ import { isDisabled } from '../members/failing-launches.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf } from '../pass.ts';
 
 /*
- * Works out what has become of each member of a cluster that has no quorum. Three questions are kept apart: whether
- * Mesos says that the member has stopped, whether it has really stopped, and whether its disk can still return.
+ * Determines the state ("fate") of each member of a cluster that has no quorum. Three separate questions matter: does
+ * Mesos report the member as stopped, has it really stopped, and can its disk still return?
  */
 
 export interface MemberFate extends Verdict {
@@ -47,7 +47,7 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
   if (phase === 'removed') return { fate: 'broken', evidence: 'the member was removed from the cluster' };
   const { volumeTimeoutMs, recovery } = pass.spec;
   const problem = status.problem ?? `etcd cannot run (${phase})`;
-  // A crash-looping etcd is briefly `running` after each start, but `absentMs` keeps counting.
+  // Rely on `absentMs`, which keeps counting while a crash-looping etcd is briefly `running` after each start.
   const isFailing = isDisabled(status) || (phase === 'running' && status.problem !== null);
   if (isFailing && seat.taskEnd === null && seat.absentMs >= volumeTimeoutMs)
     return { fate: 'broken', evidence: problem };
@@ -128,12 +128,12 @@ function hasEnded({ seen }: Pass, { id, taskEnd, lost }: DraftSeat): boolean {
   return isHostBack && seen.recovery.addresses.get(id) === 'closed';
 }
 
-/** Whether the member could be running without the scheduler being able to stop it. */
+/** Whether the member may still be running where the scheduler cannot stop it. */
 export function mayRunUnseen({ fate }: MemberFate): boolean {
   return fate === 'silent' || fate === 'unreachable';
 }
 
-/** Whether the seat's member is certainly a voter, because no membership change can have affected it. */
+/** Whether the member is certainly a voter: it cannot be a learner, and it cannot have been removed. */
 export function isCertainVoter(pass: Pass, seat: DraftSeat): boolean {
   const { intent } = pass.record;
   if (intent?.add?.seat === seat.id || (intent?.committed === true && intent.remove?.seat === seat.id))

@@ -3,7 +3,7 @@ import { abandonSeat } from '../losses.ts';
 import { type DraftSeat, evidenceOf, type Pass, viewOf } from '../pass.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 
-/* Stops members that do not respond, so that it becomes certain that they are not running. */
+/* Stops unresponsive members, so that the scheduler can be sure that they are not running. */
 
 export function isDueForFencing(pass: Pass, outage: Outage, { seat, fate }: MemberFate): boolean {
   const { hasFenceCommand, reseedTimeoutMs } = pass.spec.recovery;
@@ -18,7 +18,7 @@ export function fenceHosts(pass: Pass, due: readonly MemberFate[]): string {
   for (const { seat, evidence } of due) {
     if (seat.lost === null) abandonSeat(seat, { cause: 'unreachable', message: evidence });
   }
-  // If no supervisor responds, the scheduler and the master may be the ones that are cut off.
+  // Do not fence if no supervisor responds. The scheduler and the master may be cut off, rather than the members.
   if (pass.record.seats.every((seat) => liveStatus(pass, seat) === null)) {
     return 'the unreachable hosts will be fenced once a replacement member is running';
   }
@@ -30,11 +30,11 @@ export function fenceHosts(pass: Pass, due: readonly MemberFate[]): string {
   return messages.join('; ');
 }
 
-/** How long a supervisor may be silent before it is killed. One that has never responded may still be starting. */
+/** How long a supervisor may be unresponsive before it is killed. A supervisor that is starting gets more time. */
 const SILENT_MS_MAX = 10_000;
 const STARTING_MS_MAX = 60_000;
 
-/** Kills the tasks whose supervisors do not respond. Call this only if they cannot be part of a quorum. */
+/** Kills the tasks of unresponsive supervisors. Call this only if their members cannot be part of a quorum. */
 export function killSilent(pass: Pass, fates: readonly MemberFate[]): void {
   for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) killIfSilent(pass, seat);
 }
@@ -45,7 +45,7 @@ export function killIfSilent(pass: Pass, seat: DraftSeat): void {
   if ((view?.failingMs ?? 0) >= limitMs) killTask(pass, seat, 'the supervisor is not responding');
 }
 
-/** Members that start together can block each other's corruption check for 14 s. */
+/** Longer than the 14 s for which members that start together can block each other's startup corruption check. */
 const FROZEN_MS_MIN = 20_000;
 
 /** Restarts members whose etcd has been frozen for `--reseed-timeout`. That may be enough to restore the quorum. */
@@ -61,7 +61,7 @@ export function killFrozen(pass: Pass, outage: Outage, fates: readonly MemberFat
   }
 }
 
-/** Without a quorum, etcd has nothing to finish before it exits. */
+/** The grace period is short, because an etcd without a quorum has no work to finish before it exits. */
 const KILL_GRACE_MS = 1_000;
 
 export function killTask(pass: Pass, { task, agentId }: DraftSeat, reason: string): void {

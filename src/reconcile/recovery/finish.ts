@@ -3,7 +3,7 @@ import { healthOf, type Membership, memberStatesOf } from '../members/membership
 import { block, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
 import { hasConfirmedQuorum } from './outage.ts';
 
-/** Completes the report of the latest recovery, and deletes its files once they are not needed (invariant S8). */
+/** Completes the latest recovery's report. Deletes work files and old data once they are unneeded (invariant S8). */
 export function finishRecovery(pass: Pass, membership: Membership | null): void {
   const { record, seen } = pass;
   discard(pass, 'work-files');
@@ -15,7 +15,7 @@ export function finishRecovery(pass: Pass, membership: Membership | null): void 
     latest.state = 'serving';
     latest.times.push({ step: 'start', tookMs: Math.max(0, seen.wallMs - latest.decidedAtMs) });
   }
-  // A cluster with authentication cannot be archived. Its members' copies have to suffice, as without an archive.
+  // A cluster with etcd authentication cannot be archived, so rely on the members' copies instead of a full backup.
   const isArchived = seen.archive === null || record.authentication || seen.archive.verifiedFull !== null;
   if (!isArchived) pass.fullWanted ??= `epoch ${record.epoch.number} has begun`;
   const isWhole = healthOf(pass, membership, memberStatesOf(pass, membership)).healthyVoters >= record.size;

@@ -7,7 +7,7 @@ import { killTask } from './fencing.ts';
 export type JobOutcome<J extends Job> =
   | { readonly state: 'done'; readonly result: Extract<JobResult, { kind: J['kind'] }> }
   | { readonly state: 'running' }
-  /** `absent`: the supervisor does not respond. `stalled`: the job has not started, or has failed and is retried. */
+  /** `absent`: the supervisor is unresponsive. `stalled`: the job has not started, or is retried after a failure. */
   | { readonly state: 'absent' | 'stalled' | 'unusable'; readonly problem: string };
 
 /** Returns the state of a job on a seat, and orders the job unless the supervisor already has it. */
@@ -31,7 +31,7 @@ export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, j
   return { state: 'stalled', problem };
 }
 
-/** Problems end up in reports, which must fit into the cluster record. */
+/** Error messages are cut to this length, because they go into reports that must fit into the cluster record. */
 export const PROBLEM_LENGTH_MAX = 500;
 
 const REASONS: Readonly<Record<Job['kind'], string>> = {

@@ -35,7 +35,7 @@ export function openRecovery(pass: Pass, fates: readonly MemberFate[], request: 
   return record.recovery;
 }
 
-/** A cluster that starts from `--initial-snapshot` has not used its first epoch yet. */
+/** Returns the epoch that a recovery will start. With `--initial-snapshot`, this is the still unused first epoch. */
 export function nextEpochOf({ record: { epoch } }: Pass): number {
   return epoch.phase === 'formed' ? epoch.number + 1 : epoch.number;
 }
@@ -54,7 +54,7 @@ function timesOf({ times, step, stepStartedAtMs }: Recovery, wallMs: number): Re
   return times.map((one) => (one.step === step ? { step, tookMs: one.tookMs + tookMs } : one));
 }
 
-/** Drops the data file and the drafts. The new token ensures that no old draft is ever started (invariant S5). */
+/** Starts over without the data file and drafts. A new cluster token keeps old drafts from starting (invariant S5). */
 export function startNextAttempt(pass: Pass, recovery: Recovery): void {
   recovery.attempt += 1;
   recovery.token = tokenOf(pass.record.cluster, nextEpochOf(pass), recovery.attempt, pass.seen.freshId);
@@ -65,7 +65,7 @@ export function startNextAttempt(pass: Pass, recovery: Recovery): void {
   enterStep(pass, recovery, 'build');
 }
 
-/** Cancels a recovery. The members that it has stopped are then restarted on their unchanged data. */
+/** Cancels a recovery. Any members that were stopped for it are then restarted with their unchanged data. */
 export function cancelRecovery(pass: Pass, recovery: Recovery, reason: string): void {
   closeRecovery(pass, recovery, { reason, result: null });
 }
@@ -100,10 +100,10 @@ export function closeRecovery(
   record.recovery = null;
 }
 
-/** Long enough for a killed supervisor to be relaunched. */
+/** The minimum time that a step may go without progress. It is long enough to relaunch a killed supervisor. */
 const STALL_MS_MIN = 60_000;
 
-/** Counts this pass as time without progress, and returns whether the current step has stalled for too long. */
+/** Adds the time since the last pass to `stalledMs`, and returns whether the current step has stalled for too long. */
 export function countStall({ spec, seen }: Pass, recovery: Recovery): boolean {
   if (seen.mesos.subscribed || recovery.kind === 'restore') recovery.stalledMs += seen.elapsedMs;
   return recovery.stalledMs >= Math.max(STALL_MS_MIN, spec.recovery.prepareTimeoutMs);

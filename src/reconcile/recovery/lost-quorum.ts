@@ -27,7 +27,7 @@ export function isQuorumLost(
   const { size, scaling, epoch } = pass.record;
   if (epoch.source.kind !== 'adopted' && fates.every(({ seat }) => isCertainVoter(pass, seat))) return true;
   if (others.length === 1 && lost.length > 1 && size > 1 && scaling === null) return true;
-  // Some of the lost members may have been removed earlier, so the record alone cannot tell the size of the quorum.
+  // The record cannot show the quorum size, because lost members may have been removed earlier. Use the member lists.
   const lostIds = new Set(lost.map(({ seat }) => seat.data?.memberId));
   const lists = others.flatMap(({ status }) => (status?.probe == null ? [] : [status.probe.localMembers]));
   const isTooShort = (list: (typeof lists)[number]): boolean => {
@@ -43,7 +43,7 @@ export function hasFailedToElect(pass: Pass): boolean {
   return (pass.record.outage?.leaderlessMs ?? 0) >= electionLimitMs(pass);
 }
 
-/** Returns why one of these members could still be running out of the scheduler's reach, or `null` if none can. */
+/** Explains which member may still be running where the scheduler cannot stop it. Returns `null` if there is none. */
 export function whoMayStillRun(pass: Pass, fates: readonly MemberFate[]): Objection {
   const unseen = fates.filter(mayRunUnseen).map(({ seat }) => nameOf(seat));
   if (unseen.length > 0) return `${unseen.join(' and ')} may still be running`;
@@ -56,7 +56,7 @@ export function whoMayStillRun(pass: Pass, fates: readonly MemberFate[]): Object
   return null;
 }
 
-/** Returns evidence that the cluster has moved on without this cluster record, or `null` if there is none. */
+/** Returns an error message if there is evidence that the cluster record is out of date, and `null` otherwise. */
 export function contradictionOf(pass: Pass): Objection {
   const found = signOfNewerCluster(pass);
   if (found === null) return null;
@@ -75,7 +75,7 @@ function signOfNewerCluster(pass: Pass): string | null {
   return task === undefined ? null : `it lacks the running task ${task}`;
 }
 
-/** Returns the IDs of the member tasks in this state that are missing from the cluster record. */
+/** Returns the IDs of the alive or unreachable member tasks (see `kind`) that are missing from the cluster record. */
 export function unrecordedTasks({ record, seen }: Pass, kind: 'alive' | 'unreachable'): readonly string[] {
   const known = new Set(seatsOf(record).map(({ task }) => task));
   const isUnknown = (task: string): boolean => !known.has(task) && !isNameTaskId(task);

@@ -31,7 +31,7 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
     };
   }
   const candidates = candidatesOf(pass);
-  // Each attempt uses another member, in case the previous one was the problem.
+  // Unless a disk is the source, each attempt picks a different builder, in case the last one caused the failure.
   const chosen = recovery.builder?.seat ?? disk ?? candidates[(recovery.attempt - 1) % candidates.length]?.id;
   if (chosen === undefined) return stalled(pass, recovery, 'waiting for a member to be launched');
   recovery.builder = { seat: chosen, fromDisk: disk !== undefined };
@@ -63,7 +63,7 @@ function bestDiskOf(recovery: Recovery): string | undefined {
   return rankedDisks(recovery.members).find(({ seat }) => !isRejected(recovery, seat))?.seat;
 }
 
-/** Whether to give up on the best disk. If the next disk has a shorter log, only an operator can decide that. */
+/** Whether to fall back to the second-best disk. If that disk's log is shorter, an operator must have approved. */
 function mayUseNextDisk(recovery: Recovery): boolean {
   const [best, next] = rankedDisks(recovery.members).filter(({ seat }) => !isRejected(recovery, seat));
   if (best === undefined || next === undefined) return false;
@@ -79,7 +79,7 @@ function otherSourceOf(pass: Pass, recovery: Recovery): BuildSource | null {
   return end?.restorable == null ? null : { kind: 'archive', epoch: end.newestEpoch, target: 'head' };
 }
 
-/** Waits without a limit, unless this is a restore. A restore must not keep a healthy cluster stopped. */
+/** Keeps waiting. Only a restore is cancelled after a timeout, because it must not keep a healthy cluster stopped. */
 export function stalled(pass: Pass, recovery: Recovery, message: string): StepResult {
   return countStall(pass, recovery) && recovery.kind === 'restore' ? cancelled(message) : recovering(message);
 }
@@ -136,7 +136,7 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   return 'next';
 }
 
-/** Returns why the file needs an operator's approval, now that its contents are known. */
+/** Returns why an operator must approve the finished data file, or `null` if no approval is needed. */
 function objectionToFile(pass: Pass, recovery: Recovery, file: DataFile): Objection {
   if (pass.record.authentication && !file.authentication && !recovery.mayDropAuthentication) {
     return 'etcd authentication is disabled in the recovered data, which would open the cluster to everyone (see --allow-no-authentication)';
@@ -178,7 +178,7 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
   );
   const hasStalled = problem !== null && countStall(pass, recovery);
   if (isSpoiled || !areEqual || hasStalled) {
-    // The first failures are often just restarted supervisors, which have lost their copy of the file.
+    // Do not blame a seat in the first attempts. Often its supervisor has just restarted and lost the data file.
     const failed = recovery.founders.filter(
       (id) => !founders.some(({ seat, draft }) => seat.id === id && draft.sha256 === file.sha256),
     );
@@ -199,7 +199,10 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
   return recovering('starting the new epoch');
 }
 
-/** A file keeps its revision only if it is proven to be complete. Later evidence can disprove that (invariant S7). */
+/**
+ * Whether the file's revision is still high enough, given the latest evidence. The revision must have been raised
+ * unless the file provably contains every acknowledged write (invariant S7).
+ */
 function isRaisedEnough(pass: Pass, recovery: Recovery, file: DataFile): boolean {
   if (compareUint64(file.headRevision, knownRevisionOf(pass)) < 0) {
     for (const { log } of recovery.members) {

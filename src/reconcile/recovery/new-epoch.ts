@@ -20,7 +20,7 @@ export interface Founder {
   readonly draft: DataDraft;
 }
 
-/** The last check that the old cluster has stopped. A member whose log was read starts only if it is ordered to. */
+/** Checks once more that the old cluster has stopped. Members whose logs were read cannot restart without an order. */
 export function objectionToNewEpoch(
   pass: Pass,
   { members }: Recovery,
@@ -99,7 +99,7 @@ function parentOf(
   return { epoch: recovery.point?.epoch ?? archived ?? pass.record.epoch.number, revision };
 }
 
-/** Decides what becomes of a seat that is not a founder. It joins later, is set aside with its data, or is released. */
+/** Handles a seat that is not a founder. The seat joins later, is kept as an old disk, or is released. */
 function leaveOut(pass: Pass, recovery: Recovery, seat: DraftSeat): void {
   const source = sourceSeatOf(recovery);
   const isCovered = disksCoveredBy(recovery.members, source).some((disk) => disk.seat === seat.id);
@@ -118,12 +118,12 @@ function leaveOut(pass: Pass, recovery: Recovery, seat: DraftSeat): void {
     });
 }
 
-/** Protects the data on reachable disks that the new epoch does not contain (invariant S8). */
+/** Keeps the old data on reachable disks if the new epoch does not contain that data (invariant S8). */
 function keepUnusedData(pass: Pass, recovery: Recovery, founders: readonly Founder[]): void {
   const { record } = pass;
   if (recovery.kind !== 'quorum-loss') return;
   const covered = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).map(({ seat }) => seat);
-  // If the previous recovery never finished, its source may still be the best copy.
+  // If an earlier recovery never finished, keep the disk that it used, which may still hold the best copy.
   const earlierSources = record.recoveries.flatMap(({ state, result }) =>
     covered.length === 0 && state !== 'finished' ? (result?.sourceSeat ?? []) : [],
   );

@@ -11,7 +11,7 @@ export function replaceUnusableSeats(pass: Pass, { members }: Recovery, fates: r
   for (const { seat, status, fate, evidence: message } of fates) {
     const isMissing = members.some((member) => member.seat === seat.id && member.missing);
     if (seat.lost !== null) {
-      // Without a survivor, the recovery needs a new seat, for which this reservation may leave no room.
+      // If no member survived, the recovery needs a new seat. Release this reservation to make room for that seat.
       const isInTheWay = seat.lost.cause === 'volume-gone' && members.every(({ missing }) => missing);
       if (isInTheWay && seat.taskEnd?.standing === 'ended') retire(pass, seat, message);
     } else if (status === null) {
@@ -35,7 +35,7 @@ export function candidatesOf(pass: Pass): readonly DraftSeat[] {
   });
 }
 
-/** An abandoned seat can found the new epoch, unless it was abandoned for good. */
+/** Whether the seat may hold a founder of the new epoch. Only permanently abandoned seats are excluded. */
 export function mayFound(seat: DraftSeat): boolean {
   return consequencesOf(seat)?.takenBackOn !== null;
 }

@@ -49,7 +49,7 @@ function skipDisk(pass: Pass, member: MemberEvidence, seat: DraftSeat, problem: 
   else killTask(pass, seat, 'the supervisor does not stop etcd');
 }
 
-/** A log that ends before a position that its member once reported has lost entries (invariant S4). */
+/** Marks a log as damaged if it ends before a position that its member once reported (invariant S4). */
 function checkedAgainstFloor({ last, damage }: LogReading, { seat, status }: MemberFate): LogReading {
   const floor = highestUint64([seat.data?.floor?.index ?? '0', status?.floor?.index ?? '0']);
   if (last === null || damage !== null || compareUint64(last.index, floor) >= 0) {
@@ -58,7 +58,7 @@ function checkedAgainstFloor({ last, damage }: LogReading, { seat, status }: Mem
   return { last, damage: `the log ends at index ${last.index}, but the member had reached index ${floor}` };
 }
 
-/** Archives what the stopped members hold, so that a restore can be undone. Any failure cancels the restore. */
+/** Archives the stopped members' data, so that a restore can be undone. Any failure cancels the restore. */
 export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
   const failed = (problem: string) => cancelled(`the members’ data could not be archived: ${problem}`);
   const seat = seatById(pass, diskToArchive(pass, recovery)?.seat ?? '');
@@ -88,8 +88,8 @@ export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
 }
 
 /**
- * If all logs were read, chooses the longest log that a quorum shares. It has every acknowledged write, and no entry
- * that the cluster could still discard if the restore is cancelled.
+ * Chooses the disk to archive. If all voters' logs were read, this is the longest log that a quorum shares. That log
+ * has every acknowledged write, and no entry that the cluster could discard if the restore is cancelled.
  */
 function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
   const disks = rankedDisks(members);

@@ -23,8 +23,8 @@ import { runJob } from './jobs.ts';
 import { compareLogs, rankedDisks } from './sources.ts';
 
 /*
- * Looks after the seats that a recovery has left behind. A disk that returns is read but never started. It is kept if
- * it holds anything that the recovery did not restore (invariant S8).
+ * Manages the old disks, which are the seats that a recovery has left behind. If such a disk returns, it is read, but
+ * etcd is never started on it. The disk is kept if it holds data that was not recovered (invariant S8).
  */
 
 export function tendOldDisks(pass: Pass): void {
@@ -44,7 +44,7 @@ export function tendOldDisks(pass: Pass): void {
   }
 }
 
-/** An adopted cluster has no reports, so it is unknown whether the data of an earlier epoch was recovered. */
+/** Treats seats of earlier epochs as unread old disks. After adoption, no report says whether they were recovered. */
 function setAsideEarlierEpochs(pass: Pass): void {
   const membership = membershipOf(pass);
   for (const seat of pass.record.seats.filter(
@@ -61,7 +61,7 @@ function setAsideEarlierEpochs(pass: Pass): void {
   }
 }
 
-/** Gives the seat back to its slot if the slot has no other seat, because the agent may lack room for a second one. */
+/** Reuses an old disk's seat if its slot has no other seat. The agent may have no room for an additional seat. */
 function reuseSeat(pass: Pass, disk: Draft<OldDisk>): void {
   const { record } = pass;
   const { seat } = disk;
@@ -121,7 +121,7 @@ type Report = RecoveryReport & { readonly result: NonNullable<RecoveryReport['re
 
 const EXAMINE_PREFIX = 'examine-after-';
 
-/** Reads the disk's log, and salvages the disk if the log is ahead of the recovery's. Returns `null` until done. */
+/** Reads the disk's log, and salvages the disk if its log is ahead of the recovered log. Returns `null` until done. */
 function verdictOf(pass: Pass, seat: DraftSeat, status: MemberStatus, report: Report): Verdict | null {
   if (status.phase === 'idle') return { kept: false, message: 'the volume holds no data' };
   const jobId = status.recovery?.job?.id ?? '';
@@ -137,7 +137,7 @@ function verdictOf(pass: Pass, seat: DraftSeat, status: MemberStatus, report: Re
     return { kept: false, message: 'the log is not ahead of the one that was recovered' };
   }
   if (report.kind === 'restore') return compareData(pass, seat, knownRevision);
-  // A log from a later term can differ from the recovered one wherever that was not known to be committed.
+  // If the terms differ, the two logs are certain to match only up to the last revision known to be committed.
   return compareData(pass, seat, last.term === source?.term ? file.revision : file.committedRevision);
 }
 

@@ -12,7 +12,7 @@ import { fatesOf, isCertainVoter, liveStatus, type MemberFate } from './fates.ts
  * takes over later cannot find out when the cluster stopped accepting writes.
  */
 
-/** Whether a member has just completed a linearizable read, or a quorum has rejected the read for lack of a user. */
+/** Whether a member has just completed a linearizable read, or a quorum rejected the read as unauthenticated. */
 export function hasConfirmedQuorum(pass: Pass, membership: Membership | null): boolean {
   return (
     membership !== null ||
@@ -59,7 +59,7 @@ function isMajorityDown(pass: Pass, fates: readonly MemberFate[]): boolean {
 const ELECTIONS_MAX = 10;
 const ELECTION_LIMIT_MS_MIN = 10_000;
 
-/** The time within which running members elect a leader, if they are a quorum and can reach each other. */
+/** How long running members may need to elect a leader, provided that they form a quorum and can reach each other. */
 export function electionLimitMs({ record }: Pass): number {
   const timeoutsMs = record.seats.map(({ pinned }) => ELECTIONS_MAX * pinned.etcd.electionTimeoutMs);
   return Math.max(ELECTION_LIMIT_MS_MIN, ...timeoutsMs);
@@ -98,7 +98,7 @@ function areAllLeaderless(fates: readonly MemberFate[]): boolean {
   return present.every(isLeaderless) && fates.every(({ fate }) => fate !== 'silent');
 }
 
-/** Times that are calculated from ages vary slightly. Smaller changes are ignored to avoid rewriting the record. */
+/** Timestamps computed from ages vary slightly. Changes below this limit are ignored to avoid rewriting the record. */
 const JITTER_MS = 2_000;
 
 function noteMember(pass: Pass, outage: Outage, seat: DraftSeat): void {
@@ -114,7 +114,7 @@ function noteMember(pass: Pass, outage: Outage, seat: DraftSeat): void {
   const atMs = pass.seen.wallMs - ageMs;
   if (atMs < (outage.upToDateAtMs[seat.id] ?? Number.NEGATIVE_INFINITY) + JITTER_MS) return;
   outage.upToDateAtMs[seat.id] = atMs;
-  // The member has seen a quorum that the scheduler missed. It is unknown how long that quorum lasted.
+  // The member saw a quorum that the scheduler missed. Its duration is unknown, so assume that it lasted until now.
   if (atMs > outage.servedUntilMs) outage.servedUntilMs = pass.seen.wallMs;
 }
 
@@ -125,8 +125,8 @@ export function vouchFor({ record }: Pass, outage: Outage, { task }: DraftSeat, 
 }
 
 /**
- * Moves `servedUntilMs` forward after any period in which the cluster could have served clients unobserved. Hosts that
- * Mesos loses too are assumed to have failed when they stopped responding. The report states that assumption.
+ * Advances `servedUntilMs` after any period in which the cluster could have served clients unnoticed. If Mesos also
+ * loses contact with a host, the host is assumed to have failed when it stopped responding. The report says so.
  */
 function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[], isStopping: boolean): void {
   const { record, seen } = pass;
@@ -134,7 +134,7 @@ function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[], is
   const isSilent = ({ seat, fate }: MemberFate): boolean => {
     const address = seen.recovery.addresses.get(seat.id);
     const isAlive = fate === 'silent' && evidenceOf(pass, seat.task)?.kind === 'alive';
-    // A supervisor that was launched during the outage starts etcd only after it has responded.
+    // A supervisor launched during the outage cannot have started etcd before its first response to the scheduler.
     const mayHaveStarted =
       seat.launchedAtMs < outage.openedAtMs || viewOf(pass, seat)?.status?.task === seat.task;
     return isAlive && mayHaveStarted && address !== 'frozen';

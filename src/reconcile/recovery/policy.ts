@@ -23,7 +23,7 @@ import { choicesOf, excessOf } from './write-loss.ts';
 
 export const PAUSED = 'the recovery plan is paused';
 
-/** Starts a recovery if the quorum is lost and no approval is needed. Otherwise, says what the scheduler waits for. */
+/** Starts a recovery if the quorum is lost and no approval is needed. Otherwise, returns the reason for waiting. */
 export function considerRecovery(pass: Pass, outage: Outage, fates: readonly MemberFate[]): Situation {
   const waiting = (message: string): Situation => ({ state: 'waiting', message });
   requestSurvey(pass);
@@ -89,7 +89,7 @@ function objectionToActingAlone(
   return unknownMemberOf(pass, fates) ?? brakeOf(pass) ?? excessOf(loss, maxLossMs);
 }
 
-/** Describes a member that may exist although the cluster record lacks it. */
+/** Describes a member that may exist but is missing from the cluster record. Returns `null` if there is none. */
 export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objection {
   const { epoch, size } = pass.record;
   const [stray] = pass.seen.mesos.strays;
@@ -102,7 +102,7 @@ export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objec
   return `${slot} was not found when the cluster was adopted, and may still be running`;
 }
 
-/** Limits how often the scheduler starts an epoch by itself. An epoch that never had a quorum gets one more try. */
+/** Enforces `--auto-reseed-interval`. One extra recovery is allowed if the last one never reached a quorum. */
 function brakeOf({ record, spec, seen }: Pass): Objection {
   const { intervalMs } = spec.recovery;
   const recent = record.automaticAtMs.filter((atMs) => intervalMs > 0 && seen.wallMs - atMs < intervalMs);

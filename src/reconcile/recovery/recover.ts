@@ -17,7 +17,7 @@ import { archiveProblemOf, isArchiveUnread, requestSurvey, unstoredRevisionsOf }
 export function recover(pass: Pass, membership: Membership | null): void {
   const { record } = pass;
   if (record.epoch.phase === 'formed') {
-    // An existing cluster was adopted instead of being created from the snapshot.
+    // Drop the `--initial-snapshot` recovery, because the scheduler has adopted an existing cluster instead.
     if (record.recovery?.kind === 'initial-snapshot') record.recovery = null;
     trackOutage(pass, membership);
   }
@@ -47,7 +47,7 @@ function continueRecovery(
   const result = runStep(pass, recovery, fates);
   if (result === 'next') return recovering(`starting the step ${recovery.step}`);
   const { state, message } = result;
-  // A restore never waits for an operator, because the members can be restarted as they were.
+  // Cancel a restore rather than wait for an operator, because the members can restart with their unchanged data.
   if (state === 'cancelled' || (recovery.kind === 'restore' && state !== 'recovering'))
     return cancel(message);
   if (state === 'recovering') wakeWithin(pass, BUSY_WAKE_MS);
@@ -90,7 +90,7 @@ const STEPS: Readonly<Record<RecoveryStep, Step>> = {
 
 function runStep(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
   const { kind, choice, step } = recovery;
-  // The survey also shows whether another scheduler has already started a later epoch (invariant S6).
+  // Wait until the archive is read. It also shows whether another scheduler has started a later epoch (invariant S6).
   const needsSurvey = kind === 'restore' || (kind === 'quorum-loss' && step !== 'read-logs');
   if (needsSurvey && isArchiveUnread(pass)) {
     const problem = archiveProblemOf(pass);

@@ -15,7 +15,7 @@ export function describeChoice(pass: Pass, recovery: Recovery): string {
   return [describeSource(recovery), ...skipped, ...(assumed === null ? [] : [assumed])].join('. ');
 }
 
-/** A majority that was only cut off may have served its own clients until it was switched off. */
+/** Adds a caveat if a majority stopped responding. It may have been only cut off, and still serving its clients. */
 function assumptionOf(pass: Pass): string | null {
   const { outage, size } = pass.record;
   const fates = fatesOf(pass);

@@ -7,11 +7,11 @@ import type { DataFile } from '../../protocol/recovery/jobs.ts';
  */
 
 export interface RecoveryRequests {
-  /** The seats whose addresses are to be probed for as long as they are listed. */
+  /** The seats whose addresses the scheduler should probe. Probing continues for as long as a seat is listed. */
   readonly probe: readonly Seat[];
-  /** The seats whose hosts `--fence-command` is to switch off. A failed command is retried with backoff. */
+  /** The seats whose hosts should be switched off with `--fence-command`. A failed command is retried with backoff. */
   readonly fence: readonly Seat[];
-  /** Find the end of the archive, after storing all buffered revisions. A new ID asks for a new survey. */
+  /** Store all buffered revisions, then find the end of the archive (a "survey"). Each new ID starts a new survey. */
   readonly survey: string | null;
   /** Download this data file from the seat's supervisor, and archive it as a full backup of the current epoch. */
   readonly archiveFile: { readonly id: string; readonly seat: Seat; readonly file: DataFile } | null;
@@ -33,9 +33,9 @@ export interface ArchiveEnd {
   readonly newestEpoch: number;
   /** The highest revision in any epoch, whether or not it can be restored. */
   readonly highestRevision: string;
-  /** The latest state that the archive alone can restore. It belongs to the newest epoch. */
+  /** The latest state that can be restored from the archive alone. It belongs to the newest epoch. */
   readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
-  /** Set if the archive accepts no writes, so that it may lack revisions that the scheduler has buffered. */
+  /** Set if the archive accepts no writes. The archive may then lack revisions that the scheduler has buffered. */
   readonly writeProblem?: string;
 }
 

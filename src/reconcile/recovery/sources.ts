@@ -6,7 +6,7 @@ import type { ArchiveEnd } from './requests.ts';
 
 /* The data that a recovery can start from: the members' disks and the archive (invariant S6). */
 
-/** Each outage and each recovery has its own survey, because an operator may approve a recovery hours later. */
+/** The archive is read again for each outage and each recovery, because an approval may come hours later. */
 function surveyIdOf({ record }: Pass): string | null {
   return record.recovery?.id ?? record.outage?.id ?? null;
 }
@@ -28,7 +28,7 @@ export function archiveProblemOf(pass: Pass): string | null {
   return hasFailed ? `the archive cannot be read: ${survey.problem}` : null;
 }
 
-/** Returns why the archive may lack buffered revisions. Only an operator can decide to do without them. */
+/** Returns why buffered revisions may be missing from the archive. Recovering without them needs approval. */
 export function unstoredRevisionsOf(pass: Pass): string | null {
   const problem = archiveEndOf(pass)?.writeProblem;
   return problem === undefined ? null : `buffered revisions cannot be stored, and would be lost: ${problem}`;
@@ -54,7 +54,7 @@ export function rankedDisks(members: readonly MemberEvidence[]): readonly ReadDi
     .toSorted((left, right) => compareLogs(right.last, left.last));
 }
 
-/** Returns the given disk and all disks whose committed entries it contains. */
+/** Returns the seat's disk and every disk whose log is not ahead of it, and so has no additional committed entries. */
 export function disksCoveredBy(members: readonly MemberEvidence[], seat: string | null): readonly ReadDisk[] {
   const disks = rankedDisks(members);
   const source = disks.find((disk) => disk.seat === seat);

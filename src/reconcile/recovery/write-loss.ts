@@ -25,14 +25,14 @@ function lossOf(pass: Pass, disks: readonly DraftSeat[], revision: string | null
     ...disks.flatMap((seat) => outage?.upToDateAtMs[seat.id] ?? (isFounder(seat) ? epoch.openedAtMs : [])),
     ...(revision === null ? [] : timesCoveredBy(pass, revision)),
   ];
-  // A time after the outage can only come from a wrong clock.
+  // Ignore times after the cluster stopped serving, because they can only come from a wrong clock.
   const boundsMs = timesMs
     .map((atMs) => (outage?.servedUntilMs ?? 0) - atMs)
     .filter((boundMs) => boundMs >= 0);
   return { kind: 'possible', boundMs: boundsMs.length === 0 ? null : Math.ceil(Math.min(...boundsMs)) };
 }
 
-/** Returns times at which the cluster had acknowledged no write after `revision`. */
+/** Returns points in time at which the cluster had not yet acknowledged any write beyond `revision`. */
 function timesCoveredBy(pass: Pass, revision: string): readonly number[] {
   const isIncluded = (other: string): boolean => compareUint64(other, revision) <= 0;
   const samples = pass.record.outage?.revisions ?? [];
@@ -51,7 +51,7 @@ export function knownRevisionOf(pass: Pass): string {
   ]);
 }
 
-/** The loss for the source that the recovery has chosen. It is final once the data file is built. */
+/** Returns the possible write loss for the recovery's chosen source. It is final once the data file is built. */
 export function lossOfRecovery(pass: Pass, recovery: Recovery): WriteLoss {
   if (recovery.kind !== 'quorum-loss') return { kind: 'requested' };
   const intact = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).filter(
@@ -88,7 +88,7 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   if (revision !== null && !isRejected(recovery, 'archive')) {
     choices.push({ source: 'archive', keeps: archived, loss: lossOf(pass, [], revision) });
   }
-  // If a disk contradicts the archive, the archive may be the one at fault.
+  // Also offer the rejected disk without the archive. If the two disagree, the archive may be the one that is wrong.
   const hasRejectedDisk =
     recovery?.choice === 'all' && fates.some(({ seat }) => isRejected(recovery, seat.id));
   if (usable.length === 0 && hasRejectedDisk) {

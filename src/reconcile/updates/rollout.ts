@@ -176,7 +176,6 @@ function isPinnedBehind(seat: Seat, { target, scope }: Draft<Rollout>): boolean 
   return options || (artifact && scope === 'all');
 }
 
-/** Returns the current disruption if it is an update of this seat. */
 function ownDisruption(pass: Pass, seatId: string): Pass['record']['disruption'] {
   const { disruption } = pass.record;
   return disruption?.kind === 'update' && disruption.seat === seatId ? disruption : null;
@@ -302,8 +301,8 @@ function seatsLeft(pass: Pass, { target, scope }: Draft<Rollout>): DraftSeat[] {
 }
 
 /**
- * Finds a crash-looping member that needs the new tarball and would keep its etcd minor version. Such a member is
- * updated first, because the rollout would otherwise wait forever for a healthy cluster.
+ * Finds a crash-looping member that needs the new tarball, provided that its etcd minor version stays the same. Such a
+ * member is updated first, because the rollout would otherwise wait forever for a healthy cluster.
  */
 function nextUnstartable(
   pass: Pass,

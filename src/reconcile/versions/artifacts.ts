@@ -53,7 +53,7 @@ export function launchable(
   return { objection: `${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}` };
 }
 
-/** Combines the etcd of `pin` with the scheduler's supervisor. Returns `null` if an agent could not get both. */
+/** Combines the etcd binary of `pin` with the current supervisor. Returns `null` if agents cannot download both. */
 export function mixedPin({ spec }: Pass, pin: ArtifactPin): ArtifactPin | null {
   const { id, etcd, source } = pin;
   if (spec.isImageOnly === true || source === null || source.from === 'image') return null;
@@ -61,7 +61,7 @@ export function mixedPin({ spec }: Pass, pin: ArtifactPin): ArtifactPin | null {
   return { id, etcd, source, supervisor: readPin(spec.artifact).id };
 }
 
-/** Whether the cluster is new and no member has run `pinned`. The operator can then correct a wrong image or URI. */
+/** Whether the cluster is new and no member has run `pinned`. If so, a relaunch may use a corrected image or URI. */
 export function hasNeverRun(pass: Pass, pinned: Pinned): boolean {
   const { epoch, seats } = pass.record;
   if (epoch.phase !== 'preparing') return false;

@@ -43,8 +43,8 @@ export function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned)
 }
 
 /**
- * Chooses what a new seat runs on an agent where `failed` has just been abandoned. This covers the seats that are never
- * relaunched: those with sandbox storage, and those whose pull outlasts `--launch-timeout`.
+ * Chooses what a new seat runs on an agent where the seat `failed` was just abandoned. Some seats cannot switch to the
+ * tarball by a relaunch: those with sandbox storage, and those whose image pull exceeds `--launch-timeout`.
  */
 export function pinnedAfterFailure(spec: Spec, wanted: Pinned, failed: Seat | undefined): Pinned {
   if (failed === undefined || failed.data !== null || spec.isImageOnly === true) return wanted;
@@ -64,7 +64,7 @@ function mayBeDueToArtifact(end: TaskEnd): boolean {
   return hasFailed && !isDeniedLaunch(end) && !needsDownload(end) && !isPortConflict(end.message);
 }
 
-/** Returns why the seat should avoid its image, or `null` if it has no image or should try the image. */
+/** Returns why the seat should run the tarball instead of its image. `null` if it has no image or should try it. */
 function imageFailureOf(pass: Pass, seat: DraftSeat): string | null {
   const { source, imageFailure } = readPin(seat.pinned.artifact);
   const { taskEnd } = seat;
@@ -81,6 +81,6 @@ function hasFailedToStart(pass: Pass, seat: DraftSeat): boolean {
   const { taskEnd } = seat;
   if (taskEnd === null || !mayBeDueToArtifact(taskEnd)) return false;
   if (viewOf(pass, seat)?.status?.task === seat.task) return false;
-  // A scheduler that has just started has no status either, even if the task ran for months.
+  // A missing status is not proof enough. After a scheduler restart, even a task that ran for months has none.
   return isFailedDownload(taskEnd) || taskEnd.atMs - seat.launchedAtMs < QUICK_END_MS;
 }

@@ -6,7 +6,7 @@ import { etcdVersionOf } from '../members/membership.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass } from '../pass.ts';
 import { mixedPin } from './artifacts.ts';
 
-/** The minimum task age at which the scheduler retries killing a task that still runs an old supervisor. */
+/** If a task still runs an old supervisor after it was killed, it is killed again once it has run for this long. */
 const RETRY_MS = 600_000;
 
 /**
@@ -38,8 +38,8 @@ export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: Memb
 }
 
 /**
- * Returns the artifact that runs the scheduler's supervisor with the member's own etcd version, or else with a newer
- * patch release. A recovery needs this supervisor, but cannot upgrade etcd because there is no quorum.
+ * Returns an artifact that combines the current supervisor with the member's etcd version, or with a newer patch
+ * release of it. A recovery needs the current supervisor, but cannot upgrade etcd because there is no quorum.
  */
 export function withCurrentSupervisor(
   pass: Pass,
@@ -74,7 +74,7 @@ export function withCurrentSupervisor(
   };
 }
 
-/** Whether the seat's old supervisor came from the scheduler's own artifact, so that a relaunch would not help. */
+/** Whether the scheduler's configured artifact itself contains the outdated supervisor, so a relaunch cannot help. */
 function hasOutdatedArtifact(pass: Pass, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
   const { id, source, supervisor = id, replacesTask } = readPin(seat.pinned.artifact);
