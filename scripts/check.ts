@@ -1,5 +1,4 @@
-import { execFileSync, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { spawn } from 'node:child_process';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -71,7 +70,7 @@ interface VitestResults {
 const STAGES: readonly Stage[] = [
   { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2 },
   { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5 },
-  { name: 'eslint', command: ['eslint', '--max-warnings=0', '.'], limitMin: 8 },
+  { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5 },
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5 },
   tests('unit', 12, 3),
   tests('replay', 5),
@@ -164,22 +163,9 @@ async function runInOrder(stages: readonly Stage[]): Promise<Result[]> {
 }
 
 function stagesOfChanges(): readonly Stage[] {
-  const listed = execFileSync(
-    'git',
-    ['status', '--porcelain', '--untracked-files=all', '--no-renames', '-z'],
-    {
-      cwd: root,
-      encoding: 'utf8',
-    },
-  );
-  const files = listed
-    .split('\0')
-    .map((line) => line.slice(3))
-    .filter((file) => /\.(ts|js)$/.test(file) && existsSync(path.join(root, file)));
   const unit = tests('unit', 5);
   return [
-    ...STAGES.filter(({ name }) => name === 'biome' || name === 'types'),
-    ...(files.length === 0 ? [] : [{ name: 'eslint', command: ['eslint', ...files], limitMin: 5 }]),
+    ...STAGES.filter(({ name }) => ['biome', 'oxlint', 'types'].includes(name)),
     { ...unit, command: [...unit.command, '--changed'] },
   ];
 }
