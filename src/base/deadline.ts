@@ -21,13 +21,16 @@ export interface Deadline {
   release(): void;
 }
 
+/** Without a reason, every `abort` would create an exception with a stack trace, which is slow. */
+const TIMER_CLEARED = 'the timer was cleared';
+
 /** Starts a deadline that expires after `durationMs`, or aborts earlier if `signal` aborts. */
 export function startDeadline(clock: Clock, durationMs: number, signal: AbortSignal): Deadline {
   const controller = new AbortController();
   const timer = new AbortController();
   let passed = false;
   const follow = (): void => {
-    timer.abort();
+    timer.abort(TIMER_CLEARED);
     controller.abort(signal.reason);
   };
   if (signal.aborted) follow();
@@ -38,7 +41,7 @@ export function startDeadline(clock: Clock, durationMs: number, signal: AbortSig
     controller.abort(new DeadlineError('deadline-passed', `timed out after ${durationMs} ms`));
   });
   const release = (): void => {
-    timer.abort();
+    timer.abort(TIMER_CLEARED);
     signal.removeEventListener('abort', follow);
   };
   return {
@@ -46,7 +49,7 @@ export function startDeadline(clock: Clock, durationMs: number, signal: AbortSig
     get passed() {
       return passed;
     },
-    lift: () => timer.abort(),
+    lift: () => timer.abort(TIMER_CLEARED),
     cancel: () => {
       release();
       controller.abort();

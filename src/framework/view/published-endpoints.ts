@@ -6,8 +6,10 @@ import type { Seat } from '../../protocol/record/seat.ts';
 /**
  * Returns the URLs of the voters in etcd's member list. Unreachable voters are included to keep the endpoints stable.
  * Learners are excluded because they do not serve clients. Members that a scale-down is about to remove are also
- * excluded. If the member list is unavailable, the URLs come from the seats that have a member ID and are not
- * joining. A seat that still holds the data of an earlier epoch is never listed.
+ * excluded, and so are seats that still hold the data of an earlier epoch.
+ *
+ * If the member list is unavailable, the URLs come from the seats that have a member ID. A seat that is still joining
+ * is then listed only if there is no other.
  */
 export function endpointsOf(
   record: ClusterRecord,
@@ -18,10 +20,9 @@ export function endpointsOf(
   const excluded = new Set(record.seats.filter(isExcluded).map(({ id }) => id));
   const staying = members.filter(({ seat }) => !excluded.has(seat ?? ''));
   const voters = staying.filter((member) => member.role === 'voter');
-  const joined = staying.filter(
-    ({ memberId, seat }) => memberId !== null && seat !== record.intent?.add?.seat,
-  );
-  const known = voters.length > 0 ? voters : joined;
+  const withId = staying.filter(({ memberId }) => memberId !== null);
+  const joined = withId.filter(({ seat }) => seat !== record.intent?.add?.seat);
+  const known = [voters, joined].find((list) => list.length > 0) ?? withId;
   const seats = known.flatMap((member) => record.seats.filter((seat) => seat.id === member.seat));
   return { client: seats.map(clientUrlOf), peer: seats.map(peerUrlOf) };
 }

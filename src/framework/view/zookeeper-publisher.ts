@@ -1,5 +1,6 @@
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
+import { createLatestWriter, WRITE_RETRY_MS } from '../../base/latest-writer.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -16,8 +17,6 @@ export interface EndpointPublisher {
   stop(): Promise<void>;
 }
 
-/** The delay before retrying a failed write. Retries run in the background and never block the scheduler. */
-const RETRY_MS = 5_000;
 const WRITE_TIMEOUT_MS = 10_000;
 
 /**
@@ -35,42 +34,18 @@ export function createEndpointPublisher({
   readonly clock: Clock;
   readonly log: Logger;
 }): EndpointPublisher {
-  const stopped = new AbortController();
-  let wanted: string | null = null;
-  let written: string | null = null;
-  let writing: Promise<void> | null = null;
-
-  const write = async (): Promise<void> => {
-    while (wanted !== null && wanted !== written && !stopped.signal.aborted) {
-      const text = wanted;
-      try {
-        await withDeadline(
-          clock,
-          WRITE_TIMEOUT_MS,
-          stopped.signal,
-          async () => await node.write(text, isActive),
-        );
-        written = text;
-      } catch (error) {
-        if (stopped.signal.aborted) return;
-        log.warn('failed to publish the endpoints', { error: describeError(error), retryMs: RETRY_MS });
-        await clock.sleep(RETRY_MS, stopped.signal);
-      }
-    }
-  };
-
+  const writer = createLatestWriter({
+    stored: null,
+    write: (text, stopped) =>
+      withDeadline(clock, WRITE_TIMEOUT_MS, stopped, () => node.write(text, isActive)),
+    onError: (error) =>
+      log.warn('failed to publish the endpoints', { error: describeError(error), retryMs: WRITE_RETRY_MS }),
+    clock,
+  });
   return {
     update(endpoints) {
-      if (endpoints === null || endpoints.client.length === 0) return;
-      wanted = `${JSON.stringify(endpoints)}\n`;
-      if (wanted === written || writing !== null || stopped.signal.aborted) return;
-      writing = write().finally(() => {
-        writing = null;
-      });
+      if (endpoints !== null && endpoints.client.length > 0) writer.set(`${JSON.stringify(endpoints)}\n`);
     },
-    async stop() {
-      stopped.abort(new Error('this scheduler is no longer active'));
-      await writing;
-    },
+    stop: writer.stop,
   };
 }

@@ -2,7 +2,6 @@ import { describeError } from '../../base/errors.ts';
 import { countOf } from '../../base/quantities.ts';
 import { findOurs, isVisible, portsOf, readMasterFacts } from '../../framework/adoption/found-seats.ts';
 import type { MasterSource } from '../../mesos/master-source.ts';
-import { createOperatorClient } from '../../mesos/operator-client.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
@@ -10,7 +9,7 @@ import { describeKind } from '../../protocol/status/recovery-status.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
-import { openMasterAccess } from '../scheduler/master-access.ts';
+import { openMasterAccess, operatorClientOf } from '../scheduler/master-access.ts';
 import { openStateToRead, type StateReader } from '../state/scheduler-state.ts';
 
 export interface MemberAddress {
@@ -91,13 +90,8 @@ async function fromMesos(
 ): Promise<Found> {
   if (masters === null) return { message: 'not asked, because --master is not set', addresses: [] };
   const access = await openMasterAccess(options, sandbox);
-  const ports = { transport: createHttpTransport({ ca: access.ca }), clock: createSystemClock() };
-  const masterHeaders = access.headers(ports);
-  const client = createOperatorClient({
-    ...ports,
-    masters,
-    ...(masterHeaders === undefined ? {} : { masterHeaders }),
-  });
+  const transport = createHttpTransport({ ca: access.ca });
+  const client = operatorClientOf(access, { transport, clock: createSystemClock(), masters });
   const signal = AbortSignal.timeout(MASTER_TIMEOUT_MS);
   const ours = findOurs(await readMasterFacts(client, signal), options.frameworkName);
   const isConnected = ours.frameworks.some(({ connected }) => connected);

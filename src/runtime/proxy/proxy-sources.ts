@@ -1,7 +1,7 @@
 import type { Clock, Logger } from '../../base/ports.ts';
 import { findOurs, isVisible, portsOf, readMasterFacts } from '../../framework/adoption/found-seats.ts';
 import { labelValue } from '../../framework/mesos/labels.ts';
-import { createOperatorClient, type OperatorClient } from '../../mesos/operator-client.ts';
+import type { OperatorClient } from '../../mesos/operator-client.ts';
 import { API_LABEL } from '../../protocol/api/endpoint-view.ts';
 import { discoveryDomainOf } from '../../protocol/dns-names.ts';
 import { clientUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
@@ -10,7 +10,7 @@ import { findInDns } from '../../proxy/discovery/srv-records.ts';
 import type { MemberAddress } from '../../proxy/members/address.ts';
 import { ProxyError } from '../../proxy/proxy-error.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
-import { type AccessOptions, openMasterAccess } from '../scheduler/master-access.ts';
+import { type AccessOptions, openMasterAccess, operatorClientOf } from '../scheduler/master-access.ts';
 import { connectZooKeeper, createEnsembles, mastersOf } from '../state/ensembles.ts';
 import { createDns } from './dns.ts';
 
@@ -43,13 +43,10 @@ export async function openSources(
   const domain = options.discoverySrv ?? (name === null ? null : discoveryDomainOf(name));
   const dns = createDns(options.dnsServers);
   const masterOf = (framework: string): Sources['master'] => {
-    const masterHeaders = access.headers({ transport, clock });
-    const masters = mastersOf(options, ensembles, log);
-    const client = createOperatorClient({
+    const client = operatorClientOf(access, {
       transport,
       clock,
-      masters,
-      ...(masterHeaders && { masterHeaders }),
+      masters: mastersOf(options, ensembles, log),
     });
     return {
       findScheduler: (signal) => findScheduler(client, framework, signal),

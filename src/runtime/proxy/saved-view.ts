@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import { jsonOf } from '../../base/body.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
+import { createLatestWriter } from '../../base/latest-writer.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { replaceFile } from '../../member/durable-file.ts';
 import { type SavedMembers, savedMembersSchema } from '../../proxy/members/member-table.ts';
@@ -20,48 +21,31 @@ export interface SavedView {
   close(): Promise<void>;
 }
 
-const RETRY_MS = 5_000;
-
 export async function openSavedView(path: string, clock: Clock, log: Logger): Promise<SavedView> {
   const initial = await load(path, log);
-  const closed = new AbortController();
-  let written = JSON.stringify(initial);
-  let wanted = written;
-  let problem: string | null = null;
-  let writing: Promise<void> | null = null;
-
-  const write = async (): Promise<void> => {
-    while (wanted !== written) {
-      const text = wanted;
-      try {
-        await makeDirectory(dirname(path));
-        await replaceFile(path, encodeStateFile({ version: 1, bytes: Buffer.from(text) }));
-        written = text;
-      } catch (error) {
-        if (problem === null) log.warn('failed to save the view', { path, error: describeError(error) });
-        problem = `cannot save the view, so a restart needs a source; check --data-dir: ${describeError(error)}`;
-        await clock.sleep(RETRY_MS, closed.signal);
-        if (closed.signal.aborted) return;
-      }
-    }
-    problem = null;
-  };
-
+  const writer = createLatestWriter({
+    stored: JSON.stringify(initial),
+    write: async (text) => {
+      await makeDirectory(dirname(path));
+      await replaceFile(path, encodeStateFile({ version: 1, bytes: Buffer.from(text) }));
+    },
+    onError: (error, isFirst) => {
+      if (isFirst) log.warn('failed to save the view', { path, error: describeError(error) });
+    },
+    clock,
+  });
   return {
     initial,
     save: (known) => {
-      if (known.view === null && known.dns.length + known.master.length === 0) return;
-      wanted = JSON.stringify(known);
-      if (wanted === written) return;
-      writing ??= write().finally(() => {
-        writing = null;
-      });
+      if (known.view !== null || known.dns.length + known.master.length > 0)
+        writer.set(JSON.stringify(known));
     },
-    problem: () => problem,
-    close: async () => {
-      closed.abort();
-      await writing;
+    problem: () => {
+      const failure = writer.failure();
+      if (failure === null) return null;
+      return `cannot save the view, so a restart needs a source; check --data-dir: ${describeError(failure.error)}`;
     },
+    close: writer.stop,
   };
 }
 

@@ -3,6 +3,11 @@ import path from 'node:path';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
 import { basicHeaders, type MasterHeaders } from '../../mesos/credentials.ts';
 import { createIamHeaders } from '../../mesos/iam-login.ts';
+import {
+  createOperatorClient,
+  type OperatorClient,
+  type OperatorClientOptions,
+} from '../../mesos/operator-client.ts';
 import { parseServiceAccount, type ServiceAccount } from '../../mesos/service-account.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
@@ -49,6 +54,15 @@ export async function openMasterAccess(
     ca,
     headers: () => (secret === null ? undefined : basicHeaders(principal, secret)),
   };
+}
+
+/** Creates a client for the masters' operator API that sends the configured credentials. */
+export function operatorClientOf(
+  access: MasterAccess,
+  ports: Omit<OperatorClientOptions, 'masterHeaders'>,
+): OperatorClient {
+  const masterHeaders = access.headers(ports);
+  return createOperatorClient({ ...ports, ...(masterHeaders && { masterHeaders }) });
 }
 
 /** @param given a file path or inline JSON, since DC/OS may pass either form */

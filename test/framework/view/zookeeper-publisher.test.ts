@@ -66,6 +66,18 @@ test('a write that fails is retried with the newest endpoints', async () => {
   expect(written.map((text) => JSON.parse(text) as unknown)).toEqual([at('b')]);
 });
 
+test('the endpoints are written again after a failed write, which may have taken effect', async () => {
+  const { clock, written, publisher, failNext } = world();
+  publisher.update(at('a'));
+  await clock.settle();
+  failNext(1);
+  publisher.update(at('b'));
+  await clock.settle();
+  publisher.update(at('a'));
+  await clock.advance(10_000);
+  expect(written.map((text) => JSON.parse(text) as unknown)).toEqual([at('a'), at('a')]);
+});
+
 test('nothing is written once the scheduler is no longer active', async () => {
   const { clock, written, publisher, failNext } = world();
   failNext(1);
