@@ -358,6 +358,10 @@ describe('L2: the repair of a member whose agent or data is lost', () => {
     const learner = world.member('etcd-2');
     learner.applied = 50n;
     for (let step = 0; step < 30; step += 1) world.step();
+    const codes = () => world.last?.blocked.map(({ code }) => code);
+    expect(codes()).not.toContain('learner-lags');
+    world.step(600_000);
+    expect(codes()).toContain('learner-lags');
     expect(world.voters()).toHaveLength(2);
     learner.applied = world.applied;
     world.until(() => world.isWhole());

@@ -110,6 +110,27 @@ describe('pod replace', () => {
     expect(changes(world)).toEqual(['member-add', 'member-remove', 'member-promote']);
   });
 
+  it('starts over with a new learner only after the current one has lagged for ten minutes', () => {
+    const world = wholeWorld();
+    pod(world, 'replace', 'etcd-1');
+    world.until(() => deeds(world).includes('start etcd-1'));
+    const lagging = world.record.intent?.add?.seat;
+    for (const member of world.members.values()) if (member.seat.id === lagging) member.applied = 50n;
+    world.step();
+    expect(pod(world, 'replace', 'etcd-1').outcome).toBe('already');
+    world.step(600_000);
+    expect(pod(world, 'replace', 'etcd-1').outcome).toBe('done');
+    expect(pod(world, 'replace', 'etcd-1').outcome).toBe('already');
+    world.until(() => world.isWhole() && world.record.seats.every(({ id }) => id !== lagging));
+    expect(changes(world)).toEqual([
+      'member-add',
+      'member-remove',
+      'member-add',
+      'member-remove',
+      'member-promote',
+    ]);
+  });
+
   it('is rejected while another member is down, restarted or replaced', () => {
     const world = wholeWorld(5);
     world.member('etcd-0').up = false;

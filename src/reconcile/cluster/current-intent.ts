@@ -1,7 +1,9 @@
+import { formatAge } from '../../base/duration.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
 import { handOver, nextLeaderOf } from '../members/handover.ts';
+import { LEARNER_LAG_MS, laggingLearnerOf } from '../members/lagging-learner.ts';
 import { hasCaughtUp, type Membership, mayServeSoon } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
@@ -101,6 +103,10 @@ function bringUpLearner(
   parties: { adding: EtcdMember; addSeat: DraftSeat; removing: EtcdMember | undefined },
 ): void {
   const { adding, addSeat, removing } = parties;
+  if (laggingLearnerOf(pass, membership) !== undefined) {
+    const message = `the learner has not caught up with the leader after ${formatAge(LEARNER_LAG_MS)}`;
+    block(pass, 'learner-lags', intent.slot, message);
+  }
   const status = freshStatus(pass, addSeat);
   if (status !== null && (status.phase === 'prepared' || hasOutdatedList(status))) {
     startLearner(pass, membership, addSeat, adding);

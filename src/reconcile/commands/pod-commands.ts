@@ -19,6 +19,7 @@ import {
 import { abandonSeat } from '../losses.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { candidatesOf } from '../members/handover.ts';
+import { laggingLearnerOf } from '../members/lagging-learner.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
@@ -194,6 +195,11 @@ function replace(
 ): CommandAnswer {
   const { record } = pass;
   const { epoch, intent } = record;
+  const learner = laggingLearnerOf(pass, membership);
+  if (learner?.slot === slot && !isPaused(record, 'recovery')) {
+    abandonSeat(learner, { cause: 'moved', message: `${by} requested a replacement` });
+    return done(`replacing the learner of ${slot}, which has not caught up with the leader`);
+  }
   const loss = seatsOf(pass, slot).find((one) => one.lost !== null)?.lost ?? null;
   if (loss !== null) return already(`${slot} is being replaced: ${loss.message}`);
   if (epoch.phase !== 'formed') {
