@@ -1,12 +1,12 @@
 import type { Clock, Ids } from '../base/ports.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
+import { withShiftedClock } from '../reconcile/clock-jump.ts';
 import {
   ELAPSED_MS_MAX,
   type MemberView,
   type Observation,
   type ObservedArchive,
 } from '../reconcile/observation.ts';
-import { withShiftedClock } from '../reconcile/recovery/outage.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { withForgotten, withSeatsFromOffers } from './adoption/seats-found-in-offers.ts';
 import type { Archiving } from './archiving/archiving.ts';
@@ -79,7 +79,8 @@ export function createObserver(parts: ObserverParts): Observer {
       const { view } = mesos;
       const { role } = config.framework;
       const offers = agentOffersOf(view.offers.values(), role, config.placement.attributes);
-      const current = withoutClockJump(before, wallMs - atMs - clockOffsetMs);
+      const jumpMs = wallMs - atMs - clockOffsetMs;
+      const current = isClockJump(jumpMs) ? withShiftedClock(before, jumpMs) : before;
       const { record, state } = recordAsSeen(archiving.claimed(current), {
         view,
         offers,
@@ -206,21 +207,4 @@ const JUMP_MS_MIN = 1_000;
 
 function isClockJump(byMs: number): boolean {
   return Math.abs(byMs) >= JUMP_MS_MIN;
-}
-
-/**
- * Adjusts the start times of running operations after a wall-clock jump. Without this adjustment, their timeouts would
- * expire too early or too late.
- */
-function withoutClockJump(record: ClusterRecord, byMs: number): ClusterRecord {
-  if (!isClockJump(byMs)) return record;
-  return {
-    ...withShiftedClock(record, byMs),
-    intent: moved(record.intent, byMs),
-    disruption: moved(record.disruption, byMs),
-  };
-}
-
-function moved<T extends { readonly openedAtMs: number }>(open: T | null, byMs: number): T | null {
-  return open === null ? null : { ...open, openedAtMs: open.openedAtMs + byMs };
 }

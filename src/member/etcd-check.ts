@@ -40,7 +40,7 @@ export async function checkEtcd(
       'refused',
       `the image contains etcd ${version.text}, but the scheduler expects ${expectedVersion}`,
       {
-        hint: 'Give every image its own tag. If its etcd differs from the scheduler’s, set --artifact-etcd-version.',
+        hint: 'Use a separate tag for each image. If the image’s etcd version differs from the scheduler’s, set --artifact-etcd-version.',
       },
     );
   }

@@ -152,7 +152,7 @@ export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string)
   if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);
 }
 
-/** Moves a seat to `record.oldDisks`. If that list is full, forgets the disk that has been missing the longest. */
+/** Moves a seat to `record.oldDisks`. If that list is full, forgets its oldest disk, preferably one not `kept`. */
 export function setAside(
   { record, seen }: Pass,
   seat: DraftSeat,

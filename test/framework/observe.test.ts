@@ -84,6 +84,14 @@ describe('an observer', () => {
     expect(ageMs() - firstMs).toBe(4 * 60_000 + 20);
   });
 
+  it('preserves the age of a task across a clock jump', () => {
+    const { clock, pass } = observing(record({ seats: [seat()] }));
+    const ageMs = () => clock.wallMs() - (pass().record.seats[0]?.launchedAtMs ?? 0);
+    const firstMs = ageMs();
+    clock.jumpWall(-HOUR_MS);
+    expect(ageMs()).toBe(firstMs);
+  });
+
   it('measures elapsed time from the last pass that stored its record', async () => {
     const { clock, pass } = observing(record());
     expect(pass().seen.elapsedMs).toBe(0);

@@ -181,7 +181,7 @@ export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: Abor
       'other-owner',
       `epoch ${epoch} in ${archive.store.place} belongs to cluster ${found.document.clusterId}, not ${clusterId}`,
       {
-        hint: 'Use a separate archive. A new cluster can reuse this archive only after being restored from it.',
+        hint: 'Use a separate archive, or restore the new cluster from this one.',
       },
     );
   }

@@ -213,7 +213,7 @@ async function* readOpen(
   if (endHash !== null && position.hash !== endHash) {
     throw new ArchiveError(
       'corrupt',
-      `${key} ends after ${segment.readBytes} bytes, without the frame that the next segment links to`,
+      `${key} ends after ${segment.readBytes} bytes, before the point at which the next segment continues`,
     );
   }
   return position;

@@ -40,7 +40,7 @@ export async function findMissing(
     const missing = segmentKey(epoch, sequence + 1);
     if (sequence > 0 && next > sequence + 1 && (await exists(segmentKey(epoch, sequence)))) {
       const which = next === sequence + 2 ? 'is' : `and all segments up to ${next - 1} are`;
-      const problem = `${which} missing, so the log cannot be restored from segment ${next} onward`;
+      const problem = `${which} missing, so a restore cannot reach segment ${next} or any later one`;
       problems.push({ object: missing, problem });
     }
     sequence = next;

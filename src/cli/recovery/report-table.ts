@@ -123,7 +123,7 @@ function fileLines(file: DataFile): readonly StatusLine[] {
     ...(archiveRevision === null ? [] : [`archive up to ${archiveRevision}`]),
     formatBytes(file.sizeBytes),
   ];
-  const raised = `to revision ${headRevision}; earlier revisions are compacted, so watchers must list again`;
+  const raised = `to revision ${headRevision}; earlier revisions are compacted, so watching clients must read their keys again`;
   const fork = `the disk and the archive disagreed from revision ${forkRevision}, so the archive was used`;
   return [
     statusLine('recovered', `revision ${revision} (${origins.join(', ')})`),

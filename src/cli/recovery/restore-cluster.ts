@@ -11,7 +11,7 @@ import { RecoveryCommandError } from './recovery-error.ts';
 
 const CONSEQUENCE =
   'All members will be stopped, and clients will get errors until the restore has finished. The members’ current ' +
-  'data is archived first. The revision is then raised, so watchers must list again.';
+  'data is archived first. The revision is then raised, so watching clients must read their keys again.';
 
 /** Runs `etcd-mesos restore --into-cluster`. */
 export async function restoreIntoCluster(

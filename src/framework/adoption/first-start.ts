@@ -67,7 +67,7 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
     if (endedSandboxes.length > 0 && config.bootstrap !== 'restore') {
       throw notFirstStart(
         `terminated tasks of an earlier cluster. ` +
-          `These tasks stored their data in sandboxes, so it is lost: ${endedSandboxes.join(', ')}`,
+          `The data of these tasks was stored in sandboxes and is lost: ${endedSandboxes.join(', ')}`,
       );
     }
     const frameworkId = frameworkIdOf(findings);

@@ -55,7 +55,7 @@ export function refuseOldCluster(
   if (signs.length === 0) return;
   const otherwise =
     inMesos.length > 0
-      ? 'If you do not need its data, remove it and start this scheduler again.'
+      ? 'If you do not need the old cluster’s data, remove that cluster and start this scheduler again.'
       : 'The Mesos master does not show that cluster, but may be hiding it. If you are certain that it has been ' +
         'uninstalled, delete each node listed above (not its parent) and start this scheduler again.';
   const summary = `the name or role of '${identity.name}' is in use by an older etcd package or another framework:`;

@@ -22,7 +22,7 @@ export interface WatchTarget {
   readonly url: string;
 }
 
-/** The maximum number of supervisors to poll. It equals the number of seats that a cluster record can hold. */
+/** The maximum number of supervisors to poll. It exceeds the number of seats and old disks in any cluster record. */
 const WATCHES_MAX = 288;
 /** The long-poll duration. After this time a supervisor responds even if its status is unchanged. */
 const WAIT_MS = 1_000;

@@ -39,7 +39,8 @@ export function createGateway(parts: GatewayParts): Gateway {
     const query = new URL(url).searchParams;
     const file = gatewayFileSchema.safeParse(query.get('file')).data;
     const call = gatewayCallSchema.safeParse(jsonOf(query.get('call') ?? '')).data;
-    if (file === undefined || call === undefined) return refusal(400, 'the file or the call is invalid');
+    if (file === undefined || call === undefined)
+      return refusal(400, 'the query parameter file or call is invalid');
     const record = parts.record();
     if (record === null) return refusal(503, 'the scheduler is starting');
     const ticket = headers[TICKET_HEADER] ?? '';

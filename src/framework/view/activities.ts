@@ -259,7 +259,7 @@ function concentrationChanges(before: ClusterRecord, after: ClusterRecord): read
       .filter((one) => !has.has(keyOf(one)))
       .map((one) => ({
         slot: null,
-        text: 'the zone or host that had a majority of the members no longer does',
+        text: 'a majority of the members no longer share that zone or host',
         reason: `previous warning: ${one.message}`,
       })),
   ];

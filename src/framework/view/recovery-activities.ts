@@ -18,7 +18,7 @@ export function recoveryChanges(before: ClusterRecord, after: ClusterRecord): re
         .filter(({ seat }) => old?.lateDisks.some((disk) => disk.seat === seat) !== true)
         .map(({ slot, hostname, message }) => ({
           slot,
-          text: `its old volume on ${hostname} has returned`,
+          text: `the member’s old volume on ${hostname} is reachable again`,
           reason: message,
         }));
       return old?.state === report.state ? lateDisks : [stateChange(report), ...lateDisks];

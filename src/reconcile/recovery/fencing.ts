@@ -20,7 +20,7 @@ export function fenceHosts(pass: Pass, due: readonly MemberFate[]): string {
   }
   // Do not fence if no supervisor responds. The scheduler and the master may be cut off, rather than the members.
   if (pass.record.seats.every((seat) => liveStatus(pass, seat) === null)) {
-    return 'the unreachable hosts will be fenced once a replacement member is running';
+    return '--fence-command will run once a replacement member is running, because the scheduler itself may be cut off';
   }
   pass.requests = { ...pass.requests, fence: due.map(({ seat }) => seat) };
   const messages = due.map(({ seat: { id, hostname } }) => {

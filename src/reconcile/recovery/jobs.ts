@@ -4,6 +4,7 @@ import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
 import { liveStatus } from './fates.ts';
 import { killTask } from './fencing.ts';
 
+/** A `problem` begins with the member's name and a colon. */
 export type JobOutcome<J extends Job> =
   | { readonly state: 'done'; readonly result: Extract<JobResult, { kind: J['kind'] }> }
   | { readonly state: 'running' }
@@ -13,7 +14,8 @@ export type JobOutcome<J extends Job> =
 /** Returns the state of a job on a seat, and orders the job unless the supervisor already has it. */
 export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, job: J): JobOutcome<J> {
   const status = liveStatus(pass, seat);
-  if (status === null) return { state: 'absent', problem: `${nameOf(seat)} is not responding` };
+  if (status === null)
+    return { state: 'absent', problem: `${nameOf(seat)}: its supervisor is not responding` };
   if (status.recovery === undefined) return { state: 'stalled', problem: replaceSupervisor(pass, seat) };
   const known = status.recovery.job?.id === id ? status.recovery.job : null;
   if (known?.state === 'done' && known.result?.kind === job.kind) {
@@ -44,7 +46,7 @@ const REASONS: Readonly<Record<Job['kind'], string>> = {
 
 /** Relaunches a supervisor that is too old for recovery jobs. Returns a message for operators. */
 function replaceSupervisor(pass: Pass, seat: DraftSeat): string {
-  const reason = `the supervisor of ${nameOf(seat)} is too old to take part in a recovery`;
+  const reason = `${nameOf(seat)}: its supervisor is too old to take part in a recovery`;
   const next = withCurrentSupervisor(pass, seat);
   if ('objection' in next) return `${reason}: ${next.objection}`;
   if (seat.storage === 'sandbox' && seat.data?.started === true) {

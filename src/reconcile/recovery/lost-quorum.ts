@@ -72,7 +72,7 @@ function signOfNewerCluster(pass: Pass): string | null {
   const ahead = seats.find((seat) => (freshStatus(pass, seat)?.fence.epoch ?? 0) > epoch.number);
   if (ahead !== undefined) return `${nameOf(ahead)} belongs to a later epoch`;
   const [task] = unrecordedTasks(pass, 'alive');
-  return task === undefined ? null : `it lacks the running task ${task}`;
+  return task === undefined ? null : `it does not contain the running task ${task}`;
 }
 
 /** Returns the IDs of the alive or unreachable member tasks (see `kind`) that are missing from the cluster record. */

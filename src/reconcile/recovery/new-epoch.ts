@@ -27,13 +27,13 @@ export function objectionToNewEpoch(
   fates: readonly MemberFate[],
 ): Objection {
   const running = fates.find(({ status }) => status?.phase === 'running' || status?.phase === 'backing-off');
-  if (running !== undefined) return `etcd is still running as ${nameOf(running.seat)}`;
+  if (running !== undefined) return `etcd has not stopped yet on ${nameOf(running.seat)}`;
   const unread = fates.filter(({ seat }) => members.find((one) => one.seat === seat.id)?.log == null);
   if (unread.length > 0 && !pass.seen.mesos.subscribed) return 'waiting for a Mesos master';
   const returning = unread.find(({ seat }) => isAboutToReturn(pass, seat));
   return returning === undefined
     ? whoMayStillRun(pass, unread)
-    : `the disk of ${nameOf(returning.seat)} is returning`;
+    : `Mesos is offering the volume of ${nameOf(returning.seat)} again`;
 }
 
 export function startEpoch(

@@ -134,7 +134,7 @@ function verdictOf(pass: Pass, seat: DraftSeat, status: MemberStatus, report: Re
   const { file, sourceSeat, knownRevision } = report.result;
   const source = rankedDisks(report.members).find((disk) => disk.seat === sourceSeat)?.last;
   if (source !== undefined && compareLogs(last, source) <= 0) {
-    return { kept: false, message: 'the log is not ahead of the one that was recovered' };
+    return { kept: false, message: 'the disk has no log entries that are newer than the recovered data' };
   }
   if (report.kind === 'restore') return compareData(pass, seat, knownRevision);
   // If the terms differ, the two logs are certain to match only up to the last revision known to be committed.
@@ -149,7 +149,7 @@ function compareData(pass: Pass, seat: DraftSeat, afterRevision: string): Verdic
     return { kept: false, message: 'all revisions on the disk were recovered', found };
   return {
     kept: true,
-    message: `the disk reaches revision ${found.revision}, but was only recovered up to revision ${afterRevision}`,
+    message: `the disk has revisions up to ${found.revision}, but only those up to ${afterRevision} were recovered`,
     found,
   };
 }

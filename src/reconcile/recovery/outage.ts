@@ -1,5 +1,4 @@
 import { highestUint64 } from '../../protocol/identifiers.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import type { Membership } from '../members/membership.ts';
@@ -71,7 +70,7 @@ export function votersAtMost({ record }: Pass, seats: number): number {
 }
 
 export function newOutage({ record, seen }: Pass): Outage {
-  const { source } = record.epoch;
+  const { source, members, openedAtMs } = record.epoch;
   const revisions = seen.revisions.map(({ revision, ageMs }) => ({ revision, atMs: seen.wallMs - ageMs }));
   return {
     id: seen.freshId,
@@ -79,7 +78,8 @@ export function newOutage({ record, seen }: Pass): Outage {
     generation: record.generation,
     quorum: 'possible',
     servedUntilMs: seen.wallMs,
-    upToDateAtMs: {},
+    // Every founding member had all the data when the epoch began.
+    upToDateAtMs: Object.fromEntries(members.map(({ seat }) => [seat, openedAtMs])),
     revisions,
     knownRevision: highestUint64([
       source.kind === 'restored' ? source.firstRevision : '0',
@@ -158,23 +158,4 @@ function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[], is
   if (wasUnwatched || wasUnseen || hasServed) outage.servedUntilMs = seen.wallMs;
   outage.quorum = isServing ? 'serving' : quorum;
   outage.generation = record.generation;
-}
-
-/** Adjusts the times of an outage and a recovery after the wall clock has jumped by `byMs`. */
-export function withShiftedClock(record: ClusterRecord, byMs: number): ClusterRecord {
-  const { outage, recovery } = record;
-  return {
-    ...record,
-    outage: outage && {
-      ...outage,
-      openedAtMs: outage.openedAtMs + byMs,
-      servedUntilMs: outage.servedUntilMs + byMs,
-      upToDateAtMs: Object.fromEntries(
-        Object.entries(outage.upToDateAtMs).map(([seat, atMs]) => [seat, atMs + byMs]),
-      ),
-      revisions: outage.revisions.map(({ revision, atMs }) => ({ revision, atMs: atMs + byMs })),
-    },
-    recovery: recovery && { ...recovery, stepStartedAtMs: recovery.stepStartedAtMs + byMs },
-    automaticAtMs: record.automaticAtMs.map((atMs) => atMs + byMs),
-  };
 }

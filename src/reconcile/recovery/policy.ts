@@ -71,7 +71,7 @@ function describeWait(fates: readonly MemberFate[]): string {
     ({ fate, status }) => fate === 'present' && status !== null && isDisabled(status),
   );
   if (failing !== undefined) {
-    return `etcd cannot run as ${nameOf(failing.seat)}; repair it within --volume-timeout, or run etcd-mesos recover`;
+    return `etcd keeps failing on ${nameOf(failing.seat)}; fix the cause before --volume-timeout expires, or run etcd-mesos recover`;
   }
   const awaited = fates.filter((member) => member.fate !== 'present' && !isBeyondRepair(member));
   if (awaited.length === 0) return 'waiting for the members to elect a leader';

@@ -24,7 +24,7 @@ function assumptionOf(pass: Pass): string | null {
   );
   if (outage === null || unseen.length < quorumOf(Math.min(size, fates.length))) return null;
   const duration = formatAge(pass.seen.wallMs - outage.servedUntilMs);
-  return `The loss bound assumes that the lost hosts accepted no writes in the ${duration} during which they did not respond`;
+  return `The lost hosts did not respond for ${duration}. The loss bound assumes that they accepted no writes in that time`;
 }
 
 export function describePoint({ epoch, target }: ArchivePoint): string {

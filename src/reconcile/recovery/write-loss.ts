@@ -20,9 +20,8 @@ function lossOf(pass: Pass, disks: readonly DraftSeat[], revision: string | null
   // An adopted cluster may have more voters than the record knows of.
   if (epoch.source.kind !== 'adopted' && logs > 0 && logs >= logsNeededOf(voters))
     return { kind: 'complete' };
-  const isFounder = (seat: DraftSeat): boolean => epoch.members.some((member) => member.seat === seat.id);
   const timesMs = [
-    ...disks.flatMap((seat) => outage?.upToDateAtMs[seat.id] ?? (isFounder(seat) ? epoch.openedAtMs : [])),
+    ...disks.flatMap((seat) => outage?.upToDateAtMs[seat.id] ?? []),
     ...(revision === null ? [] : timesCoveredBy(pass, revision)),
   ];
   // Ignore times after the cluster stopped serving, because they can only come from a wrong clock.
@@ -94,7 +93,7 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   if (usable.length === 0 && hasRejectedDisk) {
     choices.push({
       source: 'disks',
-      keeps: 'a disk that was rejected, if it is usable without the archive',
+      keeps: 'the data on a rejected disk, tried again without the archive',
       loss: { kind: 'possible', boundMs: null },
     });
   }

@@ -75,7 +75,7 @@ function unusable(place: string, error: unknown): OptionsError {
   const ownHint = error instanceof UnusableSourceError ? error.hint : undefined;
   const hint =
     error instanceof ArchiveError && KEY_CODES.has(error.code)
-      ? `Set ${KEY_OPTION} to the key of that archive, or remove it if the archive is not encrypted.`
+      ? `Set ${KEY_OPTION} to that archive’s key file. If the archive is not encrypted, remove the option.`
       : 'Specify a complete, uncompressed file from `etcdctl snapshot save`, or an archive with a full backup.';
   return new OptionsError([
     { code: 'bad-value', where: '--initial-snapshot', message, hint: ownHint ?? hint },

@@ -77,7 +77,7 @@ function plainAssumptions({ user }: SchedulerOptions): Assumptions {
   return {
     user: username,
     notes: [
-      `The ACLs assume that the scheduler runs as ${username}, like this command. Otherwise, add --user.`,
+      `The ACLs assume that the scheduler runs as the current user, ${username}. For another user, add --user.`,
     ],
   };
 }

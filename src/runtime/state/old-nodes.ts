@@ -63,7 +63,7 @@ async function readNode(
     if (isCode(cause, 'no-node')) return null;
     if (isCode(cause, 'no-auth')) return { url, revision, frameworkId: null };
     if (!isTransient(cause)) throw cause;
-    const message = `cannot check ${url} for a cluster of an older etcd package: ${describeError(cause)}`;
+    const message = `cannot check whether an older etcd package left a cluster at ${url}: ${describeError(cause)}`;
     throw new StateStoreError('unavailable', message, {
       cause,
       hint: 'Check that a majority of the ZooKeeper servers are running, and start the scheduler again.',

@@ -217,7 +217,7 @@ describe('a verification reports missing objects', () => {
   test('in the middle of a log', async () => {
     expect(await problems()).toEqual([]);
     store.objects.delete(segmentKey(1, 2));
-    const after = 'the log cannot be restored from segment 3 onward';
+    const after = 'a restore cannot reach segment 3 or any later one';
     expect(await problems()).toEqual([{ object: segmentKey(1, 2), problem: `is missing, so ${after}` }]);
     store.objects.delete(segmentKey(1, 3));
     expect(await problems()).toMatchObject([

@@ -199,6 +199,24 @@ describe('the published view', () => {
     expect(published(snapshot(known)).endpoints.client).toEqual(['http://10.0.0.1:31001']);
   });
 
+  it('lists a joining member without a member list only if no other member is left', () => {
+    const data = { epoch: 1, attempt: 1, started: true, memberId: 'a0', floor: null };
+    const known = seats.slice(0, 2).map((one) => ({ ...one, data }));
+    const add = { seat: 's1', peerUrl: 'http://10.0.0.2:31000', memberId: 'a0' };
+    const intent = {
+      id: 'i',
+      slot: 'etcd-1',
+      reason: 'r',
+      openedAtMs: 0,
+      committed: true,
+      remove: null,
+      add,
+    };
+    const urlsOf = (left: Seat[]) => published(snapshot({ ...formed, seats: left, intent })).endpoints.client;
+    expect(urlsOf(known)).toEqual(['http://10.0.0.1:31001']);
+    expect(urlsOf(known.slice(1))).toEqual(['http://10.0.0.2:31001']);
+  });
+
   it('reports members as healthy if they confirm a quorum, even if their status is hidden', () => {
     const data = { epoch: 1, attempt: 1, started: true, memberId: 'a0', floor: null };
     const known = {
@@ -346,7 +364,7 @@ describe('the published view of a recovery', () => {
       'the recovery from a lost quorum has begun',
       'copy the database to the other members',
       'starting epoch 2 with etcd-0, etcd-2',
-      'its old volume on agent-1 has returned',
+      'the member’s old volume on agent-1 is reachable again',
     ]);
   });
 });

@@ -157,7 +157,7 @@ describe('a disk that returns after a recovery', () => {
     world.run(20_000);
     expect(world.report?.lateDisks).toMatchObject([
       { seat: 'seat-3', kept: false },
-      { seat: 'seat-2', kept: true, message: expect.stringContaining('reaches revision 103') },
+      { seat: 'seat-2', kept: true, message: expect.stringContaining('has revisions up to 103') },
     ]);
     expect(world.story.filter((line) => /^(release|start) /.test(line))).toEqual(['release seat-3']);
     world.tell({ kind: 'discard-disk', seat: 'seat-2', by: 'an operator' });
