@@ -40,7 +40,7 @@ async function main(args: readonly string[]): Promise<void> {
   }
   const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
   surviveLostOutput(isService);
-  // Services make this call themselves if they need it, because calling it this early would slow down their start.
+  // Making this call here would slow down a service's startup. Services that need the call make it later.
   if (!isService) keepNewSpaceSmall();
   try {
     await program.parseAsync(normalizeBooleanFlags(loaded?.normalize?.(words) ?? words, program), {

@@ -79,7 +79,7 @@ function aclLines(acls: MesosAcls): readonly string[] {
 }
 
 function grantCommands({ principal, dcos }: NeededPermissions): readonly string[] {
-  // Without `--`, a leading dash would make the account name an option.
+  // Without `--`, an account name that starts with a dash would be parsed as an option.
   const account = `${principal.startsWith('-') ? '-- ' : ''}${quote(principal)}`;
   return dcos.grants.map(
     ({ resource, action }) => `dcos security org users grant ${account} ${quote(resource)} ${action}`,

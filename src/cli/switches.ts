@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 
 /**
- * Rewrites `argv` so that boolean flags accept `=true` and `=false`, as in etcdctl and kubectl. A flag is left
- * unchanged if it takes a value in any command.
+ * Rewrites `argv` so that boolean flags accept `=true` and `=false`, as in etcdctl and kubectl. A flag is rewritten
+ * only if it is boolean in every command that defines it.
  */
 export function normalizeBooleanFlags(argv: readonly string[], program: Command): readonly string[] {
   const options = commandsIn(program).flatMap((command) => command.options);

@@ -24,7 +24,7 @@ export interface EtcdStart {
   readonly clientUrl: string;
   /**
    * The value of `--initial-cluster-state`, which is `new` only for a member's first start in a new cluster. All other
-   * starts use `existing`, which prevents a member that has lost its data from forming a separate cluster.
+   * starts use `existing`, so that a member cannot form a separate cluster after losing its data.
    */
   readonly state: 'new' | 'existing';
   readonly token: string;

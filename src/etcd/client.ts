@@ -38,7 +38,7 @@ export interface EtcdEndpoint {
 const ETCD_CALL_MS_MAX = 15_000;
 /** The deadline for calls that process the entire database. Callers set a tighter limit with their signal. */
 const LONG_CALL_MS_MAX = 3_600_000;
-/** The maximum size of a gRPC message. It is far more than the member list or the status of seven members needs. */
+/** The maximum size of a gRPC message. Member lists and statuses are far smaller, even with seven members. */
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 const CHANNEL_OPTIONS: ChannelOptions = {
@@ -122,7 +122,8 @@ export async function requestHashKv(call: Call, revision: string, signal: AbortS
     return hashOf(await hashAt(revision));
   } catch (error) {
     if (!(error instanceof EtcdError && error.code === 'compacted')) throw error;
-    // HashKV rejects the current revision once it has been compacted. Retry with 0, which also means "current".
+    // After a compaction at the current revision, HashKV rejects that revision's number. Retry with 0, which also means
+    // "current".
     const current = await hashAt('0');
     if (current.presentRevision !== revision) throw error;
     return hashOf(current);

@@ -21,7 +21,7 @@ export async function* keyPages(
     yield page;
     const last = page.keys.at(-1);
     if (!page.more || last === undefined) return;
-    // Appending a zero byte gives the smallest key after the last key of the page.
+    // Continue right after the page's last key. Appending a zero byte to a key gives the next possible key.
     from = Uint8Array.from([...last.key, 0]);
     countMax = nextCount(page.keys);
   }

@@ -109,7 +109,10 @@ export const compactMethod: UnaryMethod<{ revision: string; physical: boolean },
     ]),
   decode: () => 'answered',
 };
-/** Hashes the store at a revision. Revision 0 selects the current revision, returned as `presentRevision`. */
+/**
+ * Hashes the store at a revision. Pass 0 for the current revision. The result reports the current revision as
+ * `presentRevision`.
+ */
 export const hashKvMethod: UnaryMethod<string, KvHash & { readonly presentRevision: string }> = {
   path: '/etcdserverpb.Maintenance/HashKV',
   encode: (revision) => encodeFields([[1, BigInt(revision)]]),

@@ -89,8 +89,8 @@ export interface KeyValue {
 }
 
 /**
- * The client that backups use to read a member's snapshot and watch all changes. It never retries. To cancel a stream,
- * stop iterating or abort its signal.
+ * Backups use this client to read a member's snapshot and to watch all changes. The client never retries. To cancel a
+ * stream, stop iterating or abort its signal.
  */
 export interface StreamClient {
   status(signal: AbortSignal): Promise<EtcdStatus>;
@@ -120,7 +120,9 @@ export interface StreamClient {
 export interface WatchResponse {
   readonly clusterId: string;
   readonly memberId: string;
-  /** The member's current revision. The watch may be behind this revision, except in a progress notification. */
+  /**
+   * The member's current revision. Only a progress notification guarantees that the watch has reached this revision.
+   */
   readonly revision: bigint;
   readonly created: boolean;
   readonly cancelled: boolean;

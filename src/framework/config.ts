@@ -13,8 +13,8 @@ export interface SchedulerConfig {
   readonly ports: FixedPorts;
   readonly spec: Spec;
   /**
-   * The binaries that members run. If `spec.artifact` is an image, this is the fallback tarball, if there is one, for
-   * agents that cannot start the image.
+   * The binaries that members run. If `spec.artifact` is an image, this field may hold a fallback tarball for agents
+   * that cannot start the image.
    */
   readonly artifact: Artifact;
   readonly bootstrap: BootstrapMode;
@@ -24,7 +24,9 @@ export interface SchedulerConfig {
 
 /** The placement constraints and defaults that determine where members may run. */
 export interface PlacementRules {
-  /** The operator's constraints. If none of them refers to the hostname, a default hostname constraint is added. */
+  /**
+   * The operator's constraints. `hostname:UNIQUE` is added unless one of them controls the number of members per host.
+   */
   readonly constraints: readonly PlacementConstraint[];
   /** The agent attributes that the constraints refer to. */
   readonly attributes: readonly string[];

@@ -138,7 +138,7 @@ export interface CorrectionInput {
 
 /**
  * Returns a copy of the cluster record that reflects the current state in Mesos. Updates the framework ID, agent IDs
- * and agent attributes. Also accounts for newly discovered seats and released seats.
+ * and agent attributes. Also adds newly discovered seats and removes released seats.
  */
 export function recordAsSeen(
   stored: ClusterRecord,

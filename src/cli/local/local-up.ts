@@ -51,7 +51,7 @@ export function registerUp(command: Command): void {
       if (flags.gateway !== undefined && flags.check === true) {
         command.error('error: --gateway cannot be used with --check');
       }
-      // Listen first, so that no agent is given the gateway's port.
+      // Start the gateway before the agents, so that no agent is given its port.
       const gateway =
         flags.gateway === undefined
           ? null
@@ -111,7 +111,7 @@ function sizeIn(schedulerArgs: readonly string[]): number | null {
   return size === undefined ? null : Number(size);
 }
 
-/** Scheduler arguments for `--check`. The short timeout speeds up replacing a member on an unreachable agent. */
+/** Scheduler arguments for `--check`. With the short timeout, a member on an unreachable agent is replaced sooner. */
 const CHECK_ARGUMENTS = ['--unreachable-timeout', '5s'] as const;
 
 async function show(

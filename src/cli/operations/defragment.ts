@@ -39,7 +39,7 @@ Exit code: 0 if all selected members were defragmented, 1 if not.`,
 
 /**
  * Returns a function that reports whether defragmentation has finished. The function confirms each member's success in
- * the scheduler's activity log. It skips the confirmation after a scheduler failover, because log entries are lost.
+ * the scheduler's activity log. This check is skipped after a scheduler failover, which loses log entries.
  */
 function resultSince(
   before: PublishedView,

@@ -105,7 +105,7 @@ export async function waitFor(
   // Stop polling if stdout is closed. The scheduler continues the operation regardless.
   while (process.stdout.errored === null) {
     const view = await progressView(client);
-    // A new scheduler numbers its activity log from the start.
+    // Sequence numbers in the activity log restart when a new scheduler takes over.
     const since = view.framework.generation === previous.framework.generation ? newestActivity(previous) : -1;
     const newLines = view.story.filter((line) => line.sequence > since);
     previous = view;

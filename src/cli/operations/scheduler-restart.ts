@@ -5,16 +5,20 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 
-/** Allows for Marathon pulling the image on another agent, and for the Admin Router's 30-second address cache. */
+/**
+ * How long to wait for a restarting scheduler. Marathon may have to pull the image on another agent, and the Admin
+ * Router caches the old address for 30 seconds.
+ */
 const RESTART_MS_MAX = 5 * 60_000;
 const RETRY_DELAY_MS = 500;
 
-/** Reads the state of the cluster to follow an operation. Waits for a scheduler that is restarting. */
+/** Reads the cluster's state while an operation is in progress. If the scheduler is restarting, waits for it. */
 export async function progressView(client: SchedulerClient): Promise<PublishedView> {
   const { SchedulerClientError } = await import('../../runtime/http/scheduler-client.ts');
   return await acrossRestart(async () => {
     const view = await client.view();
-    // Wait for the first pass. Until then, the view may lack the members and the operation, which looks like a failure.
+    // Wait for the first pass. An earlier view may lack the members and the operation, so the operation would seem to
+    // have failed.
     if (view.counters.passes > 0 || view.uninstall?.done === true) return view;
     throw new SchedulerClientError('not-ready', 'the scheduler has restarted, but has not resumed its work', {
       hint: 'Check the scheduler’s log. The operation continues when the scheduler is ready.',

@@ -35,7 +35,7 @@ const DEFAULT_MASTER = 'http://127.0.0.1:5050';
 const DEFAULT_LISTEN: Endpoint = { host: '127.0.0.1', port: 2379 };
 const LIST_MAX = 16;
 
-/** The flags of the 2015 `etcd-mesos-proxy` and its logging library that have no effect any more. */
+/** Flags that no longer have any effect. They come from the 2015 `etcd-mesos-proxy` and its logging library. */
 const RETIRED = [
   'etcd-bin <path>',
   'v <level>',
@@ -51,7 +51,7 @@ export function proxyOptions(environment: Environment): readonly Option[] {
   const option = <T>(flags: string, about: string, parse: (text: string) => T): Option => {
     const made = new Option(flags, about).argParser(parse);
     const variable = `ETCD_MESOS_${made.name().toUpperCase().replaceAll('-', '_')}`;
-    // Templates pass an empty variable for an option that is not set.
+    // Ignore an empty variable, because deployment templates leave the variables of unset options empty.
     return (environment[variable] ?? '') === '' ? made : made.env(variable);
   };
   return [
@@ -88,7 +88,7 @@ export function proxyOptions(environment: Environment): readonly Option[] {
     ),
     option(
       '--data-dir <path>',
-      'Directory for the last view of the members (default: ~/.local/state/etcd-mesos)',
+      'Directory that stores the last known member list (default: ~/.local/state/etcd-mesos)',
       parsePath,
     ),
     option(

@@ -14,7 +14,7 @@ const STATUS_PORT = 2381;
 export function registerStatus(command: Command): void {
   const address = new Option(
     '--proxy <url>',
-    'Address of the proxy’s status (default: the one that the proxy’s own options give, or 127.0.0.1:2381)',
+    'Address of the proxy’s status (default: derived from the proxy’s options, or 127.0.0.1:2381)',
   ).argParser((text) => {
     const url = parseHttpAddress(text, STATUS_PORT);
     if (url !== null) return baseOf(url);

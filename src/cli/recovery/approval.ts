@@ -52,7 +52,10 @@ export function printConsequences(flags: ApprovalFlags, consequences: readonly s
   previewStream(flags).write(textOf(texts.flatMap((text) => ['', ...paragraph(text)])));
 }
 
-/** Throws if an unreachable host is missing from `--host-off`. The scheduler would reject the confirmed request. */
+/**
+ * Throws if an unreachable host is missing from `--host-off`. The scheduler would reject such a request anyway, but
+ * only after the operator has confirmed it.
+ */
 export function assertHostsOff(
   { recovery: { outlook } }: PublishedView,
   { hostOff = [] }: ApprovalFlags,

@@ -70,7 +70,10 @@ async function recover(flags: Flags): Promise<void> {
   await approve(client, flags, { path: '/v1/recover', body: { outage: outlook.outage, source } });
 }
 
-/** Throws if the choice has changed while the prompt was open. For example, another failed disk increases the loss. */
+/**
+ * Throws if the recovery choice that was shown has changed while the prompt was open. For example, another disk may
+ * have failed, so that more writes would be lost.
+ */
 function assertUnchanged(shown: RecoveryChoice, { choices }: RecoveryOutlook): void {
   if (
     choices.some(

@@ -53,7 +53,10 @@ export function register(command: Command): void {
     .action(discard);
 }
 
-/** Ignores ETCD_MESOS_ARCHIVE. It is often set where a scheduler runs, and the scheduler has more information. */
+/**
+ * Ignores ETCD_MESOS_ARCHIVE. That variable is often set on a scheduler's host, and the scheduler has more information
+ * than the archive.
+ */
 const usesArchive = (command: Command): boolean => command.getOptionValueSource('archive') === 'cli';
 
 async function readRecoveries(flags: ReadFlags, command: Command): Promise<Recoveries> {
@@ -76,7 +79,10 @@ function findReport(reports: readonly RecoveryReport[], id: string | undefined):
   });
 }
 
-/** Adds the key names to the report. They require the API token, so without it the report is returned unchanged. */
+/**
+ * Adds the key names to the report. Without the API token, the names cannot be read and the report is returned
+ * unchanged.
+ */
 async function withKeyNames(report: RecoveryReport, flags: QueryFlags): Promise<RecoveryReport> {
   if (report.lateDisks.every(({ found }) => found === null || found.changes === 0)) return report;
   try {
@@ -96,7 +102,8 @@ async function discard(seat: string, flags: QueryFlags & { readonly yes?: true }
   const { recovery } = await (await connect(flags)).view();
   const inUse = recovery.keptOldData.find((one) => one.seat === seat);
   const disk = inUse ?? recovery.oldDisks.find((one) => one.seat === seat);
-  // Ask only if the seat has old data. Otherwise, the scheduler's response explains why there is nothing to discard.
+  // Ask for confirmation only if the seat has old data. Otherwise, the scheduler's response explains why there is
+  // nothing to discard.
   if (disk !== undefined && flags.yes !== true) {
     const data = `the old data of ${disk.slot} on ${disk.hostname}`;
     process.stderr.write(textOf(paragraph(`Any writes that exist only in ${data} will be lost for good.`)));

@@ -30,7 +30,7 @@ export interface StatusOptions {
   readonly explainsWarnings?: boolean;
   /** The command that explains the warnings. */
   readonly warningsCommand?: string;
-  /** The terminal width. Member table columns that do not fit are omitted. Default: no limit. */
+  /** The terminal width. The member table omits columns that do not fit. Default: no limit. */
   readonly columns?: number;
 }
 

@@ -20,7 +20,7 @@ export interface FirstStartCheck {
   begin(record: ClusterRecord): void;
   /**
    * Advances the check and returns the milliseconds until the next call is due. Throws a {@link SchedulerError} if
-   * another cluster uses the framework name, if the scheduler cannot rule that out, or if Mesos is too old.
+   * Mesos is too old, or if another cluster uses or might use the framework name.
    */
   check(evidence: FirstStartEvidence): number;
 }

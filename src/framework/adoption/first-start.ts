@@ -37,7 +37,7 @@ export const MASTER_RETRY_MS = 1_000;
 const AGENTS_AWAITED_MS = 120_000;
 /** How long to wait for unlisted agents, in case the master has lost its registry. See {@link mayLackAgents}. */
 const UNLISTED_AGENTS_MS = 30_000;
-/** Once one agent has re-registered, the others follow within this time, which is a ZooKeeper session timeout. */
+/** The longest expected gap between the first and the last agent to re-register: one ZooKeeper session timeout. */
 const REREGISTERING_MS = 10_000;
 
 /**
@@ -48,7 +48,8 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
   const { config, ports } = input;
   const fresh = (frameworkId: string | null): ClusterRecord => freshRecord({ config, ports, frameworkId });
   const findings = await findInMesos(input, signal);
-  // Check for name conflicts only before creating a cluster. An existing etcd-mesos cluster must stay manageable.
+  // Check for name conflicts only before creating a cluster. A conflict must not stop the scheduler from managing its
+  // existing cluster.
   if (findings === null || findings.seats.length === 0 || config.bootstrap === 'new') {
     refuseOldCluster(config.framework, findings?.facts ?? null, (await ports.findOldNodes?.()) ?? []);
   }
@@ -171,7 +172,8 @@ async function findInMesos(
 
 /**
  * Whether the master's agent list may be incomplete. A master that was rebuilt together with ZooKeeper has an empty
- * registry, so it reports no missing agents. Yet agents that run a cluster may not have re-registered so far.
+ * registry, so it reports no missing agents. However, a cluster may be running on agents that have not re-registered
+ * yet.
  */
 function mayLackAgents({ agents: { agents } }: MasterFacts, { masters, clock }: FirstStartPorts): boolean {
   const usesZooKeeper = masters.changed !== undefined;

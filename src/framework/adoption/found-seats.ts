@@ -79,8 +79,9 @@ export function findOurs(facts: MasterFacts, name: string): Findings {
 }
 
 /**
- * Returns the frameworks with this name that etcd-mesos has registered. A matching name is not enough, because reusing
- * the ID of someone else's framework would kill its tasks. Task labels count too: early releases set no other labels.
+ * Returns the frameworks that etcd-mesos has registered under this name. A matching name is not enough, because reusing
+ * the ID of someone else's framework would kill its tasks. The framework or one of its tasks must also have our labels.
+ * Early releases labelled only the tasks.
  */
 export function ownFrameworks(facts: MasterFacts, name: string): Findings['frameworks'] {
   const withOwnTasks = new Set(ownTasks(facts.tasks, name).map(({ task }) => task.framework_id.value));
@@ -158,7 +159,7 @@ function liveNameTask(onSeat: readonly OwnTask[]): OperatorTask | null {
   return onSeat.find(({ kind, isOver }) => kind === 'name' && !isOver)?.task ?? null;
 }
 
-/** Builds a seat from a task alone. Used if the task stores its data in the sandbox or its agent is unreachable. */
+/** Builds a seat from a task alone. Used if the agent is unreachable, or if the task stores its data in the sandbox. */
 function unreservedSeat(
   { task, owner }: OwnTask,
   { agents }: OperatorAgents,

@@ -6,7 +6,8 @@ import { SchedulerError } from '../scheduler-error.ts';
 
 /*
  * Some options cannot change while a cluster has members, so the scheduler checks them at startup. The Mesos role and
- * user are stored in the `plans` log, because the cluster record has no fields for them. Older releases ignore them.
+ * user are stored in the `plans` log, because the cluster record has no fields for them. Older releases ignore these
+ * log entries.
  */
 
 const REMEMBERED = 'options';

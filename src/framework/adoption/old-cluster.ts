@@ -6,9 +6,10 @@ import { SchedulerError } from '../scheduler-error.ts';
 import { type MasterFacts, ownFrameworks } from './found-seats.ts';
 
 /*
- * Detects a cluster that was installed by an older revision of the DC/OS package `etcd`, or any other framework with
- * our name. Such a cluster has no supervisors, so it cannot be adopted. A new cluster cannot run beside it either,
- * because both would use the same DNS names. Also, a revision 2 scheduler destroys all unknown volumes in its role.
+ * Detects clusters that were installed by an older revision of the DC/OS package `etcd`. Also detects any other
+ * framework with our name. Such a cluster has no supervisors, so it cannot be adopted. A new cluster cannot run beside
+ * it either, because both would use the same DNS names. Also, the scheduler of package revision 2 destroys all unknown
+ * volumes in its role.
  */
 
 /** A ZooKeeper node in which an older revision of the package has stored its framework ID. */
@@ -27,7 +28,7 @@ export interface OldClusterPorts {
 
 type Identity = Pick<FrameworkConfig, 'name' | 'role'>;
 
-/** The mount path that identifies the volumes of package revision 2, whose reservations do not name a framework. */
+/** Volumes of package revision 2 are recognized by this mount path, because their reservations name no framework. */
 const REVISION_2_VOLUME_PATH = 'etcd-data';
 
 const MOVE_STEPS = [
@@ -77,7 +78,7 @@ function otherFrameworks(facts: MasterFacts, { name }: Identity): readonly strin
 }
 
 function oldVolumes({ agents }: MasterFacts, { name, role }: Identity): readonly string[] {
-  // Also check the role that revision 2 derives from the framework name. It may differ from this scheduler's role.
+  // Also check the role that revision 2 derives from the framework name. That role may differ from this scheduler's.
   const roles = [role, `${flattenFrameworkName(name)}-role`];
   return agents.agents.flatMap(({ agent_info: { hostname }, total_resources: resources }) =>
     resources
@@ -97,8 +98,9 @@ function isOldVolume(resource: Resource): boolean {
 }
 
 /**
- * Whether the node was left behind when revision 0 or 1 was uninstalled. The master must list the framework as
- * completed. An unlisted framework may still exist: an ACL may hide it, or a new master may not know its agents.
+ * Whether the node was left behind when revision 0 or 1 was uninstalled. True only if the master lists the node's
+ * framework as completed. An unlisted framework may still exist: an ACL may hide it, or its agents may not have
+ * re-registered with a new master yet.
  */
 function isStale({ frameworkId }: OldNode, facts: MasterFacts | null): boolean {
   const completed = facts?.frameworks.completed_frameworks ?? [];

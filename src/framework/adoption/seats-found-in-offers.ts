@@ -23,9 +23,9 @@ export interface OfferedSeatsInput {
  * Adds offered seats to the cluster record in four cases:
  * - While a cluster is being adopted, all of its offered seats are added.
  * - During bootstrap, an unrecorded seat shows that the record is outdated, so the existing cluster is adopted.
- * - An unknown volume of an old epoch is kept as an old disk if no recorded recovery ended that epoch (invariant S8).
- * - On a first start, the scheduler adopts a cluster that it finds in the offers instead of creating a new one. If the
- *   offers show several clusters, the record is left unchanged and the scheduler refuses to start.
+ * - If no recorded recovery ended an old epoch, that epoch's unknown volumes are kept as old disks (invariant S8).
+ * - On a first start, if the offers show an existing cluster, the scheduler adopts it instead of creating a new
+ *   cluster. If the offers show several clusters, the record is left unchanged and the scheduler refuses to start.
  * An adopted cluster keeps its data, so any recovery for `--initial-snapshot` is dropped.
  */
 export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boolean): ClusterRecord {

@@ -116,7 +116,7 @@ const digestOf = (token: string): Buffer => createHash('sha256').update(token).d
 
 /**
  * Whether the request comes directly from a program on this machine. Returns false for proxied requests. Also returns
- * false if a third-party web page sent the request through a local browser, even by DNS rebinding.
+ * false if a third-party web page sent the request through a local browser, even if the page used DNS rebinding.
  */
 function isLocal(context: ApiContext): boolean {
   if (!isLoopback(context.env.remoteAddress)) return false;

@@ -12,8 +12,7 @@ import {
 } from './api-routes.ts';
 
 /**
- * The endpoints under `/v1/endpoints`. The `etcd-servers` endpoint returns a value for kube-apiserver's flag of the
- * same name.
+ * The endpoints under `/v1/endpoints`. The `etcd-servers` endpoint returns a value for `kube-apiserver --etcd-servers`.
  */
 const ENDPOINT_NAMES = ['client', 'etcd-servers', 'peer'] as const;
 

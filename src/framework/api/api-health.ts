@@ -83,7 +83,7 @@ function reasonsOf(view: PublishedView): readonly string[] {
 
 /** Lists the members in the format of the 2015 etcd-mesos release. `httpPort` is the supervisor's port. */
 function membersOf({ members }: PublishedView): readonly unknown[] {
-  // After a restart of the scheduler, a member counts as running until Mesos has reported on its task.
+  // After a scheduler restart, assume that a member is running until Mesos reports the state of its task.
   return members
     .filter(({ mesosState, memberId }) =>
       mesosState === null ? memberId !== null : mesosState === 'TASK_RUNNING',
@@ -120,8 +120,8 @@ export interface Liveness {
 }
 
 /**
- * Serves `/v1/liveness`, which succeeds even on a standby scheduler or while etcd is unhealthy. Otherwise, a failed
- * health check could get a working scheduler killed.
+ * Serves `/v1/liveness`, which succeeds even on a standby scheduler or while etcd is unhealthy. If the route failed in
+ * those cases, a health check could kill a working scheduler.
  */
 export function livenessRoute(liveness: () => Liveness): ApiRoute {
   return status(

@@ -46,7 +46,7 @@ export function podRoutes(source: CommandSource): readonly ApiRoute[] {
     ),
     status(
       '/v1/pod/:slot/info',
-      'where the tasks of one slot run',
+      'the agents and tasks of one slot',
       withSlot((context, current, slot) => json(context, infoOf(current, slot))),
     ),
     ...POD_VERBS.map((verb) =>

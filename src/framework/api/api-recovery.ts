@@ -26,7 +26,7 @@ export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
   return [
     status(
       '/v1/recoveries',
-      'the recovery choices during an outage, the running recovery, old disks and recent reports',
+      'the recovery choices (during an outage), the recovery in progress, old disks and recent reports',
       withView(view, async (context, { recovery: { last: _, ...current } }) =>
         json(context, { ...current, reports: (await reports()).map(withoutKeys) } satisfies RecoveriesAnswer),
       ),

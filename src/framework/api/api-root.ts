@@ -27,7 +27,7 @@ export function rootRoute(view: () => PublishedView | null, routes: () => readon
 
 const problemSchema = z.object({ error: z.string() });
 
-/** If a standby cannot get the status page from the active scheduler, shows the reason as a page instead of JSON. */
+/** Serves an HTML error page instead of JSON if a standby cannot get the status page from the active scheduler. */
 export function withUnavailablePage(standby: Hono<ApiEnvironment>): Hono<ApiEnvironment> {
   return new Hono<ApiEnvironment>()
     .get('/', async (context, next) => {
@@ -40,7 +40,7 @@ export function withUnavailablePage(standby: Hono<ApiEnvironment>): Hono<ApiEnvi
         .catch(() => null);
       const problem = problemSchema.safeParse(body);
       if (!problem.success) return;
-      // Remove the old length, because the page inherits the headers of the JSON response that it replaces.
+      // The page replaces the JSON response but inherits its headers, so remove the outdated Content-Length.
       context.header('content-length', undefined);
       context.res = await context.html(unavailablePage(problem.data.error), 503, PAGE_HEADERS);
     })

@@ -56,7 +56,7 @@ export function withView(
   };
 }
 
-/** Like {@link withView}, but responds with 503 until the members are known, rather than with an empty list. */
+/** Like {@link withView}, but responds with 503 instead of an empty list until the members are known. */
 export function withMembers(
   view: () => PublishedView | null,
   handler: Parameters<typeof withView>[1],

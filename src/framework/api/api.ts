@@ -71,8 +71,8 @@ function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] 
       '/v1/state/frameworkId',
       'the framework’s ID, in an array',
       withView(view, (context, { framework, uninstall }) => {
-        // Respond with 404 after an uninstall. If DC/OS failed to read the ID earlier, it waits for the ID to disappear
-        // before it removes the scheduler.
+        // Respond with 404 after an uninstall. If DC/OS could not read the framework ID earlier, it removes the
+        // scheduler only once this route stops returning an ID.
         if (uninstall?.done === true)
           return problem(context, 404, 'the service is uninstalled', 'Stop this scheduler.');
         return framework.id === null

@@ -57,7 +57,8 @@ footer { margin-top: 2rem }
  * and only the browser knows whether it is missing.
  *
  * The script fetches the page instead of reloading it, because a reload during a scheduler restart would end on an
- * error page that never refreshes. Only changed sections are replaced, so that the others keep focus and selected text.
+ * error page that never refreshes. Only changed sections are replaced, so that the focus and any text selection survive
+ * in the other sections.
  */
 const SCRIPT = `
 const address = new URL(location.href);

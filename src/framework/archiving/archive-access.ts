@@ -8,7 +8,7 @@ import type { Schedule } from '../../protocol/options/schedule.ts';
 export interface ArchiveAccess {
   /** The archive location for use in messages. It contains no credentials. */
   readonly place: string;
-  /** The ID of a permanently lost archive that a new archive may replace (`--archive-given-up`), or `null`. */
+  /** The archive ID from `--archive-given-up`, or `null`. That archive is permanently lost and may be replaced. */
   readonly givenUp: string | null;
   /**
    * Opens the archive store for writing, or rejects with an `ArchiveStoreError`. Safe to call repeatedly.

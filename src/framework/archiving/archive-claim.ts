@@ -15,7 +15,8 @@ export interface ArchiveClaim {
   readonly archive: ArchiveRecord;
   /**
    * The generation of the last scheduler that wrote to the archive, or 0. If the cluster record was lost or is
-   * outdated, the record's generation can be lower. Storing the claim raises it above this value.
+   * outdated, the record's generation can be lower than `writtenBy`. Storing the claim raises the record's generation
+   * above `writtenBy`.
    */
   readonly writtenBy: number;
 }
@@ -73,7 +74,7 @@ export class ClaimStore {
   }
 }
 
-/** Sets the record's `archive` and raises its generation above `writtenBy`. Returns the same object if unchanged. */
+/** Sets `record.archive` and raises `record.generation` above `writtenBy`. Returns `record` if nothing changes. */
 function withClaim(record: ClusterRecord, { archive, writtenBy }: ArchiveClaim): ClusterRecord {
   const { archive: known } = record;
   const isClaimed =

@@ -82,7 +82,7 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
 
 const READ_MS = 30_000;
 
-/** Opens the store with a timeout on opening and on every read. */
+/** Opens the store for reading. A timeout applies to this call and to every later read. */
 export async function openToRead(
   access: ArchiveAccess,
   clock: Clock,
@@ -125,7 +125,10 @@ async function assertNewestEpoch(
   );
 }
 
-/** Returns the parent epoch for a new `epoch.json`, or `null` if that file exists or the parent was never archived. */
+/**
+ * Returns the parent epoch to write into a new `epoch.json`. Returns `null` if that file already exists, or if the
+ * parent was never archived.
+ */
 async function parentOf(
   archive: Archive,
   { epoch: { number, source } }: ClusterRecord,

@@ -44,7 +44,10 @@ export interface Archiving {
    * (`missing`) if the archiver is not running.
    */
   fullNow(reason: string): Promise<Full>;
-  /** Opens the archive with a timeout on reads. Resolves with `null` if none is configured or has been created. */
+  /**
+   * Opens the archive with a timeout on reads. Resolves with `null` if the archive is not configured or has not been
+   * created yet.
+   */
   open(signal: AbortSignal): Promise<Archive | null>;
   /** Waits until all buffered and spooled revisions are stored. Rejects if the archiver makes no progress. */
   flush(signal: AbortSignal): Promise<void>;
@@ -144,7 +147,8 @@ class ClusterArchiving implements ConfiguredArchiving {
     const before = this.#claims.newest?.record ?? record;
     const isNewEpoch = record.epoch.number !== before.epoch.number;
     if (isNewEpoch) this.#epoch = this.#newEpochState();
-    // Also restart after a cancelled restore, because reopening the archive deletes that restore's final backup.
+    // Also restart the archiver after a cancelled restore. The restore's final backup must be deleted, and this happens
+    // when the archive is reopened.
     if (isNewEpoch || cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1))
       this.#restartNow();
     this.#claims.passed(pass);
@@ -201,8 +205,8 @@ class ClusterArchiving implements ConfiguredArchiving {
 
   observe(): ObservedArchive {
     const { status, fulls } = this.#epoch;
-    // Report revision 0 until a restored epoch has a full backup. Its log starts at the recovered revision, but that
-    // revision may have come from a member's disk and be missing from the archive.
+    // Report revision 0 until a restored epoch has a full backup. The epoch's log starts at the recovered revision, but
+    // that revision may have come from a member's disk and be missing from the archive.
     const archived = this.#awaitsFirstFull ? null : status.numbers()?.archivedRevision;
     return { archivedRevision: String(archived ?? 0n), verifiedFull: fulls.newest };
   }

@@ -71,7 +71,8 @@ export function cancelledRestores({ recoveries, epoch }: ClusterRecord): readonl
 
 /**
  * Deletes the final backups that cancelled restores have taken. These backups may include uncommitted Raft entries. The
- * restarted cluster can reuse those revisions for other writes, so its log must not be applied to these backups.
+ * restarted cluster can assign the revisions of those entries to different writes. The revision log must therefore
+ * never be applied to these backups.
  */
 export async function dropCancelledFulls(
   archive: Archive,

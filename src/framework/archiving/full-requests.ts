@@ -15,7 +15,9 @@ export type FullOutcome =
   | { readonly kind: 'taken'; readonly full: Full }
   | { readonly kind: 'failed'; readonly error: unknown };
 
-/** How long a poll waits for the backup. Must be below the request timeouts of clients and forwarding standbys. */
+/**
+ * How long a poll waits for the backup. Must be shorter than the request timeouts of clients and of standby schedulers.
+ */
 const OUTCOME_WAIT_MS = 6_000;
 const PENDING_REQUESTS_MAX = 4;
 /** The number of recent requests to keep. */

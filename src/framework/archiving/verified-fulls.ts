@@ -18,7 +18,7 @@ export interface VerifiedFulls {
   now(reason: string): Promise<Full>;
   /** Starts a backup, unless a backup is running or has just failed. Safe to call on every pass. */
   want(reason: string): void;
-  /** Records a verified backup that the archiver took without a request. */
+  /** Records a verified backup that the archiver took on its own initiative. */
   add(full: Full): void;
   readonly newest: VerifiedFull | null;
 }

@@ -59,7 +59,7 @@ interface Voter {
 
 type Stage =
   | { readonly kind: 'resting'; readonly untilMs: number }
-  /** Waiting for the applied index of the voter `by`, whose current `revision` was chosen for the comparison. */
+  /** The data will be compared at `revision`, which the voter `by` reported. Waiting for that voter's applied index. */
   | { readonly kind: 'chosen'; readonly by: string; readonly revision: string; readonly atMs: number }
   /** Waiting for all voters to reach the Raft index `applied`. After that, any voter below `revision` has diverged. */
   | {

@@ -19,9 +19,9 @@ import type { Action } from '../../reconcile/decision.ts';
 import { inputOf, type Tickets } from '../recovery/tickets.ts';
 
 /**
- * Sends orders to supervisors in the background. Each supervisor gets one order at a time. At most one order that
- * affects the entire cluster is in flight. A duplicate order is dropped until the original has had time to take effect.
- * Failed orders are retried with backoff. The sender's state does not need to be persisted.
+ * Sends orders to supervisors in the background. Each supervisor gets one order at a time. Only one cluster-wide order
+ * is in flight at a time. A duplicate order is dropped until the original has had time to take effect. Failed orders
+ * are retried with backoff. The sender's state does not need to be persisted.
  */
 export interface OrderSender {
   /** Returns `false` if the order cannot be sent yet. */
@@ -85,7 +85,10 @@ interface Try {
   readonly message: string;
   /** The monotonic time at which the retry delay expires. */
   readonly notBeforeMs: number;
-  /** The recipient's seat, and the sequence number of its status when the order succeeded. `null` after a failure. */
+  /**
+   * The seat that received the order, and the sequence number that the seat's status had when the order succeeded.
+   * `null` after a failure.
+   */
   readonly settled: { readonly seat: string; readonly sequence: number | null } | null;
 }
 
@@ -105,7 +108,8 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     const before = tries.get(key);
     if (before === undefined || clock.monotonicMs() >= before.notBeforeMs) return false;
     const { settled } = before;
-    // Wait the entire delay after a failure. Do the same after a cluster-wide change, because members may see it late.
+    // Wait the entire delay after a failure. Do the same after a cluster-wide change, because the change may take time
+    // to reach all members.
     if (settled === null || isClusterChange(action.body)) return true;
     return settled.sequence === options.sequenceOf(settled.seat);
   };

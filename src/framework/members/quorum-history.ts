@@ -31,15 +31,15 @@ export function createQuorumHistory(): QuorumHistory {
       const { probe, recovery, needsUser } = status;
       const isConfirmed = probe !== null && probe.confirmedMembers !== null;
       const hasQuorum = isConfirmed || needsUser?.quorum === true;
-      // Estimate the age of the read for older supervisors, which do not report when it began.
+      // Older supervisors do not report when the read began, so estimate the read's age.
       const readAgeMs = recovery?.quorumAgeMs ?? (hasQuorum ? (probe?.ageMs ?? 0) + READ_MS_MAX : null);
       if (readAgeMs === null) continue;
       const atMs = nowMs - ageMs - requestMs - readAgeMs;
       const previousMs = readsAtMs.get(seat);
       if (previousMs !== undefined && atMs < previousMs + SPACING_MS) continue;
       readsAtMs.set(seat, atMs);
-      // Pair the revision with the time of the previous read. The supervisor polls the revision before each read, so
-      // the revision may already be outdated at the time of the latest read.
+      // Pair the revision with the time of the previous read. The supervisor fetched the revision before the latest
+      // read, so newer writes may have existed by the time of that read.
       if (isConfirmed && previousMs !== undefined)
         samples = withSample(samples, { revision: probe.revision, atMs: previousMs });
     }
@@ -52,7 +52,10 @@ export function createQuorumHistory(): QuorumHistory {
 
 const READ_MS_MAX = 1_000;
 
-/** Adds a sample. At the limit, drops the sample whose removal leaves the smallest gap relative to the gap's age. */
+/**
+ * Adds a sample. If there are too many samples, drops the sample whose removal leaves the smallest gap. Gaps are
+ * measured relative to their age, so older samples end up further apart.
+ */
 function withSample(samples: readonly Sample[], next: Sample): readonly Sample[] {
   const last = samples.at(-1);
   if (last === undefined) return [next];

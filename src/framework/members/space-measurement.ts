@@ -20,8 +20,7 @@ export async function measureSpace(
 ): Promise<SpaceMeasurement> {
   const seat = record === null || decision === null ? undefined : measuringSeat(record, decision);
   if (record === null || seat === undefined) {
-    const problem =
-      'every member is either unavailable or on an etcd-mesos release too old to measure key prefixes';
+    const problem = 'no available member runs an etcd-mesos release that can measure key prefixes';
     return { slot: null, problem };
   }
   const { slot } = seat;

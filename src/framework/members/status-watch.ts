@@ -183,7 +183,7 @@ function viewOf(watch: Watch, nowMs: number): MemberView {
     ageMs: watch.status === null ? Number.POSITIVE_INFINITY : nowMs - watch.answeredAtMs,
     requestMs: watch.requestMs,
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
-    // Count only up to the supervisor's last response, because etcd may have recovered since then.
+    // Measure this duration only up to the supervisor's last response, because etcd may have recovered since then.
     notServingMs: watch.notServingSinceMs === null ? 0 : watch.answeredAtMs - watch.notServingSinceMs,
   };
 }

@@ -25,7 +25,10 @@ type Unavailability = NonNullable<Offer['unavailability']>;
 
 export const NO_MAINTENANCE: Maintenance = { windows: new Map(), open: new Map() };
 
-/** How far ahead of scheduled maintenance a member may be moved. Before that, the schedule may still change. */
+/**
+ * How far ahead of scheduled maintenance a member may be moved. Maintenance that is further away may still be
+ * rescheduled.
+ */
 export const HORIZON_MS = 24 * 3_600_000;
 /**
  * Maintenance counts as cancelled after this long without an inverse offer. Mesos keeps resending inverse offers while
@@ -33,7 +36,10 @@ export const HORIZON_MS = 24 * 3_600_000;
  * the last inverse offer has been answered.
  */
 const WINDOW_EXPIRY_MS = 300_000;
-/** How long to hold an inverse offer while members leave the agent. Then it is declined, and Mesos resends it later. */
+/**
+ * How long to hold an inverse offer while members leave the agent. After this time the offer is declined, and Mesos
+ * resends it later.
+ */
 const HOLD_MS = 60_000;
 const REFUSE_SHORT_S = 60;
 /** The `refuse_seconds` value used when an inverse offer is accepted or its maintenance is far in the future. */
@@ -54,7 +60,10 @@ export function withInverseOffers(
   return { windows, open };
 }
 
-/** Removes a rescinded inverse offer. Mesos rescinds one when maintenance is cancelled or a newer offer follows. */
+/**
+ * Removes a rescinded inverse offer. Mesos rescinds an inverse offer when the maintenance is cancelled, or before
+ * sending a newer offer.
+ */
 export function withoutInverseOffer(before: Maintenance, id: string): Maintenance {
   const inverseOffer = before.open.get(id);
   if (inverseOffer === undefined) return before;
@@ -110,7 +119,7 @@ export interface Answers {
   readonly wakeMs: number;
 }
 
-/** Accepts an inverse offer once the cluster no longer uses the agent. Until then, delays or declines the offer. */
+/** Accepts an inverse offer once the cluster no longer uses the agent. Until then, the offer is held or declined. */
 export function answerInverseOffers(
   before: Maintenance,
   input: {

@@ -80,7 +80,8 @@ function whileWanted(state: InterestState, input: InterestInput, unused: readonl
     state: {
       ...state,
       suppressed: state.suppressed && !due,
-      // Remember a new need for offers only once its REVIVE is sent. Otherwise, a postponed REVIVE would never be sent.
+      // Add new resource requests to `keys` only when REVIVE is sent. Otherwise, a postponed REVIVE would never be
+      // sent.
       keys: due ? wanted : new Set([...state.keys].filter((key) => wanted.has(key))),
       revivedAtMs: due ? nowMs : state.revivedAtMs,
       idleSinceMs: null,

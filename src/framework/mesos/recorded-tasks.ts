@@ -58,7 +58,7 @@ export function taskEvidenceOf(
     for (const operationId of [reserveId(seat.id), createId(seat.id)]) {
       const result = view.operations.get(operationId);
       if (result === undefined || !isFailedOperation(result.state)) continue;
-      // Prefer an ACL denial to the task's own error. That error reports only missing resources and hides the cause.
+      // If an ACL denied the operation, report the denial. The task's own error says only that resources are missing.
       if (tasks.has(seat.task) && !isDenial(result.message)) continue;
       tasks.set(seat.task, {
         kind: 'over',

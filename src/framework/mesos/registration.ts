@@ -53,7 +53,10 @@ export interface Removal {
   readonly pauseMs: number;
 }
 
-/** The delay before a removed framework registers again. Meanwhile, agents kill the tasks that use the volumes. */
+/**
+ * The delay before a removed framework registers again. Meanwhile, agents kill the old tasks, which still use the
+ * volumes.
+ */
 const PAUSE_FIRST_MS = 1_000;
 /** The delay before registering after a second removal. It is longer because repeated removals look deliberate. */
 const PAUSE_AGAIN_MS = 10_000;

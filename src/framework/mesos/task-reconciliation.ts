@@ -25,7 +25,10 @@ export const NOT_RECONCILED: ReconciliationState = {
 
 export const RECONCILE_ALL_MS = 600_000;
 const ASK_OPEN_FIRST_MS = 1_000;
-/** The maximum interval for reconciling open tasks. It is short so that an outdated status causes no replacement. */
+/**
+ * The maximum interval for reconciling open tasks. It is short so that no member is replaced because of an outdated
+ * status.
+ */
 const ASK_OPEN_MAX_MS = 5_000;
 /** How long to wait for a new task's first status update before reconciling the task. */
 const SILENT_LAUNCH_MS = 10_000;
@@ -54,7 +57,7 @@ export function nextReconciliation(
     const explicit = known.length === 0 ? [] : [reconcileCall(known)];
     return { state, calls: [reconcileCall([]), ...explicit], wakeMs: ASK_OPEN_FIRST_MS };
   }
-  // Do not reconcile the tasks of old disks frequently, because their agents may never return.
+  // Leave old disks out of the frequent reconciliation, because their agents may never return.
   const awaited = tasksOf({ ...record, oldDisks: [] });
   const open = awaited.filter((one) => isOpen(one, input) || isAwaitedInOutage(one, record));
   if (open.length === 0) {
@@ -94,7 +97,10 @@ function isOpen(
   return input.nowMs - (input.launchedAtMs.get(task) ?? 0) >= SILENT_LAUNCH_MS;
 }
 
-/** Whether an outage requires reconciling this terminated task. Mesos sends no update if its agent is marked gone. */
+/**
+ * Whether this terminated task must still be reconciled because of an outage. When an agent is marked gone, Mesos sends
+ * no update for tasks that have already terminated.
+ */
 function isAwaitedInOutage({ task }: RecordedTask, { outage, seats }: ClusterRecord): boolean {
   return (
     outage !== null && seats.some((seat) => seat.task === task && seat.taskEnd !== null && seat.absentMs > 0)

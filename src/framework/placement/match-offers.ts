@@ -264,7 +264,7 @@ function releaseSeat(matching: Matching, { seat: id }: Want & { kind: 'release' 
     agent.operations.push({ type: 'DESTROY', id: operationId, destroy: { volumes: destroy } });
   }
   // Mesos may offer the name task's resources separately from the rest of the seat. Unreserve them without an operation
-  // ID, so that success is not mistaken for the release of the entire seat.
+  // ID, so that the scheduler does not conclude that the entire seat has been released.
   const isPartial = leaving !== undefined && isNameShareAlone(offer, leaving);
   agent.operations.push(...unreserveOperations(unreserve, isPartial ? undefined : unreserveId(id, freshId)));
   return true;
@@ -312,7 +312,7 @@ function idOf(value: string | undefined): { readonly id?: { readonly value: stri
   return value === undefined ? {} : { id: { value } };
 }
 
-/** @param filesSha256 if set, the task runs these files from its volume and downloads nothing */
+/** @param filesSha256 if set, the task downloads nothing and runs the files on its volume that have this checksum */
 function launchOperation(
   matching: Matching,
   seat: Seat,

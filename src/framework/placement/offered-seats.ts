@@ -114,7 +114,10 @@ export function offeredNameShare(
   return taken === null ? null : { task: taken.task, rest: { ...offer, pools: taken.pools } };
 }
 
-/** Takes a name task's CPU and memory from the offer's free resources. Used if the seat reserved none for that task. */
+/**
+ * Allocates a name task's CPU and memory from the offer's free resources. Used if the seat has no resources reserved
+ * for its name task.
+ */
 function freeNameShare(
   offer: AgentOffer,
   role: string,

@@ -39,7 +39,10 @@ export interface PlacedMember extends AgentTraits {
   readonly slot: string;
 }
 
-/** Maps each GROUP_BY field, such as `zone`, to the values in recent offers that met all other requirements. */
+/**
+ * Maps each GROUP_BY field, such as `zone`, to its values in recent offers. Only offers that met all other requirements
+ * count.
+ */
 export type SeenValues = ReadonlyMap<string, ReadonlySet<string>>;
 
 /** Checks candidate agents against the constraints, given where the other members are placed. */
@@ -197,7 +200,7 @@ function isSame(value: string, parameter: string): boolean {
 
 /**
  * Checks a GROUP_BY constraint. Until the members span the required number of groups, the agent must be in a group
- * without members. After that, it may also be in the group with the fewest members.
+ * without members. After that, the agent may also be in the group with the fewest members.
  */
 function groupVerdict(field: string, groups: number, count: number, tally: Tally): Verdict {
   const least = Math.min(...[...tally.slots.values()].map((slots) => slots.length));

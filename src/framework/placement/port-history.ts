@@ -41,7 +41,9 @@ function portsOf({ resources = [] }: OperatorTask): readonly number[] {
     .flatMap(({ begin, end }) => Array.from({ length: end - begin + 1 }, (_, at) => begin + at));
 }
 
-/** Asks the Mesos master which ports were recently used by tasks outside this cluster, for placing new members. */
+/**
+ * Asks the Mesos master which ports were recently used by tasks outside this cluster. New members avoid these ports.
+ */
 export interface PortHistoryWatch {
   /** Returns `null` if the history is missing, stale or still being fetched. Call `ask` to fetch it. */
   current(): PortHistory | null;

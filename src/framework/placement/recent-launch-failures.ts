@@ -18,7 +18,7 @@ export interface LaunchFailures {
   readonly pauseMs: number;
   /** A human-readable reason for the most recent failure. */
   readonly reason: string;
-  /** The seat of the most recent failure. */
+  /** The seat whose launch failed most recently. */
   readonly seat?: Seat;
 }
 
