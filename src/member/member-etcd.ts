@@ -31,7 +31,10 @@ const STOP_GRACE_MS = 8_000;
 /** The delay before retrying an unreadable volume. */
 export const VOLUME_RETRY_MS = 5_000;
 
-/** Orders that cannot affect the quorum. The last quorum check is kept, or a single member would look degraded. */
+/**
+ * Orders that cannot affect the quorum. The result of the last quorum check is kept after these orders. Otherwise a
+ * single member would look degraded.
+ */
 const KEEP_QUORUM: ReadonlySet<OrderKind> = new Set(['compact', 'hash-kv', 'measure-space']);
 
 const NEVER = new AbortController().signal;
@@ -47,7 +50,7 @@ export class MemberEtcd {
   #exitTrouble: string | null = null;
   #portHolders: readonly PortHolder[] = [];
   #isClosing = false;
-  /** The monotonic time at which the last successful quorum check of the current data began. */
+  /** When the last successful quorum check began, in monotonic time. Reset when the data is replaced. */
   #quorumAtMs: number | null = null;
 
   constructor(options: MemberEtcdOptions, volume: VolumeState, onChange: () => void) {
@@ -144,7 +147,7 @@ export class MemberEtcd {
     this.#exitTrouble = null;
   }
 
-  /** Stops etcd and makes the draft its data. On failure, rejects with a `VolumeError`. */
+  /** Stops etcd and turns the draft into etcd's data directory. On failure, rejects with a `VolumeError`. */
   async adoptDraft(identity: StoredIdentity): Promise<void> {
     await this.kill();
     this.#quorumAtMs = null;
@@ -154,7 +157,7 @@ export class MemberEtcd {
 
   /**
    * Stops etcd at once. Without a quorum, a graceful stop would wait for a leadership transfer and for hanging
-   * requests. Nothing is lost, because etcd logs each entry before it acknowledges it.
+   * requests. Killing etcd loses no data, because etcd writes each entry to its WAL before acknowledging the entry.
    */
   async kill(): Promise<void> {
     await this.process.stop(0);
@@ -190,7 +193,7 @@ export class MemberEtcd {
     });
     const running = { monitor, client };
     if (!ended.aborted) this.#running = running;
-    // Wait for etcd's port. After a refused connection, the gRPC client would back off for longer than etcd's startup.
+    // Wait for etcd's port. After a refused connection, the gRPC client would wait longer than etcd takes to start.
     await this.process.whenListening();
     await monitor.run(ended);
     client.close();
@@ -236,9 +239,9 @@ export class MemberEtcd {
   }
 
   /**
-   * Handles a status response with the wrong cluster or member ID by stopping etcd. If etcd's port is still in use
-   * afterwards, the response came from an unrelated process. If the port is free, the volume's data is marked as
-   * belonging to another member.
+   * Stops etcd because a status response had the wrong cluster or member ID. If etcd's port is still in use afterwards,
+   * the response came from an unrelated process. If the port is free, the volume's data is marked as belonging to
+   * another member.
    */
   async #endForeign(message: string): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);

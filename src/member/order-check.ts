@@ -8,8 +8,8 @@ export interface OrderContext {
   /** The highest (epoch, generation) of any accepted order, or `null` if no order has been accepted yet. */
   readonly fence: Fence | null;
   /**
-   * The highest order counter seen for the current epoch and generation, used to reject replayed orders. It need not be
-   * stored, because a relaunched supervisor has a new task ID and rejects orders addressed to the old one.
+   * The highest order counter seen for the current epoch and generation, used to reject replayed orders. The counter
+   * need not be stored, because a relaunched supervisor has a new task ID and rejects orders for the old task.
    */
   readonly counter: number;
   readonly remembered: ReadonlyMap<string, RememberedOrder>;

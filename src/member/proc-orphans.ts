@@ -90,7 +90,7 @@ function isLaunchOf(text: string | undefined, options: ProcOrphansOptions): bool
 }
 
 /**
- * Whether a process has the etcd database or WAL on this member's volume open. The volume is identified by its device
+ * Whether a process has opened the etcd database or WAL on this member's volume. The volume is identified by its device
  * and inode numbers, because the process may see it at a different path.
  */
 function holdsLog(pid: number, volumePath: string): boolean {

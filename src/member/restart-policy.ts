@@ -24,7 +24,7 @@ export function decideRestart(seen: {
   /** The number of consecutive failures before this exit. */
   readonly failures: number;
 }): ExitDecision {
-  // Exit code 0 means that the member was removed. A normal stop with SIGTERM reports a signal instead of a code.
+  // Exit code 0 means that the member was removed. After a normal stop with SIGTERM, there is no exit code.
   if (seen.exit.code === 0 || seen.loggedRemoval) return { kind: 'removed' };
   if (seen.stopping) return { kind: 'down' };
   const failures = seen.servedMs >= STABLE_MS ? 0 : seen.failures;

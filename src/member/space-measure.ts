@@ -10,7 +10,7 @@ const DEPTHS = [1, 2, 3] as const;
 const TEXT_MAX = 256;
 
 /**
- * Finds the prefixes that hold the most live data by paging through all keys and values on this member. Keys arrive
+ * Pages through all keys and values on this member to find the prefixes that hold the most live data. Keys arrive
  * sorted, so each prefix can be totalled before the next one starts. For each prefix depth, only the current total and
  * the largest totals are kept in memory. Concurrent writes may or may not be counted.
  * @param limitMs the time limit, after which a partial result is returned.

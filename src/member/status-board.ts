@@ -6,7 +6,10 @@ export type StatusDraft = Omit<MemberStatus, 'sequence'>;
 /** Assigns sequence numbers to status changes and wakes long-polling callers. */
 export interface StatusBoard {
   readonly sequence: number;
-  /** Publishes the status under a new sequence number if it has changed. Updates due to etcd writes are throttled. */
+  /**
+   * If the status has changed, publishes it under a new sequence number. Updates that only report progress are
+   * throttled.
+   */
   publish(draft: StatusDraft): void;
   /** Resolves when the sequence number differs from `after`, when `waitMs` elapses, or when `signal` aborts. */
   wait(after: number, waitMs: number, signal: AbortSignal): Promise<void>;

@@ -20,7 +20,7 @@ export interface VolumeLocation {
 
 /**
  * Returns the real path of the volume. Rejects with a {@link VolumeError}. The code is `missing` if the volume does not
- * exist, or `io` if it is inaccessible (permission denied, or a failing disk or network file system).
+ * exist. It is `io` if permission is denied, or if the disk or network file system is failing.
  * @param location `null` to skip the check that the path is a persistent volume.
  */
 export async function locateVolume(path: string, location: VolumeLocation | null): Promise<string> {
@@ -57,7 +57,7 @@ async function endsWithTask(real: string, path: string, location: VolumeLocation
   return !mounts.has(real) && !mounts.has(resolve(location.sandbox, path));
 }
 
-/** Returns the executor's sandbox. In a Mesos pod, the task's sandbox is inside it and is deleted with it. */
+/** Returns the executor's sandbox. In a Mesos pod, it contains the task's sandbox, and the two are deleted together. */
 function executorSandbox(sandbox: string): string {
   return /^.*\/executors\/[^/]+\/runs\/[^/]+(?=\/|$)/.exec(sandbox)?.[0] ?? sandbox;
 }

@@ -21,7 +21,7 @@ export interface Trouble {
 }
 
 export interface KnownVolume {
-  /** Whether the volume belongs to this member and its fence is readable. An epoch's files may still be unreadable. */
+  /** Whether this member owns the volume and can read fence.json. Even then, an epoch's files may be unreadable. */
   readonly isOwned: boolean;
   readonly recovery: RecoveryFiles;
   readonly fence: Fence | null;
@@ -30,13 +30,13 @@ export interface KnownVolume {
   readonly data: DataState;
   /** True once a WAL has been seen in this data directory. If the WAL then disappears, data was lost (invariant S5). */
   readonly logSeen: boolean;
-  /** The highest Raft log position on the volume. Positions are saved before they are reported (invariant S4). */
+  /** The highest Raft log position saved in floor.json. Positions are saved before they are reported (invariant S4). */
   readonly floor: LogPosition | null;
   /** Why the volume cannot be used at all. */
   readonly trouble: Trouble | null;
   /** A problem with the data on an otherwise usable volume. Cleared only when the data is replaced. */
   readonly dataTrouble: Trouble | null;
-  /** The error from the last attempt to store the member's identity or log position, or `null` if it succeeded. */
+  /** The error from the last attempt to store the member's identity or log position. `null` after a success. */
   readonly writeTrouble: string | null;
 }
 const NOTHING_KNOWN: KnownVolume = {
@@ -236,7 +236,10 @@ export class VolumeState {
     }
   }
 
-  /** Writes to the volume, logging any failure instead of throwing. Does nothing if the data directory was replaced. */
+  /**
+   * Writes to the volume, logging any failure instead of throwing. Does nothing if the data directory was replaced in
+   * the meantime.
+   */
   async #tryToWrite(event: string, data: StoredIdentity, work: () => Promise<void>): Promise<void> {
     try {
       await this.#inTurn(async () => {

@@ -35,7 +35,10 @@ export interface MemberVolume {
   writeFence(fence: Fence): Promise<void>;
   /** Reads identity.json from the newest epoch's directory. Returns `null` if the volume has no such file. */
   readIdentity(): Promise<StoredIdentity | null>;
-  /** Creates an empty data directory, then writes the identity. Deletes recovery files and failed bootstrap data. */
+  /**
+   * Creates an empty data directory, then writes the identity. Also deletes recovery files and the data of a failed
+   * bootstrap.
+   */
   createData(identity: StoredIdentity): Promise<void>;
   /** Rewrites the identity file without touching the data. */
   writeIdentity(identity: StoredIdentity): Promise<void>;
@@ -66,7 +69,7 @@ export interface MemberVolume {
 }
 export type RecoveryFiles = Pick<RecoveryStatus, 'draft' | 'hasWorkFiles' | 'hasOldEpochs'>;
 
-/** Paths relative to the data volume. A draft keeps its small WAL on this volume, as the WAL volume may be full. */
+/** Paths relative to the data volume. A draft's small WAL is also stored here, since the WAL volume may be full. */
 export const RECOVERY_LAYOUT = {
   directory: 'recovery',
   dataFile: 'recovery/snapshot.db',

@@ -99,7 +99,7 @@ export function createIamHeaders({ transport, clock, account }: IamOptions): Mas
 
 const headerOf = ({ text }: Token): string => `token=${text}`;
 
-/** Computes the token's lifetime, which is clamped in case the expiry time or the local clock is wrong. */
+/** Computes the token's lifetime. Clamps it to fixed bounds, because the expiry time or local clock may be wrong. */
 function tokenOf(text: string, clock: Clock): Token {
   const endMs = tokenExpiryMs(text);
   const statedMs = endMs === null ? LIFE_MS_DEFAULT : endMs - clock.wallMs();

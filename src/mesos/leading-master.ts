@@ -6,7 +6,7 @@ import type { Session } from './session.ts';
 
 /** Timeout for looking up the master addresses. */
 const SOURCE_DEADLINE_MS = 30_000;
-/** The delay after a false alarm, when `MasterSource` reports a change but the same master still leads. */
+/** How long to pause if `MasterSource` reports a change but the leading master is still the same. */
 const READ_AGAIN_MS = 200;
 
 /**

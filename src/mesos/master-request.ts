@@ -37,7 +37,7 @@ export interface MasterRequest {
 export interface MasterResponse extends HttpResponse {
   /** The base URL of the master that responded. */
   readonly base: string;
-  /** Closes the connection. The caller must always call this, even if it did not read the body. */
+  /** Closes the connection. Must always be called, even if the body was not read. */
   close(): void;
 }
 

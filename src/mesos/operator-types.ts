@@ -39,7 +39,7 @@ export interface OperatorAgent {
 }
 export interface OperatorAgents {
   readonly agents: readonly OperatorAgent[];
-  /** Agents from the registry that have not reregistered since the master was elected. */
+  /** Agents that are in the master's registry but have not reregistered since the master was elected. */
   readonly recovered_agents: readonly unknown[];
 }
 

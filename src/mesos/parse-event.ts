@@ -72,7 +72,7 @@ function eventWith(name: string, fields: Parameters<typeof record>[0]): Shape {
   return record({ required: { [name]: record(fields) } });
 }
 
-/** Validates an offer. Returns an {@link UnreadableOffer} with the reason if the offer is malformed. */
+/** Validates an offer. If the offer is malformed, returns an {@link UnreadableOffer} that says why. */
 export function readOffer(offer: unknown): Offer | UnreadableOffer {
   const read = offerShape(offer);
   if (!(read instanceof ShapeMismatch)) return read as Offer;
@@ -90,7 +90,7 @@ function withReadOffers(event: Record<string, unknown>): OffersEvent {
 
 export type OffersEvent = SchedulerEvent & { readonly type: 'OFFERS' };
 
-/** Returns a copy of the event that contains the given offers instead of the original ones. */
+/** Returns a copy of the event, with its offers replaced by `all`. */
 export function withOffers(event: OffersEvent, all: readonly (Offer | UnreadableOffer)[]): OffersEvent {
   const offers = all.filter((offer) => 'agent_id' in offer);
   const unreadable = all.filter((offer): offer is UnreadableOffer => !('agent_id' in offer));

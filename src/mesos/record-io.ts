@@ -18,7 +18,7 @@ const NINE = 0x39;
  */
 export interface RecordDecoder<T> {
   /**
-   * Calls `onRecord` for each record that `chunk` completes, in order. A record may share memory with `chunk`. Errors
+   * Calls `onRecord`, in order, for each record that ends in `chunk`. A record may share memory with `chunk`. Errors
    * from the sink are propagated. After an error, all later calls throw the same error.
    * @throws MesosError `malformed-record` at the first invalid byte, or `record-too-large`
    */

@@ -6,8 +6,8 @@ export function isRedirect(status: number): boolean {
 }
 
 /**
- * Returns the base URL of the master that a redirect points to, without the request path. Standby masters redirect to
- * `//host:port/master/api/v1/scheduler`, or to `//host:port` in older Mesos versions.
+ * Returns the URL that a redirect points to, without the request path. This is the leading master's base URL. Standby
+ * masters redirect to `//host:port/master/api/v1/scheduler`, or to `//host:port` in older Mesos versions.
  * @param path the request path relative to `base`, such as `/api/v1/scheduler`
  * @throws MesosError `not-mesos` if the location does not look like a master URL
  */

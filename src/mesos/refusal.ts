@@ -50,7 +50,8 @@ export function errorOfEvent(text: string, isSubscribed: boolean): MesosError {
       hint: 'Another scheduler has subscribed with the same framework ID. Only one can be subscribed at a time.',
     });
   }
-  // Report a lost connection, so that the scheduler resubscribes. A permanent problem will surface again then.
+  // Report a lost connection, so that the scheduler resubscribes. If the problem is permanent, the new subscription
+  // fails too.
   if (isSubscribed) return new MesosError('connection-lost', message);
   // The master could not check permissions, perhaps because an external authorizer is down.
   if (/^Authorization failure/.test(text)) {

@@ -23,8 +23,8 @@ export const RETRY_MAX_MS = 10_000;
 /** How long a subscription must last before the reconnect backoff is reset. */
 export const STEADY_MS = 30_000;
 /**
- * How long to keep retrying when previously accepted credentials are rejected. A newly elected master may not know the
- * credentials yet, or the identity service may be down. After this time an operator has to intervene.
+ * How long to keep retrying if the master rejects credentials that used to work. A newly elected master may not know
+ * the credentials yet, or the identity service may be down. After this time an operator has to intervene.
  */
 export const REFUSED_MS_MAX = 600_000;
 
@@ -38,7 +38,7 @@ export interface SchedulerConnectionOptions {
   readonly frameworkInfo: () => FrameworkInfo;
   /** The ID from an earlier subscription, or `null` to register a new framework. */
   readonly frameworkId: string | null;
-  /** Whether a previous scheduler may have registered the framework but never received the ID. Default: false. */
+  /** Whether a previous scheduler may have registered the framework without receiving its ID. Default: false. */
   readonly mayBeRegistered?: boolean;
   /**
    * Looks up the framework ID, or resolves with `null` if the framework is not registered. An earlier attempt may have
@@ -239,8 +239,9 @@ export class SchedulerConnection {
 }
 
 /**
- * Returns the retry delay after this many consecutive failures, using exponential backoff up to {@link RETRY_MAX_MS}.
- * The delay is randomly reduced by up to half, so that schedulers do not all reconnect at the same moment.
+ * Returns the retry delay, which grows exponentially with the number of consecutive failures, up to
+ * {@link RETRY_MAX_MS}. The delay is randomly reduced by up to half, so that schedulers do not all reconnect at the
+ * same moment.
  */
 function retryMsAfter(failures: number, random: Random): number {
   const ceilingMs = backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);

@@ -126,8 +126,8 @@ function mismatch(expected: string, value: unknown): ShapeMismatch {
 const STRING_OR_NON_FINITE = /"[^"\\]*(?:\\.[^"\\]*)*"|NaN|-?Infinity/g;
 
 /**
- * Parses JSON from a Mesos master. Converts `NaN` and `Infinity` to `null`, because Mesos 1.10 and later write these
- * invalid JSON values. Throws a `SyntaxError` for any other invalid JSON.
+ * Parses JSON from a Mesos master. Mesos 1.10 and later can write `NaN` and `Infinity`, which are not valid JSON. These
+ * values are converted to `null`. Throws a `SyntaxError` for any other invalid JSON.
  */
 export function parseMasterJson(json: string): unknown {
   try {

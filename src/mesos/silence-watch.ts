@@ -10,7 +10,7 @@ const SILENCE_MS_MIN = 2000;
 const SILENCE_MS_MAX = 120_000;
 /** Mesos's default heartbeat interval, used if the master does not announce its own. */
 const HEARTBEAT_MS_DEFAULT = 15_000;
-/** How long to wait after the idle timeout expires before checking once more for data from the master. */
+/** The delay between the end of the idle timeout and a second check for data from the master. */
 const SECOND_CHECK_MS = 250;
 
 /** Returns the idle timeout for a master with this heartbeat interval. */

@@ -15,8 +15,8 @@ const UNREADABLE_REFUSED_S = 3600;
 
 /**
  * Matches the error that a master returns if it does not recognize the subscription. This error may be the only sign of
- * a master failover, because a proxy can keep the event stream open. A takeover by another scheduler is reported with
- * an ERROR event instead.
+ * a master failover, because an HTTP proxy can keep the event stream open. A takeover by another scheduler is reported
+ * with an ERROR event instead.
  */
 const NOT_SUBSCRIBED = /^Framework (is not subscribed|cannot be found)/;
 
@@ -106,8 +106,8 @@ export class Subscription {
   }
 
   /**
-   * Closes the session if an ACCEPT or DECLINE call may have been lost, so that the master rescinds the offers.
-   * Otherwise the offers would stay outstanding forever, unless the master runs with `--offer_timeout`.
+   * Closes the session if an ACCEPT or DECLINE call may have been lost. The master then rescinds the offers. Otherwise,
+   * a master without `--offer_timeout` would leave them outstanding forever.
    */
   #releaseOffers(call: Call, error: unknown): void {
     if (call.type !== 'ACCEPT' && call.type !== 'DECLINE') return;

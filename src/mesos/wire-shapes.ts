@@ -35,8 +35,8 @@ const resource = record({
 });
 
 /**
- * Validates a list of resources. A malformed resource is dropped unless it might belong to a member. Dropping a
- * member's volume would make the scheduler conclude that the data was lost.
+ * Validates a list of resources. A malformed resource is dropped, but if it might belong to a member, the entire list
+ * is rejected. Dropping a member's volume would make the scheduler conclude that the data was lost.
  */
 export const resourcesShape = listOf(resource, (value) => !mayBeOurs(value));
 

@@ -1,5 +1,5 @@
 /**
- * The JSON messages of the Mesos v1 scheduler and operator APIs that this project uses. Field names follow
+ * The JSON messages that this project uses from the Mesos v1 scheduler and operator APIs. Field names follow
  * `include/mesos/v1/{mesos,scheduler/scheduler,master/master}.proto` in Mesos 1.9 and later. Fields that are not listed
  * here are ignored.
  *

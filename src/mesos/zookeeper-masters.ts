@@ -11,7 +11,7 @@ import type { MasterSource } from './master-source.ts';
 
 export interface ZooKeeperMastersOptions {
   readonly zooKeeper: ZooKeeper;
-  /** The path at which the masters elect their leader, usually `/mesos`. */
+  /** The ZooKeeper path at which the masters elect their leader, usually `/mesos`. */
   readonly path: string;
   /** The masters' URL scheme, which ZooKeeper does not store. Defaults to `http`. */
   readonly scheme?: 'http' | 'https';

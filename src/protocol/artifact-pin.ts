@@ -12,7 +12,7 @@ export interface ArtifactPin {
   readonly etcd: string | null;
   /** Where agents get the artifact from, or `null` if unknown. */
   readonly source: ArtifactSource | null;
-  /** A hash of the tarball's unpacked files. If it is absent, the files cannot be kept on the member's volume. */
+  /** A hash of the tarball's unpacked files. Without this hash, the files cannot be kept on the member's volume. */
   readonly filesSha256?: string | undefined;
   /** The SHA-256 of the tarball that has the same software as the image. */
   readonly fallbackSha256?: string | undefined;
@@ -82,7 +82,7 @@ export function writePin({
   return source === null ? id : `${id} ${JSON.stringify(details)}`;
 }
 
-/** Sets or clears {@link ArtifactPin.imageFailure}. Anything other than an image is returned unchanged. */
+/** Sets or clears {@link ArtifactPin.imageFailure}. Returns `text` unchanged if the artifact is not an image. */
 export function withImageFailure(text: string, imageFailure: string | undefined): string {
   const pin = readPin(text);
   return pin.source?.from === 'image' ? writePin({ ...pin, imageFailure }) : text;

@@ -4,8 +4,8 @@
 export const DISCOVERY = { server: 'etcd-server', client: 'etcd-client' } as const;
 
 /**
- * The protocol names under which a member's task publishes its other two ports, as in `_etcd-server._supervisor`. They
- * cannot use `tcp`, because etcd expects only peer ports in `_etcd-server._tcp`.
+ * The SRV protocol names for a member's client and supervisor ports, as in `_etcd-server._supervisor`. These ports
+ * cannot be published under `tcp`, because etcd expects only peer ports in `_etcd-server._tcp`.
  */
 export const PORT_PROTOCOL = { client: 'client', supervisor: 'supervisor' } as const;
 

@@ -8,7 +8,7 @@ export interface EtcdDefect {
   readonly affected: Readonly<Record<number, PatchRange>>;
   /**
    * How the scheduler handles an affected version. `refuse` rejects the version for new clusters and updates. `compare`
-   * checks the members' data for divergence, and is meant for bugs that affect nearly all versions.
+   * checks the members' data for divergence. Use `compare` for bugs that affect nearly all versions.
    */
   readonly answer: 'refuse' | 'warn' | 'compare';
   /** Set if the bug can make a watch drop or alter events, which could leave the archive incomplete. */

@@ -10,13 +10,13 @@ export const uint64Text = z.string().regex(/^\d{1,20}$/, 'must be a decimal inte
 export const logPosition = z.strictObject({ term: uint64Text, index: uint64Text });
 /** Unix time in milliseconds. */
 export const wallMs = z.number();
-/** The self-reported name of the user or program behind a request. It is unverified and only for display. */
+/** The name that a user or program gives for itself in a request. It is unverified and only for display. */
 export const operatorName = z.string().min(1).max(200);
-/** Only odd sizes are allowed. An even size adds no fault tolerance over the next smaller odd size. */
+/** Only odd sizes are allowed. An even size gains nothing: four members tolerate no more failures than three. */
 export const CLUSTER_SIZES = [1, 3, 5, 7] as const;
 export const DEFAULT_CLUSTER_SIZE = 3;
 
-/** Builds a member's task ID. Mesos allows up to 255 characters and no slashes or whitespace. */
+/** Builds a member's task ID. Mesos allows up to 255 characters, and rejects slashes and whitespace. */
 export function taskIdOf(slot: string, freshId: string): string {
   return `${slot}__${freshId}`;
 }

@@ -1,4 +1,4 @@
-/** Paths inside the container image. Schedulers also launch images of other releases, so these paths never change. */
+/** Paths inside the container image. They must never change, because schedulers also launch other releases' images. */
 export const IMAGE_LAYOUT = {
   node: '/opt/etcd-mesos/bin/node',
   entry: '/opt/etcd-mesos/lib/etcd-mesos.js',

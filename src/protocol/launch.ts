@@ -84,7 +84,9 @@ export const launchSchema = z.strictObject({
   ports: z.strictObject({ peer: port, client: port, supervisor: port }),
   /** The path to the etcd binary, or a name to look up in PATH. */
   etcdBinary: z.string().min(1),
-  /** The version that `etcdBinary` must have. Set only for images, because a tag can be moved to other contents. */
+  /**
+   * The version that `etcdBinary` must have. Set only for images, because a tag may later point to a different image.
+   */
   etcdVersion: z.string().min(1).optional(),
   etcd: etcdOptions,
 });

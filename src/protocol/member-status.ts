@@ -5,8 +5,9 @@ import { recoveryStatusSchema } from './recovery/jobs.ts';
 
 /*
  * Defines the response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. The
- * supervisor uses the highest protocol version that the scheduler also supports. New versions may only add fields,
- * which older schedulers ignore. {@link toProtocolVersion} must translate any new enum value for older schedulers.
+ * supervisor uses the highest protocol version that the scheduler also supports. New versions may add fields, but must
+ * not change or remove any. Older schedulers ignore the new fields. {@link toProtocolVersion} must translate any new
+ * enum value for older schedulers.
  */
 
 const position = z.object(logPosition.shape);
@@ -47,8 +48,8 @@ const probeSchema = z.object({
   /** The target version of the downgrade in progress, such as `3.5.0`, or `null` if there is none. */
   downgradeTo: z.string().nullable().default(null),
   /**
-   * The up-to-date member list. A preceding linearizable read on the same connection ensures that the list includes all
-   * committed changes. `null` if the read timed out (no quorum) or the member is a learner.
+   * The up-to-date member list. It includes all committed changes, because the supervisor first does a linearizable
+   * read on the same connection. `null` if the read timed out (no quorum) or the member is a learner.
    */
   confirmedMembers: z.array(etcdMemberSchema).readonly().nullable(),
   /** This member's local copy of the member list, which may be stale. */
@@ -155,7 +156,7 @@ export const memberStatusSchema = z.object({
     })
     .nullable()
     .default(null),
-  /** Whether etcd refuses to start because its data has diverged from its peers. Added in protocol version 2. */
+  /** Whether etcd refuses to start because its data differs from its peers' data. Added in protocol version 2. */
   differs: z.boolean().default(false),
   /** The member's ports that another process is already listening on. Absent if there are none. */
   portsTaken: z.array(z.number().int()).readonly().optional(),

@@ -21,7 +21,10 @@ export interface Members {
   ): Promise<MemberStatus>;
   /** Sends one order. Even if the promise rejects, the supervisor may have executed the order. */
   order(url: string, order: SignedOrder, signal: AbortSignal): Promise<Receipt>;
-  /** Streams the data file of a recovery. Use `downloadDataFile`, which adds a timeout and verifies the content. */
+  /**
+   * Streams the data file of a recovery. Prefer the wrapper `downloadDataFile`, which adds a timeout and verifies the
+   * content.
+   */
   dataFile(url: string, request: DataFileRequest, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 

@@ -10,8 +10,8 @@ import { jobSchema } from './recovery/jobs.ts';
 
 const url = z.string().regex(/^https?:\/\//, 'must be a URL');
 /**
- * The voter IDs that the scheduler assumed when it decided that a membership change was safe (invariant S1). The
- * supervisor rejects the change if etcd lists different voters, because the scheduler's member list was then stale.
+ * The IDs of the voters that the scheduler saw when it decided that a membership change was safe (invariant S1). If
+ * etcd lists different voters, the scheduler's list was stale, and the supervisor rejects the change.
  */
 const voters = z.array(etcdId).max(32).readonly();
 
@@ -108,8 +108,9 @@ const kinds = [
     args: z.strictObject({ limitMs: z.number().int().min(100).max(MEASURE_MS_MAX) }),
   }),
   /**
-   * Start a recovery job in the background and abort any other job. Repeating an ID has no effect unless that job has
-   * failed. A supervisor supports this order and the next two only if its status includes the `recovery` field.
+   * Start a recovery job in the background and abort any other job. If the job with this ID already exists, it runs
+   * again only if it has failed. A supervisor supports this order and the next two only if its status includes the
+   * `recovery` field.
    */
   z.strictObject({
     kind: z.literal('run-job'),
@@ -117,10 +118,10 @@ const kinds = [
   }),
   /**
    * Turn the draft with this token into the data directory of the order's epoch, and start etcd. The order can be
-   * repeated. All earlier orders of a recovery carry the old epoch (invariant S5).
+   * repeated. This is the first order of a recovery that carries the new epoch (invariant S5).
    */
   z.strictObject({ kind: z.literal('start-draft'), args: z.strictObject({ token: z.string().min(1) }) }),
-  /** Delete the files of recovery jobs, or the data of all epochs before the member's current one (invariant S8). */
+  /** Delete either the files of recovery jobs, or the data from before the member's current epoch (invariant S8). */
   z.strictObject({
     kind: z.literal('discard'),
     args: z.strictObject({ what: z.enum(['work-files', 'old-epochs']) }),
@@ -130,11 +131,14 @@ const kinds = [
 const envelope = z.object({
   id: z.string().min(1).max(200),
   cluster: z.string().min(1),
-  /** The ID of the target task. Supervisors reject orders for other tasks, because tasks can reuse an address. */
+  /**
+   * The ID of the target task. Supervisors reject orders for other tasks, because a new task may have the same address
+   * as an old task.
+   */
   task: z.string().min(1),
   epoch: z.number().int().min(1),
   attempt: z.number().int().min(1),
-  /** The sender's generation. A supervisor rejects the order if it has accepted a newer epoch or generation. */
+  /** The sender's generation. A supervisor that has accepted a newer epoch or generation rejects the order. */
   generation: z.number().int().min(1),
   /** The order's sequence number within its generation. Supervisors reject a new order that reuses a number. */
   counter: z.number().int().min(1),

@@ -35,14 +35,14 @@ export class DataFileServer {
   readonly #options: DataFileServerOptions;
   /** The transfers in progress, by recipient. */
   readonly #readers = new Map<string, AbortController>();
-  /** The newest known scheduler, and an estimate of its clock. */
+  /** The generation of the newest known scheduler, and an estimate of that scheduler's time. */
   #scheduler: { readonly generation: number; readonly nowMs: () => number } | null = null;
 
   constructor(options: DataFileServerOptions) {
     this.#options = options;
   }
 
-  /** Records the time at which a scheduler sent an order, so that its tickets expire by its own clock. */
+  /** Records when a scheduler sent an order, so that ticket expiry is checked against that scheduler's clock. */
   noteSchedulerTime(generation: number, sentAtMs: number): void {
     this.#scheduler = { generation, nowMs: ticketClock(this.#options.clock, sentAtMs) };
   }
@@ -80,7 +80,7 @@ export class DataFileServer {
   #timeOfIssuer({ generation, issuedAtMs }: Ticket): number {
     const known = this.#scheduler;
     if (known === null || generation > known.generation) {
-      // A scheduler that took over after the build sends no job to this member, so its time comes from its ticket.
+      // A scheduler that took over after the file was built sends no job to this member, so use the ticket's time.
       this.noteSchedulerTime(generation, issuedAtMs);
       return issuedAtMs;
     }

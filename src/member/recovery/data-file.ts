@@ -39,7 +39,7 @@ export async function verifyDataFile(disk: RecoveryDisk, sha256: string, watch: 
     throw new JobError('unusable', `the data file has SHA-256 ${found} instead of ${sha256}`);
 }
 
-/** Writes a stream in large pieces, because a network delivers small ones and each write has a fixed cost. */
+/** Collects the small chunks from the network into large writes, because each write has a fixed cost. */
 export async function fillDataFile(
   file: EditableFile,
   chunks: AsyncIterable<Uint8Array>,
@@ -66,7 +66,7 @@ export async function fillDataFile(
 
 const MAKE_ROOM = 'free up space on the agent’s disk';
 
-/** Throws a {@link JobError} that says how much more space is needed. */
+/** If there is too little free space, throws a {@link JobError} that says how much more is needed. */
 export function requireRoom(neededBytes: number, freeBytes: number): void {
   if (neededBytes <= freeBytes) return;
   const [needed, lacking] = [neededBytes, neededBytes - freeBytes].map(formatBytes);
@@ -77,8 +77,8 @@ export function requireRoom(neededBytes: number, freeBytes: number): void {
 }
 
 /**
- * Explains a full disk, and returns any other error as it is.
- * @param remainingBytes what the job still had to write, or 0 if that is unknown
+ * Converts a "disk full" error to a {@link JobError} with advice. Returns any other error unchanged.
+ * @param remainingBytes how many bytes the job still had to write, or 0 if that is unknown
  */
 export function explainFullDisk(error: unknown, remainingBytes: number): unknown {
   if (!hasCode(error, 'ENOSPC', 'EDQUOT')) return error;

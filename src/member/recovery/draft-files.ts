@@ -55,7 +55,7 @@ export async function markDraft({ data }: VolumeRoots, draft: DataDraft): Promis
   await writeJson(join(data, RECOVERY_LAYOUT.draft), MARK, draftSchema.parse(draft));
 }
 
-/** The draft stays complete until a single rename turns it into the epoch's directory, identity included. */
+/** Adds the identity file to the draft. The draft stays complete until one rename makes it the epoch's directory. */
 export async function adoptDraft(roots: VolumeRoots, identity: StoredIdentity): Promise<void> {
   const draft = join(roots.data, RECOVERY_LAYOUT.draft);
   const target = epochDirectory(roots.data, identity.epoch);
@@ -105,7 +105,7 @@ async function directoriesBefore({ data, wal }: VolumeRoots, epoch: number): Pro
   return found;
 }
 
-/** Deletes the file that marks a directory as complete before the rest, so that half-deleted data is never used. */
+/** Deletes a directory. The file that marks it as complete is deleted first, so half-deleted data is never used. */
 async function removeMarked(directory: string, mark: string): Promise<void> {
   if (!(await exists(directory))) return;
   await rm(join(directory, mark), { force: true });

@@ -7,7 +7,7 @@ import type { Job, JobResult, JobStatus } from '../../protocol/recovery/jobs.ts'
 import type { VolumeState } from '../volume-state.ts';
 import type { JobWatch } from './recovery-disk.ts';
 
-/** The code behind the jobs. It is loaded on first use, because most supervisors never run a job. */
+/** The implementation of the recovery jobs. It is loaded on first use, because most supervisors never run a job. */
 export interface JobWork {
   run(job: Job, context: JobContext): Promise<JobResult>;
   /** Streams the data file. Each chunk is valid only until the next one is requested. */
@@ -19,7 +19,7 @@ export interface JobContext extends JobWatch {
   readonly access: Order['access'];
 }
 
-/** A job did not succeed. The code becomes the job's state. Any other error counts as `failed`. */
+/** A job did not succeed. The error code becomes the job's state. Other error types count as `failed`. */
 export class JobError extends CodedError<'failed' | 'unusable'> {}
 
 export interface JobRunnerOptions {
@@ -33,11 +33,14 @@ export interface JobRunnerOptions {
 
 const RETRY_FIRST_MS = 2_000;
 const RETRY_MS_MAX = 30_000;
-/** How long an aborted job may take to end. Only a hanging disk takes this long. */
+/** How long an aborted job may take to end. A job takes this long only if the disk hangs. */
 const ABORT_MS_MAX = 30_000;
-/** Jobs report progress for every chunk, which is too often to rebuild the status. */
+/** The minimum interval between status updates for a job's progress. Jobs report progress for every chunk. */
 const PROGRESS_MS = 250;
-/** A job that reports no progress for this long is stuck. Copying or syncing a large database reports none. */
+/**
+ * A job counts as stuck if it reports no progress for this long. The limit is high because a job reports no progress
+ * while it copies or syncs a large database.
+ */
 const SILENT_MINUTES_MAX = 10;
 
 interface CurrentJob {
@@ -62,7 +65,7 @@ export class JobRunner {
     this.#options = options;
   }
 
-  /** A call to a hanging disk cannot be aborted, so a stuck job keeps running and is reported with a problem. */
+  /** A stuck job is reported as running, with `problem` set, because I/O on a hanging disk cannot be aborted. */
   status(): JobStatus | null {
     const status = this.#current?.status ?? null;
     const silentMs = this.#options.clock.monotonicMs() - this.#progressAtMs;

@@ -147,7 +147,7 @@ async function writeDraft(job: DraftJob, run: Run): Promise<void> {
   const { disk, volume, launch } = run;
   const { epoch, attempt, token, sha256 } = job;
   const { draft } = volume.known.recovery;
-  // A supervisor that has restarted since it wrote the draft no longer remembers the job.
+  // The draft may already exist, because a supervisor forgets its completed jobs when it restarts.
   if (draft?.epoch === epoch && draft.attempt === attempt && draft.token === token && draft.sha256 === sha256)
     return;
   const peerUrl = peerUrlOf(launch);

@@ -9,10 +9,10 @@ import { epochDirectory, epochsIn, logOf, namesIn, type VolumeRoots } from '../v
  * archived (invariant S8). This module makes room for the new log. The old data can still be salvaged afterwards.
  */
 
-/** The 512 MiB that are reserved for the log hold eight segments, and a running etcd needs six. */
+/** The 512 MiB reserved for the WAL hold eight files. A running etcd needs six, which leaves two for the old WAL. */
 const SEGMENTS_KEPT = 2;
 
-/** Deletes etcd's preallocated file and the older applied segments from the logs of all epochs before `epoch`. */
+/** For each epoch before `epoch`, deletes etcd's preallocated file and the older WAL files that etcd has applied. */
 export async function shrinkOldLogs(roots: VolumeRoots, epoch: number): Promise<void> {
   for (const old of (await epochsIn(roots.data)).filter((found) => found < epoch)) {
     const member = join(epochDirectory(roots.data, old), 'data', 'member');
@@ -22,7 +22,7 @@ export async function shrinkOldLogs(roots: VolumeRoots, epoch: number): Promise<
     const segments = segmentsOf(names);
     if (segments.length <= SEGMENTS_KEPT) continue;
     const applied = await appliedIndexIn(join(member, 'snap', 'db')).catch((error: unknown) => {
-      // Without a usable database, no salvage can use the older segments either.
+      // A salvage needs a usable database. Without it, the older WAL files are useless and can be deleted.
       if (error instanceof CodedError || hasCode(error, 'ENOENT', 'EIO')) return Number.POSITIVE_INFINITY;
       throw error;
     });
@@ -34,7 +34,7 @@ export async function shrinkOldLogs(roots: VolumeRoots, epoch: number): Promise<
 }
 
 async function appliedIndexIn(database: string): Promise<number> {
-  // Most supervisors never need the database reader.
+  // Load the database reader on demand, because most supervisors never need it.
   const { openBackend } = await import('../../backup/backend/backend.ts');
   const file = await open(database, 'r');
   try {

@@ -3,7 +3,7 @@ import type { LogReading } from '../../protocol/recovery/jobs.ts';
 import type { KnownVolume } from '../volume-state.ts';
 import type { RecoveryDisk } from './recovery-disk.ts';
 
-/** Reads the log of the volume's newest epoch, and compares it with what the supervisor has recorded about it. */
+/** Reads the WAL of the volume's newest epoch, and checks it against the stored IDs and log position. */
 export async function readOwnLog(
   disk: RecoveryDisk,
   known: KnownVolume,

@@ -6,15 +6,15 @@ import type { DataDraft, Job } from '../../protocol/recovery/jobs.ts';
 export type DraftJob = Extract<Job, { kind: 'write-draft' }>;
 
 /**
- * Gives recovery jobs access to a member's volume. The volume has room for only one extra copy of the database, which
- * is the data file. No method modifies the data of an epoch.
+ * Gives recovery jobs access to a member's volume. The volume has room for only one extra copy of the database. That
+ * copy is called the data file. No method modifies the data of an epoch.
  */
 export interface RecoveryDisk {
-  /** Reads the write-ahead log of an epoch. A missing or damaged log is a result, not an error. */
+  /** Reads the write-ahead log of an epoch. A missing or damaged log is reported in the result, not thrown. */
   readLog(epoch: number, signal: AbortSignal): Promise<Omit<DiskLog, 'commitIndex'>>;
   /**
    * Replaces the data file with a copy of the epoch's database, and applies the log to the copy. Rejects with a
-   * `SalvageError` whose code is `damaged` if another attempt cannot succeed.
+   * `SalvageError` on failure. The code `damaged` means that a retry cannot succeed.
    */
   salvage(
     epoch: number,

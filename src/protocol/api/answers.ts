@@ -34,7 +34,7 @@ export const backupAnswerSchema = z.discriminatedUnion('outcome', [
   z.object({
     outcome: z.literal('taken'),
     name: z.string(),
-    /** The backup's revision as a decimal string, or a lower bound if etcd-mesos cannot parse the database. */
+    /** The backup's revision as a decimal string. It is only a lower bound if etcd-mesos cannot parse the database. */
     revision: z.string(),
     sizeBytes: z.number().min(0),
     /** Unix time in milliseconds. */

@@ -60,7 +60,7 @@ export const archiveViewSchema = z.object({
 });
 export type PublishedArchive = z.infer<typeof archiveViewSchema>;
 
-/** Returns the gaps in the log, except for the gap before archiving started, which a full backup covers. */
+/** Returns the gaps in the log. Omits the gap before the start of archiving, because a full backup covers it. */
 export function gapsAfterFirstBackup({ gaps }: PublishedArchive): PublishedArchive['gaps'] {
   return gaps.filter(({ reason }) => reason !== 'begin');
 }

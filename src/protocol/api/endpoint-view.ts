@@ -21,7 +21,7 @@ export const viewMemberSchema = z.object({
   client: httpUrl,
   supervisor: httpUrl,
   zone: z.string().max(256).nullable(),
-  /** Whether the member is about to be removed, stopped or defragmented, so that clients should leave it. */
+  /** Whether the member is about to be removed, stopped or defragmented. If so, clients should use another member. */
   draining: z.boolean(),
 });
 export type ViewMember = z.infer<typeof viewMemberSchema>;
@@ -46,7 +46,7 @@ export const endpointViewSchema = z.object({
 });
 export type EndpointView = z.infer<typeof endpointViewSchema>;
 
-/** Orders two views of the same cluster. Returns a positive number if `a` is newer, and 0 if they are the same. */
+/** Compares two views of the same cluster. Returns a positive number if `a` is newer, and 0 if they are the same. */
 export function compareViews(a: EndpointView, b: EndpointView): number {
   return a.epoch - b.epoch || a.generation - b.generation || a.counter - b.counter;
 }

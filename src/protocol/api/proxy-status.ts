@@ -49,7 +49,7 @@ export const proxyStatusSchema = z.object({
       epoch: count,
       generation: count,
       counter: count,
-      /** `zookeeper`, `scheduler`, or `saved` if no source has confirmed the view since the proxy started. */
+      /** `zookeeper` or `scheduler`. It is `saved` if no source has confirmed the view since the proxy started. */
       from: z.string(),
     })
     .nullable(),

@@ -34,9 +34,9 @@ export const recoveryViewSchema = z.object({
   /** `null` while the cluster has a quorum. */
   outlook: outlookSchema.nullable(),
   running: runningRecoverySchema.nullable(),
-  /** The volumes of earlier epochs that are still reserved. */
+  /** The volumes that are still reserved from earlier epochs. */
   oldDisks: z.array(z.object({ ...oldDiskSchema.shape, ...volumeSchema.shape })),
-  /** The volumes of current members that also hold old data which was not recovered. */
+  /** The current members' volumes that still hold unrecovered data from an earlier epoch. */
   keptOldData: z.array(volumeSchema),
   /** A summary of the newest report. `loss` is `null` if that recovery was cancelled. */
   last: z
@@ -78,14 +78,17 @@ export const recoverRequestSchema = z.strictObject({
   ...approval,
 });
 
-/** The query of `GET /v1/restore`. `epoch` defaults to the epoch that ran at the time `to`, or else to the newest. */
+/**
+ * The query of `GET /v1/restore`. If `to` is a time, `epoch` defaults to the epoch that was running at that time.
+ * Otherwise it defaults to the newest epoch.
+ */
 export const restoreQuerySchema = z.strictObject({
   to: archivePointSchema.shape.target,
   epoch: archivePointSchema.shape.epoch.nullable().default(null),
 });
 export type RestoreQuery = z.infer<typeof restoreQuerySchema>;
 
-/** The body of `POST /v1/restore`. `replaces` is the current epoch, so that a retry does not restore twice. */
+/** The body of `POST /v1/restore`. `replaces` names the current epoch, which prevents a retry from restoring twice. */
 export const restoreRequestSchema = restoreQuerySchema.extend({
   replaces: archivePointSchema.shape.epoch,
   ...approval,

@@ -1,4 +1,4 @@
-/** The header for the API token behind DC/OS's Admin Router, which uses `Authorization` for its own login. */
+/** Carries the API token through DC/OS's Admin Router, which needs the `Authorization` header for its own login. */
 export const TOKEN_HEADER = 'x-etcd-mesos-token';
 
 /** Whether the value of an `Authorization` header is a DC/OS login, which is meant for the Admin Router. */

@@ -6,8 +6,8 @@ import { endpointViewSchema } from './endpoint-view.ts';
 import { NO_RECOVERY, recoveryViewSchema } from './recoveries.ts';
 
 /*
- * `GET /v1/view` returns the cluster's complete status as one JSON document, which the HTTP API and the CLI use for
- * their output. The document contains no secrets. Clients ignore unknown fields.
+ * `GET /v1/view` returns the cluster's complete status as one JSON document. The HTTP API and the CLI build their
+ * output from this document. The document contains no secrets. Clients ignore unknown fields.
  */
 
 const port = z.number().int().min(0).max(65535);
@@ -87,7 +87,7 @@ const comparedDataSchema = z.object({
   atMs: wallMs,
   /** The revision at which the members' hashes were compared. */
   revision: z.string(),
-  /** The slots whose data differs from that of the majority. Lists all slots if no majority has the same data. */
+  /** The slots whose data differs from the majority's data. Lists all slots if no majority has the same data. */
   differing: z.array(z.string()),
 });
 export type ComparedData = z.infer<typeof comparedDataSchema>;
@@ -249,7 +249,7 @@ export const publishedViewSchema = z.object({
   /** The database maintenance in progress, or `null` if there is none. */
   space: z
     .object({
-      /** The remaining members to defragment. */
+      /** The members that still have to be defragmented. */
       defragment: z
         .object({
           by: z.string(),

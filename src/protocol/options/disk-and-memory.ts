@@ -19,7 +19,7 @@ const MIB = 1024 ** 2;
 
 /** The baseline memory use of the supervisor and an empty etcd, about 100 MiB each. */
 const PROCESSES_MB = 192;
-/** The ratio of the database size to the size of etcd's in-memory key index, assuming small values. */
+/** The database is about this many times as large as etcd's in-memory key index, if the stored values are small. */
 const INDEX_FRACTION = 8;
 
 type DiskOptions = Pick<SchedulerOptions, 'diskMb' | 'walDiskMb'>;
@@ -36,7 +36,7 @@ export function defaultQuotaBytes(options: DiskOptions & Pick<SchedulerOptions, 
   return Math.max(QUOTA_BYTES_MIN, Math.min(QUOTA_BYTES_DEFAULT, onDiskMb * MIB, inMemoryMb * MIB));
 }
 
-/** Returns the smallest data volume for a database quota, which defaults to the smallest quota. */
+/** Returns the data volume size that a database quota needs. `quotaBytes` defaults to the smallest allowed quota. */
 export function neededDiskMb(walDiskMb: number | null, quotaBytes = QUOTA_BYTES_MIN): number {
   return Math.ceil((DATABASE_COPIES * quotaBytes) / MIB) + besideDatabaseMb({ walDiskMb });
 }

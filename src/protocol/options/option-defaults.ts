@@ -26,7 +26,9 @@ export function withDefaults(given: GivenOptions): SchedulerOptions {
   };
 }
 
-/** The default path of the key that signs orders. If the key is kept in ZooKeeper, this file holds a copy. */
+/**
+ * The default path of the file with the key that signs orders. If the key is kept in ZooKeeper, this file holds a copy.
+ */
 export function orderKeyFileIn(stateDir: string): string {
   return `${stateDir.replace(/\/+$/, '')}/order-key.pem`;
 }

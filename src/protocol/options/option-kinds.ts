@@ -9,8 +9,8 @@ import {
 } from './placement-constraint.ts';
 
 /**
- * The valid values in terms of JSON Schema, for the DC/OS package. A pattern may be less strict than the parser,
- * because not every rule can be written as a regular expression.
+ * Describes an option's valid values in JSON Schema, for the DC/OS package. A pattern may be less strict than the
+ * parser, because not every rule can be written as a regular expression.
  */
 export interface ValueSchema {
   readonly type: 'string' | 'integer' | 'number' | 'boolean';

@@ -52,7 +52,7 @@ export interface Given {
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
-/** "Did you mean" hints stop after this many problems, which usually mean that the wrong file was given. */
+/** After this many problems, "did you mean" hints are omitted, because the user probably gave the wrong file. */
 const NEAREST_MAX = 20;
 
 /** Parses one value. If the value is unusable, adds a problem or warning to `findings` and returns `null`. */
@@ -88,7 +88,7 @@ export function parseRawOption(given: Given, findings: Findings): Entry | null {
   return null;
 }
 
-/** Expands port variables such as `$PORT0`, which Marathon leaves as is. Returns `null` if a variable is unset. */
+/** Expands port variables such as `$PORT0`, because Marathon does not. Returns `null` if a variable is unset. */
 function withPorts(
   { text, where, environment }: Given & { readonly text: string },
   { warnings }: Findings,
@@ -133,7 +133,7 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
     return;
   }
   const near = problems.length < NEAREST_MAX ? nearest(name, namesOf(source)) : null;
-  // Only warn about an unknown variable unless it looks like a typo, because other tools may also set ETCD_MESOS_*.
+  // Other tools may also set ETCD_MESOS_*, so an unknown variable is an error only if it looks like a typo.
   if (source === 'environment' && near === null) {
     warnings.push(`${where} is ignored because it is not a known option`);
     return;

@@ -93,7 +93,7 @@ export function configFileOf(inputs: Pick<OptionInputs, 'argv' | 'environment'>)
   return fromFlag ?? inputs.environment[`${ENVIRONMENT_PREFIX}CONFIG`] ?? null;
 }
 
-/** Error messages refer to options by flag. Appends the environment variable or config key that was actually used. */
+/** If a message names a flag, appends the environment variable or file key that actually set the option. */
 function withOrigin(problem: OptionProblem, entries: readonly (Entry | null)[]): OptionProblem {
   const origins = entries.flatMap((entry) => {
     if (entry === null) return [];

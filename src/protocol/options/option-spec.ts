@@ -34,9 +34,7 @@ export interface OptionAlias {
   readonly weak?: boolean;
   /** The alias applies only if this environment variable is also set. This avoids clashes with other programs. */
   readonly beside?: string;
-  /**
-   * An older package's default that is too small for a member. If the alias has this value, the new default applies.
-   */
+  /** The default from an older package, if that value is too small for a member. The current default replaces it. */
   readonly unfitDefault?: string;
 }
 export type AliasReading =

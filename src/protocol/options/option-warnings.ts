@@ -32,7 +32,10 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
   return warnings;
 }
 
-/** Warns if members cannot reach the API to read backups. If the master is local, the agents probably are too. */
+/**
+ * Warns if members cannot reach the API to read backups. Skips the warning if the master runs on this host, because the
+ * agents then probably do too.
+ */
 function loopbackWarnings(options: SchedulerOptions): readonly string[] {
   const { listen, port, masterUrls, archive, initialSnapshot } = options;
   const isLocal = (address: string): boolean => {

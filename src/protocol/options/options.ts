@@ -29,9 +29,10 @@ const DAY_MS = 24 * HOUR_MS;
 const ROLE = /^(?!\*$|\.\.?$|-|\/)(?!.*\/\/)(?!.*\/$)[^\s\\]{1,200}$/;
 
 /**
- * All scheduler options. The flags, environment variables, options file keys, help text and `docs/reference/options.md`
- * are all derived from this table. `option-sources.ts` reads the values, and `option-rules.ts` checks them for
- * conflicts. The options are kept in one long table because the help text lists them in this order.
+ * All scheduler options. The flags, environment variables, keys of the options file, help text and
+ * `docs/reference/options.md` are all derived from this table. `option-sources.ts` reads the values, and
+ * `option-rules.ts` checks them for conflicts. The options are kept in one long table because the help text lists them
+ * in this order.
  */
 export const OPTIONS = {
   ...MASTER_OPTIONS,

@@ -3,7 +3,8 @@ import { contradiction, type OptionProblem } from './option-reading.ts';
 
 /**
  * Checks that the DC/OS package's Marathon app has the same name as its service. `dcos package install --app-id`
- * renames only the app. Two apps would then share one cluster, and uninstalling either would destroy that cluster.
+ * renames only the app. Two apps with the same service name would then share one cluster, and uninstalling either would
+ * destroy that cluster.
  */
 export function packageAppProblems(
   environment: Readonly<Record<string, string | undefined>>,

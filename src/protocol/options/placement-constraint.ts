@@ -13,7 +13,7 @@ export interface PlacementConstraint {
   readonly parameter: string | null;
 }
 
-/** The kind of parameter that each operator takes. */
+/** The kind of parameter that each constraint operator takes. */
 const PARAMETERS = {
   UNIQUE: 'none',
   MAX_PER: 'count',

@@ -40,7 +40,7 @@ const KEYS_OF_2015: readonly (readonly [key: string, why: string])[] = [
   ['etcd.mem', OWN_TASK],
 ];
 
-/** Obsolete options of the 2019 DC/OS package. Each has an options file key, an environment variable, or both. */
+/** Obsolete options of the 2019 DC/OS package. Each has a key in the options file, an environment variable, or both. */
 const OF_2019: readonly {
   readonly key?: string;
   readonly variable?: string;
