@@ -16,7 +16,7 @@ export interface ArchiverStatus {
   readonly waitingBytes: number;
   /** The size of the revisions that are buffered in the on-disk spool. */
   readonly spooledBytes: number;
-  /** The most recent gaps in the log that this archiver has detected. */
+  /** The latest log gaps that this archiver has detected. */
   readonly gaps: readonly Gap[];
   readonly lastFull: KnownFull | null;
   /** The reason why a full backup is needed, or `null` if no backup is needed. */

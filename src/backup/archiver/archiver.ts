@@ -45,11 +45,15 @@ export interface Archiver {
    * @param options.verify whether to verify the backup by reading it back. Defaults to `false`.
    */
   fullNow(reason: string, options?: { readonly verify?: boolean }): Promise<Full>;
-  /** Starts writing all buffered revisions. Returns the last of them, or `null` until the spool has been read. */
+  /**
+   * Starts writing all buffered revisions. Returns the last revision received, or `null` if the archiver has not yet
+   * read the spool at startup.
+   */
   flush(): bigint | null;
   /**
-   * Resolves once the archiver has shut down. During shutdown, it has a few seconds to flush pending revisions. Rejects
-   * with an `ArchiveError` on a fatal error, typically `fenced` because another scheduler has taken over.
+   * Resolves once the archiver has shut down. During shutdown, the archiver has a few seconds to flush pending
+   * revisions. Rejects with an `ArchiveError` on a fatal error, typically `fenced` because another scheduler has taken
+   * over.
    */
   readonly ended: Promise<void>;
 }
@@ -89,7 +93,7 @@ export interface ArchiverOptions {
 }
 
 export interface ArchiverLimits {
-  /** How long to batch revisions before writing them. Use 0 only with stores that support appending. */
+  /** How long to batch revisions before writing them. Use 0 only if the archive store supports appending. */
   readonly segmentMs: number;
   /** A batch is written immediately once it reaches this size. */
   readonly batchBytesMax: number;

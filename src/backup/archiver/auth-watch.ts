@@ -12,7 +12,7 @@ export interface AuthWatchOptions {
   readonly intervalMs: number;
   /** Returns the auth revision of the latest full backup, or `null` if that revision is unknown. */
   readonly archived: () => bigint | null;
-  /** Called once for each change to users or roles that is detected after the latest full backup. */
+  /** Called once for each detected change to users or roles, unless the latest full backup contains the change. */
   readonly onChange: (authRevision: bigint) => void;
 }
 
@@ -20,7 +20,7 @@ const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
  * Polls for changes to users and roles until `signal` aborts. Polling is needed because watches do not report these
- * changes. etcd 3.4 cannot be polled for them, so on 3.4 they are archived only with the next full backup.
+ * changes. Polling does not work on etcd 3.4, so there the changes are not archived until the next full backup.
  */
 export async function watchAuth(options: AuthWatchOptions, signal: AbortSignal): Promise<void> {
   const { clock } = options;

@@ -60,7 +60,7 @@ interface Need extends FullRequest {
   /** Whether `full` satisfies this condition. `isLater` is true if `full` started after the condition arose. */
   readonly isMet: (full: Full, isLater: boolean) => boolean;
 }
-/** An explicit backup request, which is not retried on failure. */
+/** An explicit backup request. If the backup fails, it is not retried. */
 interface PendingRequest extends FullRequest {
   readonly settle: (result: Full | Error) => void;
 }
@@ -76,7 +76,7 @@ export class FullTaker {
   #wake = new AbortController();
   /** The number of log bytes that this archiver has written since the last full backup started. */
   #logBytes = 0;
-  /** The start of the current backup interval. If the clock is set back before this time, the interval restarts. */
+  /** The start of the current backup interval. The interval restarts if the clock is set back to an earlier time. */
   #countedFromMs = Number.POSITIVE_INFINITY;
 
   constructor(options: FullTakerOptions) {
@@ -88,7 +88,10 @@ export class FullTaker {
     return { lastFull: this.#lastFull, wanted, nextAtMs: this.#nextAtMs(), problem: this.#problem };
   }
 
-  /** Loads the list of full backups. Schedules a new one if none reaches revision `base`, where the log starts. */
+  /**
+   * Loads the list of full backups. The log starts at revision `base`. If no backup reaches that revision, schedules a
+   * new backup.
+   */
   async load(base: bigint, signal: AbortSignal): Promise<void> {
     const { archive, epoch } = this.#options;
     const { sound: fulls } = await scanFulls(archive, epoch, signal);
@@ -105,7 +108,7 @@ export class FullTaker {
     });
   }
 
-  /** Schedules the first full backup of a restored epoch, unless it exists. Call this once a member is serving. */
+  /** Schedules the first full backup of a restored epoch, if there is none yet. Call this once a member is serving. */
   needFirst(): void {
     if (this.#options.onFirstFull === undefined) return;
     this.#need({ reason: 'the cluster was restored', verify: true, isMet: () => true });

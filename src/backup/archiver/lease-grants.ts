@@ -3,7 +3,7 @@ import type { LeaseGrant } from '../format/batch.ts';
 
 /** The maximum number of concurrent TTL requests. */
 const REQUESTS_MAX = 16;
-/** The maximum number of cached leases. After eviction, a lease's TTL is fetched and archived again. */
+/** The maximum number of cached leases. If an evicted lease is used again, its TTL is fetched and archived again. */
 const KNOWN_MAX = 100_000;
 /** How long a lease's TTL is cached. Entries must expire because a lease ID can be reused with a different TTL. */
 const KNOWN_MS = 60_000;

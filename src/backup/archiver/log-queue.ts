@@ -24,7 +24,7 @@ export interface Spooling {
   /** Whether the archive store is currently unavailable. */
   readonly isStoreAway: () => boolean;
   /**
-   * Called when an unreadable spool has forced the queue to discard its entries. The callback must return the last
+   * Called when the queue has discarded its entries because the spool is unreadable. The callback must return the last
    * archived revision, and ensure that all later revisions are read from a member again.
    */
   readonly onLost: () => bigint;
@@ -53,7 +53,7 @@ type Item =
 
 /** How often to check whether entries need to move to the spool. */
 const CHECK_MS = 1_000;
-/** How many consecutive checks must find the archive unavailable before all entries are saved to the spool. */
+/** All entries are saved to the spool once the archive has been unavailable for this many checks in a row. */
 const AWAY_CHECKS = 5;
 
 /**
@@ -123,7 +123,10 @@ export class LogQueue {
     this.#isHurried = false;
   }
 
-  /** Makes {@link ready} stop waiting for a full batch. If it is not waiting now, this applies to its next call. */
+  /**
+   * Makes {@link ready} stop waiting for a full batch. If `ready` is not waiting now, its next call does not wait for a
+   * full batch.
+   */
   hurry(): void {
     this.#isHurried = true;
     this.#notify();

@@ -19,9 +19,9 @@ export interface ProofTakerOptions {
 
 /** How often to check whether a HashKV request is due. */
 const CHECK_MS = 1_000;
-/** If etcd compacts often, the interval between HashKV requests is shortened by at most this factor. */
+/** If etcd compacts often, HashKV requests become up to this many times more frequent. */
 const SPEEDUP_MAX = 16;
-/** The interval between HashKV requests grows by this factor if etcd compacted only revisions that were hashed. */
+/** The interval between HashKV requests grows by this factor if all revisions were hashed before compaction. */
 const SLOWDOWN = 1.125;
 /** The minimum pause after a HashKV request, as a multiple of the request's duration. Limits the load on etcd. */
 const REST_FACTOR = 10;
@@ -36,7 +36,7 @@ export class ProofTaker {
   #last: Proof | null = null;
   #intervalMs: number;
   #dueMs = Number.NEGATIVE_INFINITY;
-  /** The URL of the most recently watched member. It is used to request one final hash after the watch closes. */
+  /** The URL of the most recently watched member. That member is asked for one final hash after the watch closes. */
   #url: string | null = null;
 
   constructor(options: ProofTakerOptions) {

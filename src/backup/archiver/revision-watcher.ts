@@ -28,7 +28,7 @@ export interface RevisionWatcherOptions {
   readonly logger: Logger;
   /** Called when revisions are missing, after the gap has been added to the queue. */
   readonly onGap: (gap: Gap) => void;
-  /** If a recovery created the epoch, the revision at which it starts. etcd has no events up to this revision. */
+  /** The epoch's first revision, if a recovery created the epoch. etcd has events only for later revisions. */
   readonly restoredAt?: bigint | undefined;
   readonly onFirstWatch?: () => void;
 }
@@ -46,9 +46,9 @@ export interface RevisionWatcherStatus {
 const UNKNOWN = 2;
 /** The initial delay before trying the next member. The delay doubles after each failure. */
 const RETRY_FIRST_MS = 50;
-/** The maximum retry delay. It is short because, after an outage, archiving resumes only with the next retry. */
+/** The maximum retry delay. It is short so that archiving resumes soon after an outage. */
 const RETRY_MAX_MS = 500;
-/** A lower maximum retry delay for about 30 s after a recovery, while the archiver waits for the members to start. */
+/** A lower maximum retry delay. It applies for about 30 s after a recovery, while the members are starting. */
 const STARTING_RETRY_MS = 250;
 const STARTING_TRIES = 120;
 const REQUEST_TIMEOUT_MS = 5_000;

@@ -62,7 +62,7 @@ async function keysIn(store: ArchiveStore, signal: AbortSignal) {
   return { keys, problems };
 }
 
-/** Reads the spool files in order. Stops at the first file that does not continue from the previous revision. */
+/** Reads the spool files in order. Stops at the first file that does not start where the previous file ended. */
 async function readRemains(
   options: SpoolOptions,
   keys: readonly string[],

@@ -33,7 +33,7 @@ export interface SpoolFile {
 
 /** The size at which a spool file is rotated. Each file is deleted as soon as it has been read. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
-/** An allowance for file overhead. It is added to an entry's size when checking whether the entry fits. */
+/** Extra bytes for file overhead. They count towards an entry's size when checking whether the spool has room. */
 const FILE_ROOM_BYTES = 4096;
 
 interface OpenFile {

@@ -65,7 +65,7 @@ export class StoreRetry {
 
 /**
  * Calls `onProblem` if the archive store has not responded within `silenceMsMax`. This timer is needed because a
- * request can hang for minutes without failing. On a mounted file system, it can hang forever.
+ * request can hang for minutes without failing. On a mounted file system, a request can hang forever.
  */
 export async function reportIfUnresponsive(
   clock: Clock,

@@ -6,7 +6,7 @@ import { type RevisionEvents, readEvent } from '../format/events.ts';
  * revision number therefore means that events were lost.
  */
 export interface WatchAssembly {
-  /** Processes the next watch response. Must not be called again once a result has `ending` set. */
+  /** Processes the next watch response. Do not call this again after it has returned an `ending`. */
   take(response: WatchResponse): WatchStep;
   /** The first revision that has not been fully received. A new watch must resume from this revision. */
   readonly next: bigint;
@@ -17,7 +17,7 @@ export interface WatchAssembly {
 export interface WatchStep {
   /** The revisions that this response completes, in order and without gaps. */
   readonly revisions: readonly RevisionEvents[];
-  /** The IDs of all leases used by the events in the response. */
+  /** The IDs of all leases that this response's events use. */
   readonly leases: readonly bigint[];
   /** The reason why the watch cannot continue, or `null` if it can. */
   readonly ending: WatchEnding | null;
@@ -84,7 +84,7 @@ export function createWatchAssembly(
     if (cancelled)
       return { kind: 'cancelled', reason: cancelReason === '' ? 'no reason given' : cancelReason };
     const isProgress = !created && events.length === 0 && !response.isFragment;
-    // A progress notification means that all events up to `revision` were sent, so any that have not arrived are lost.
+    // A progress notification means that all events up to `revision` were sent. Missing events are therefore lost.
     if (isProgress && revision >= next) return { kind: 'lost', from: next, to: revision };
     return null;
   };

@@ -105,7 +105,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   return {
     database,
     schema: schemaOf(meta),
-    // The compact revision can be the higher of the two, because compaction may have removed the newest tombstones.
+    // `compactRevision` can exceed `newest`, because compaction may have removed the newest tombstones.
     revision: newest > compactRevision ? newest : compactRevision,
     compactRevision,
     finishedCompactRevision: finished,
@@ -125,7 +125,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
 
 const AUTH_REVISION = Buffer.from('authRevision');
 const COMPACTION_BYTES = 17;
-/** A sanity limit on the number of entries in a metadata bucket. Real etcd databases have far fewer. */
+/** A sanity limit on the number of entries in a metadata bucket. Real buckets have far fewer entries. */
 const SMALL_BUCKET_PAIRS_MAX = 100_000;
 
 async function bucketsOf(database: BoltDatabase): Promise<ReadonlyMap<string, BoltBucket>> {

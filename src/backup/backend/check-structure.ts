@@ -5,7 +5,7 @@ import { BackendError } from './backend-error.ts';
 import { keyOf } from './key-value.ts';
 import { checkRevisionKey } from './revision-key.ts';
 
-/** The protobuf tags of the records that etcd decodes at startup. A record that it cannot decode makes it exit. */
+/** The protobuf tags of the records that etcd decodes at startup. etcd exits if it cannot decode a record. */
 const RECORD_TAGS: ReadonlyMap<string, readonly number[]> = new Map([
   [String(BUCKETS.key), [0x0a, 0x10, 0x18, 0x20, 0x2a, 0x30]],
   [String(BUCKETS.lease), [0x08, 0x10, 0x18]],
@@ -16,7 +16,7 @@ const WIRE_TYPE_MASK = 7;
 const VARINT_BYTES_MAX = 10;
 
 /**
- * Checks every page that is in use, and returns the other pages. Throws a `BoltError` or a {@link BackendError} if the
+ * Checks every page that is in use, and returns the free pages. Throws a `BoltError` or a {@link BackendError} if the
  * structure is damaged. bbolt has no checksums for its data, so only a hash can reveal an altered value.
  */
 export async function checkStructure({ database }: EtcdBackend): Promise<FreePages> {
@@ -49,7 +49,10 @@ function checkRecords(leaf: Leaf, bucket: Buffer): void {
   }
 }
 
-/** Whether the record consists of complete fields with these tags. Decoding millions of records would be too slow. */
+/**
+ * Whether every field of the record is complete and has one of the given `tags`. The values are not decoded, because
+ * that would be too slow for millions of records.
+ */
 function isWellFormed(record: Buffer, tags: readonly number[]): boolean {
   let offset = 0;
   while (offset < record.length) {
@@ -63,7 +66,7 @@ function isWellFormed(record: Buffer, tags: readonly number[]): boolean {
       byte = record[offset] ?? 0;
       value += (byte & 0x7f) * factor;
     }
-    // Every field is either an integer or a length that is followed by its bytes.
+    // `value` is either the field's integer value, or the number of content bytes that follow.
     if ((tag & WIRE_TYPE_MASK) !== 0) offset += value;
   }
   return offset === record.length;

@@ -10,7 +10,7 @@ export class KeyPlaces {
   #ends = new Uint32Array(1024);
   #hashes = new Uint32Array(1024);
   #places = new Uint32Array(1024);
-  /** A linear-probing hash table, at most half full. Entries are key indexes plus one, so that 0 can mean empty. */
+  /** A linear-probing hash table, at most half full. Each entry is a key's index plus 1, so 0 means empty. */
   #slots = new Uint32Array(2048);
 
   /** The total size of all keys. */
@@ -18,7 +18,9 @@ export class KeyPlaces {
     return this.#end(this.#count - 1);
   }
 
-  /** Returns the key's index, adding the key with {@link NO_PLACE} if it is new. Equal keys need the same `hash`. */
+  /**
+   * Returns the key's index. A new key is added with {@link NO_PLACE}. Always pass the same `hash` for the same key.
+   */
   add(key: Buffer, hash: number): number {
     const slot = this.#slotOf(key, hash);
     const known = this.#slots[slot] ?? 0;
