@@ -10,9 +10,10 @@ export interface RecordKeeper {
   /** Reads the stored record, or returns `null` if none exists. Rejects with a `StateStoreError` or `RecordError`. */
   open(): Promise<ClusterRecord | null>;
   /**
-   * Stores `next` and makes it the current record. Changes that affect only elapsed-time counters are written at most
-   * once per {@link MINOR_SAVE_MS}. Rejects with a {@link SchedulerError} (`record-conflict`) if another scheduler has
-   * written the record, or with a `StateStoreError` if the write fails. On failure, the current record is unchanged.
+   * Stores `next` and makes it the current record. If only elapsed-time counters have changed, the record is written at
+   * most once per {@link MINOR_SAVE_MS}. Rejects with a {@link SchedulerError} (`record-conflict`) if another scheduler
+   * has written the record, or with a `StateStoreError` if the write fails. On failure, the current record is
+   * unchanged.
    */
   keep(next: ClusterRecord): Promise<Kept>;
   readonly saves: number;

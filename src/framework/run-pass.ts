@@ -36,7 +36,9 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly audit: (entry: object) => Promise<void>;
 }
 
-/** The minimum time between subscribing and tearing down the framework, so that the first offers can arrive. */
+/**
+ * After subscribing, wait at least this long before tearing down the framework, so that the first offers can arrive.
+ */
 const FIRST_OFFERS_MS = 3_000;
 
 /**
@@ -144,7 +146,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
 
 /** Returns the supervisors to poll. A supervisor is polled for as long as its task might be running. */
 function watchTargetsOf({ seats, oldDisks }: ClusterRecord, { mesos }: Observation): readonly WatchTarget[] {
-  // Poll an old disk's supervisor only while Mesos reports its task as alive, because the host may be gone for good.
+  // The host of an old disk may never return. Poll the supervisor there only while Mesos reports the task as alive.
   const returned = oldDisks
     .filter(({ state, seat }) => state !== 'kept' && mesos.tasks.get(seat.task)?.kind === 'alive')
     .map(({ seat }) => seat);

@@ -6,11 +6,14 @@ export class SchedulerError extends CodedError<
   | 'record-conflict'
   /** The cluster record belongs to a framework with a different name. */
   | 'wrong-record'
-  /** An option was changed, but that option is immutable while the cluster has members. */
+  /** An option was changed, although it must stay the same while the cluster has members. */
   | 'option-frozen'
-  /** No cluster record is stored, but there are signs of an existing cluster that the scheduler cannot adopt. */
+  /** No cluster record is stored, yet a cluster seems to exist. The scheduler cannot adopt that cluster. */
   | 'not-a-first-start'
-  /** An older revision of the DC/OS package, or another framework, has this name or role. See `docs/migrate.md`. */
+  /**
+   * The framework name or role is in use by another framework, or by an older version of the DC/OS package. See
+   * `docs/migrate.md`.
+   */
   | 'old-cluster'
   /** The master's Mesos version is too old for a new cluster. */
   | 'mesos-too-old'

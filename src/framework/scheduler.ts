@@ -47,7 +47,7 @@ import type { SchedulerSnapshot } from './view/snapshot.ts';
 
 /**
  * Manages the cluster in a reconciliation loop. The scheduler can safely be killed at any time. After a restart, it
- * rebuilds its state from the cluster record and by observing the cluster.
+ * rebuilds its state by reading the cluster record and observing the cluster.
  */
 export interface Scheduler {
   /**
@@ -67,8 +67,8 @@ export interface Scheduler {
    */
   fullNow(reason: string): Promise<Full>;
   /**
-   * Checks that the archive can restore the requested point. Rejects with a `RestoreError` if it cannot, and with an
-   * `ArchiveError`, `ArchiveStoreError` or `DeadlineError` if there is no readable archive.
+   * Checks that the archive can restore the requested point. Rejects with a `RestoreError` if that point cannot be
+   * restored. Rejects with an `ArchiveError`, `ArchiveStoreError` or `DeadlineError` if there is no readable archive.
    */
   resolveRestore(request: RestoreQuery): Promise<RestorePreview>;
   /** Lists the recovery reports, oldest first. Never rejects. */

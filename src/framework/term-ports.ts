@@ -14,7 +14,7 @@ export interface ActingTime {
   /** Whether the term is still valid right now. The {@link over} signal can fire late if the process was suspended. */
   holds(): boolean;
   /**
-   * Whether this scheduler is certain that no other scheduler has been elected yet. Unlike `holds`, this stays true
+   * Whether this scheduler is certain that no other scheduler has been elected yet. Unlike `holds`, `leads` stays true
    * during a graceful shutdown, so that buffered data can still be written to the archive.
    */
   leads(): boolean;
@@ -120,8 +120,8 @@ async function assertStoreAnswers(store: StateStore, signal: AbortSignal): Promi
 type Begin = <T>(error: (message: string) => Error, work: () => Promise<T>) => Promise<T>;
 
 /**
- * Wraps the archive so that it becomes read-only when the term ends. A suspended process may still write late, but it
- * cannot overwrite a segment that a newer scheduler has created. See `docs/contributing/archive.md`.
+ * Wraps the archive so that it becomes read-only when the term ends. A suspended process may still write when it
+ * resumes, but it cannot overwrite a segment that a newer scheduler has created. See `docs/contributing/archive.md`.
  */
 function archiveWithin(archive: ArchiveAccess, begin: Begin): ArchiveAccess {
   return {

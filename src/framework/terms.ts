@@ -33,12 +33,12 @@ export interface TermsOptions {
   readonly onTerm: (term: LeadershipTerm | null) => void;
 }
 
-/** Bounds of the exponential backoff before rejoining the election after a failure. */
+/** The shortest and longest delay before a failed scheduler rejoins the election. The delay grows exponentially. */
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
-/** How long a scheduler must stay active before its backoff for rejoining the election is reset. */
+/** Once a scheduler has been active for this long, the delay before rejoining the election is reset. */
 const STEADY_MS = 60_000;
-/** How long to wait for the previous scheduler to disconnect from Mesos before exiting with an error. */
+/** If the previous scheduler is still connected to Mesos after this long, this scheduler exits with an error. */
 const RIVAL_MS = 60_000;
 const RESIGN_TIMEOUT_MS = 5_000;
 
@@ -71,8 +71,8 @@ export async function actInTerms(options: TermsOptions, signal: AbortSignal): Pr
 }
 
 /**
- * How a term ended. `over` means that it ended normally. The scheduler also rejoins the election after a recoverable
- * error (`failed`) or a conflict with another scheduler (`rival`).
+ * How a term ended. The scheduler rejoins the election after a normal end (`over`), a recoverable error (`failed`) or a
+ * conflict with another scheduler (`rival`).
  */
 type TermEnd =
   | { readonly kind: 'over' | 'failed'; readonly reason: string }

@@ -68,7 +68,10 @@ export class VotersError extends Error {
   override readonly name = 'VotersError';
 }
 
-/** Promotes a learner. Checks the member list first, because promoting an unknown ID times out on a follower. */
+/**
+ * Promotes a learner. Checks the member list first, because a request to promote an unknown ID times out if it is sent
+ * to a follower.
+ */
 async function promote(
   client: EtcdClient,
   { memberId, voters }: { readonly memberId: string; readonly voters: readonly string[] },

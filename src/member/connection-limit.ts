@@ -4,7 +4,8 @@ import type { Socket } from 'node:net';
 /**
  * Limits the number of connections to a server. At the limit, a new connection evicts the connection that has been idle
  * longest. If no connection is idle, the new connection is closed.
- * @returns a shutdown function that closes idle connections immediately and busy connections after their response.
+ * @returns a shutdown function. It closes idle connections immediately, and closes each busy connection once the
+ * response has been sent.
  */
 export function limitConnections(server: Server, connectionsMax: number): () => void {
   let open = 0;

@@ -19,7 +19,7 @@ const LINES_MAX = 20;
 
 /**
  * Runs `etcd --version` through setpriv to check that both etcd and setpriv work. Rejects with an
- * {@link EtcdBinaryError} if either program cannot be run or the etcd version is unsupported or unexpected.
+ * {@link EtcdBinaryError} if one of these programs cannot be run, or if the etcd version is unsupported or unexpected.
  */
 export async function checkEtcd(
   ports: { readonly processes: Processes; readonly clock: Clock },

@@ -5,8 +5,8 @@ import type { Work } from './member-decisions.ts';
 import type { MemberVolume } from './volume.ts';
 
 /**
- * etcd is started through util-linux's setpriv, so that the kernel kills etcd when the supervisor exits. Otherwise,
- * etcd could keep serving after Mesos has reported the task as terminated.
+ * etcd is started through `setpriv` from util-linux, so that the kernel kills etcd when the supervisor exits.
+ * Otherwise, etcd could keep serving after Mesos has reported the task as terminated.
  */
 export const SETPRIV = 'setpriv';
 

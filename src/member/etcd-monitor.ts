@@ -66,7 +66,7 @@ interface Confirmed {
   readonly members: readonly EtcdMember[] | null;
 }
 
-/** The cached alarm list, and the `errors` field of etcd's status at the time when the list was fetched. */
+/** The cached alarm list. `errors` is what etcd's status reported in its `errors` field when the list was fetched. */
 interface KnownAlarms {
   readonly errors: string;
   readonly alarms: Probe['alarms'];
@@ -109,7 +109,10 @@ export class EtcdMonitor {
     this.#note(SILENT);
   }
 
-  /** Call after changing etcd's state. Polls more often, and discards the last quorum check unless `keepsQuorum`. */
+  /**
+   * Call this after changing etcd's state, so that etcd is polled more often. Also discards the result of the last
+   * quorum check, unless `keepsQuorum` is set.
+   */
   noteChange({ keepsQuorum = false } = {}): void {
     this.#changedAtMs = this.#options.clock.monotonicMs();
     this.#pause.abort();
@@ -195,7 +198,7 @@ export class EtcdMonitor {
         if (!signal.aborted) this.#options.onQuorum(atMs);
         return { atMs, needsUser, members: await unlessRefused(client.members(within)) };
       });
-      // Poll right after the first successful quorum check, because a new member's IDs are not trusted before that.
+      // A new member's IDs are trusted only after a successful quorum check, so poll right after the first success.
       if (this.#confirmed === null && hasLeader(this.#seen)) this.#pause.abort();
       if (!confirmation.isOutdated) this.#confirmed = confirmed;
     } catch {
@@ -219,8 +222,9 @@ export class EtcdMonitor {
   }
 
   /**
-   * Fetches the alarm list, but only when the `errors` field of etcd's status changes, because each fetch adds a Raft
-   * log entry. That field also names the alarms, but its text varies too much between etcd versions to be parsed.
+   * Fetches the alarm list. Each fetch adds a Raft log entry, so the list is fetched only when the `errors` field of
+   * etcd's status changes. `errors` also names the alarms, but its text varies too much between etcd versions to be
+   * parsed.
    */
   async #readAlarms(signal: AbortSignal): Promise<void> {
     const errors = this.#seen.kind === 'answered' ? this.#seen.status.errors.join('\n') : '';

@@ -52,7 +52,7 @@ interface Session {
 interface Run {
   readonly startedAtMs: number;
   servingSinceMs: number | null;
-  /** Aborts when etcd logs that it accepts peer connections, or exits. */
+  /** Aborts when etcd exits, or when etcd logs that it accepts peer connections. */
   readonly starting: AbortController;
   loggedRemoval: boolean;
 }
@@ -61,9 +61,15 @@ interface Run {
 const KILL_MS_MAX = 10_000;
 /** The delay before `mayRestart` is called again after it returned `later`. */
 const RECHECK_MS = 5_000;
-/** How long to wait for etcd to log that it accepts peer connections. After that, it is assumed to accept them. */
+/**
+ * How long to wait for etcd to log that it accepts peer connections. After this time, the supervisor assumes that etcd
+ * accepts them.
+ */
 const PEERS_MS_MAX = 1_500;
-/** How long to wait for etcd to open its ports. etcd opens them before reading its data, whatever the database size. */
+/**
+ * How long to wait for etcd to open its ports. The database size does not matter, because etcd opens its ports before
+ * it reads any data.
+ */
 const LISTEN_MS_MAX = 100;
 
 /** Starts etcd, restarts it whenever it exits, and stops it on request. */
@@ -98,7 +104,7 @@ export class EtcdProcess {
     return starting.signal.aborted || this.#options.clock.monotonicMs() - startedAtMs >= PEERS_MS_MAX;
   }
 
-  /** Resolves when etcd has opened its ports or has exited, but after {@link LISTEN_MS_MAX} at the latest. */
+  /** Resolves when etcd has opened its ports or has exited. Waits at most {@link LISTEN_MS_MAX}. */
   async whenListening(): Promise<void> {
     if (this.#state.kind !== 'running') return;
     await this.#options.clock.sleep(LISTEN_MS_MAX, this.#state.run.starting.signal);

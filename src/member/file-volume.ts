@@ -155,8 +155,8 @@ async function claim(root: string, owner: StoredOwner): Promise<void> {
 }
 
 /**
- * Whether to ignore this file when checking that a volume is empty. The check ignores file system entries such as
- * `lost+found`, the member's program, and temporary files left behind by a crashed supervisor.
+ * Whether to ignore this file when checking that a volume is empty. The check ignores the member's program, the
+ * temporary files of a crashed supervisor, and the file system's own entries, such as `lost+found`.
  */
 function isAllowedOnBlank(name: string): boolean {
   return FILE_SYSTEM_NAMES.test(name) || name === TARBALL_LAYOUT.onVolume || name.endsWith(DRAFT_SUFFIX);
@@ -169,9 +169,10 @@ async function writeIdentity(directory: string, identity: StoredIdentity): Promi
 }
 
 /**
- * Stores the fence even on a full disk. Otherwise, a new scheduler could neither read the log nor free up space. On a
- * full disk, the file is overwritten in place, which needs no new block and is atomic within one sector. At most the
- * final newline extends the file, so the JSON stays valid if a power loss discards the new length.
+ * Stores the fence (the epoch and scheduler generation), even on a full disk. Otherwise, a new scheduler could neither
+ * read the log nor free up space. On a full disk, the file is overwritten in place, which needs no new block and is
+ * atomic within one sector. Only the final newline may extend beyond the old file size. The JSON therefore stays valid
+ * even if a power loss restores the old size.
  */
 async function writeFence(root: string, fence: Fence): Promise<void> {
   try {

@@ -220,7 +220,8 @@ function startDraft(view: MemberView, order: Order & { kind: 'start-draft' }): W
     };
     const work = start(view, { ...order, kind: 'start', args });
     // Skip the corruption check on a founder's first start. etcd responds to its peers only after that check, so the
-    // founders would wait for each other until it times out. The scheduler has already compared their data hashes.
+    // founders would wait for each other until the check times out. The scheduler has already compared the founders'
+    // data hashes.
     return work.kind === 'start' ? { ...work, unchecked: view.floor === null } : work;
   }
   if (draft?.epoch !== epoch || draft.attempt !== attempt || draft.token !== token) {
@@ -366,7 +367,7 @@ export function checkPollResult(
     // The response may come from an unrelated etcd process that is listening on this member's port.
     const own = look.members.find((member) => member.id === status.memberId);
     if (own?.peerUrls.includes(view.peerUrl) === false) return { kind: 'fine' };
-    // etcd reports IDs even before the cluster has formed. Trust them only after a quorum read (invariant S5).
+    // etcd reports IDs even before the cluster has formed. Trust the IDs only after a quorum read (invariant S5).
     if (identity.clusterId === null && !look.confirmed) return { kind: 'fine' };
     const { clusterId, memberId } = status;
     return { kind: 'learned', identity: { ...identity, clusterId, memberId } };

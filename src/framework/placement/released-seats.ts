@@ -8,9 +8,9 @@ import { labelledFor } from './offered-seats.ts';
 
 /**
  * The state used to decide when to remove a seat from `record.leaving`. A seat is removed once its reservation is gone.
- * A reservation is gone if UNRESERVE succeeded, RESERVE failed, or the agent's offers have omitted it for a while. If a
- * seat is removed too early, the scheduler still releases it when it is offered again. However, an uninstall does not
- * wait for such a seat.
+ * A reservation counts as gone if UNRESERVE succeeded, if RESERVE failed, or if the reservation has been missing from
+ * the agent's offers for a while. If a seat is removed too early, the scheduler still releases the reservation the next
+ * time Mesos offers it. However, an uninstall does not wait for such a seat.
  */
 export interface ReleaseState {
   /** Maps each seat ID to the monotonic time at which the seat disappeared from its agent's offers. */
@@ -41,7 +41,7 @@ export function settleReleases(
     const since = before.missingSinceMs.get(seat.id);
     const offer = input.offers.find((one) => one.agent.id === seat.agentId);
     if (offer === undefined || !view.subscribed || !view.answered.has(seat.task)) {
-      // There is no new information about the seat, so keep the time at which it was first found missing.
+      // There is no new information about the seat, so keep the time at which it first went missing.
       if (since !== undefined && view.subscribed) missingSinceMs.set(seat.id, since);
     } else if (
       view.tasks.get(seat.task)?.kind === 'over' &&

@@ -1,6 +1,6 @@
 import type { Range, ReservationInfo, Resource } from '../../mesos/wire.ts';
 
-/** The precision of scalar resources. As in Mesos, they are rounded to three decimals, so 0.1 + 0.2 equals 0.3. */
+/** The precision of scalar resources. As in Mesos, amounts are rounded to three decimals, so 0.1 + 0.2 equals 0.3. */
 const SCALAR_UNIT = 0.001;
 
 export function atLeast(have: number, need: number): boolean {
@@ -53,7 +53,7 @@ function isFree(resource: Resource, reservations: readonly ReservationInfo[], ro
 function isOpenTo(reservations: readonly ReservationInfo[], role: string): boolean {
   const top = reservations.at(-1);
   if (top === undefined) return true;
-  // A labelled reservation already has an owner. An unlabelled reservation is available to its role and child roles.
+  // A labelled reservation already has an owner. An unlabelled one can be used by its role and any child role.
   return (top.labels?.labels.length ?? 0) === 0 && (top.role === role || role.startsWith(`${top.role}/`));
 }
 

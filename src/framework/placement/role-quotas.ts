@@ -38,7 +38,9 @@ export function withQuotas(byOffers: Blocked, quotas: QuotaView, member: NewMemb
   return hint === null ? byOffers : { code, slot, message: `${message}; ${hint}` };
 }
 
-/** Describes the quota limits that a new member would exceed. Returns `null` if it fits or the quota is unknown. */
+/**
+ * Describes the quota limits that a new member would exceed. Returns `null` if the member fits or the quota is unknown.
+ */
 function describeReachedLimit(view: QuotaView, { role, need }: NewMember): string | null {
   const quota = view.kind === 'shown' ? view.roles.find(({ name }) => name === role)?.quota : undefined;
   const { cpus, memMb } = reservedShare(need);
@@ -57,7 +59,7 @@ function describeReachedLimit(view: QuotaView, { role, need }: NewMember): strin
   );
 }
 
-/** Returns a hint about how quotas may be preventing Mesos from sending offers, or `null` if no hint applies. */
+/** Explains how quotas might cause the lack of offers. Returns `null` if there is no such explanation. */
 function describePossibleCause(view: QuotaView, { role }: NewMember): string | null {
   if (view.kind === 'unknown') return null;
   const isShown = view.kind === 'shown' && view.roles.some(({ name }) => name === role);

@@ -14,9 +14,9 @@ import { countPorts, hasPort, type Pool, withoutPorts } from './resources.ts';
  * Chooses the ports of a new seat from an agent's free ports.
  *
  * Clients may keep connecting to a member's old address after the member has moved. If another cluster reused that
- * port, those clients would reach the wrong cluster. Ports that no other service has used are therefore preferred. They
- * are tried in a pseudo-random order that is seeded by the cluster ID. As a result, different clusters rarely pick the
- * same ports, and each cluster tends to get its previous ports back.
+ * port, those clients would reach the wrong cluster. The scheduler therefore prefers ports that no other service has
+ * used. It tries these ports in a pseudo-random order, with the cluster ID as the seed. As a result, different clusters
+ * rarely pick the same ports, and each cluster tends to get its previous ports back.
  */
 
 export interface PortInput {
@@ -127,7 +127,8 @@ export interface PortRequest {
 }
 
 /**
- * Chooses the least recently used ports, preferring consecutive ports on a tie. Returns `null` if too few are free.
+ * Chooses the least recently used ports. If there is a tie, prefers consecutive ports. Returns `null` if too few ports
+ * are free.
  * @param free the free port ranges, sorted and disjoint.
  */
 export function choosePorts(free: readonly Range[], request: PortRequest): readonly number[] | null {

@@ -31,7 +31,8 @@ export function resizedSeat(
     const pieces = held.filter((resource) => resource.name === name);
     const reservations = pieces[0]?.reservations ?? [];
     const top = reservations.at(-1);
-    // Skip a pre-reserved resource, for which the seat has no reservation of its own. `fillSeat` allocates it later.
+    // Skip a pre-reserved resource, because the seat has no reservation of its own for it. `fillSeat` allocates it
+    // later.
     if (top === undefined) continue;
     const missing = missingOf(name, { seat, wanted, held: sumOf(pieces, name) });
     if (missing < 0) {
@@ -58,8 +59,8 @@ export function resizedSeat(
 
 /**
  * Returns the amount to reserve, or a negative amount to unreserve. The current amount normally comes from the cluster
- * record. If a crash left the record out of date, `held` is used instead.
- * `held` is the reserved amount that Mesos offers. It excludes the resources of a running name task.
+ * record. If a crash left the record out of date, `held` is used instead. `held` is the amount that Mesos offers from
+ * the seat's reservation. This amount excludes the resources of a running name task.
  */
 function missingOf(
   name: (typeof SHARES)[number],

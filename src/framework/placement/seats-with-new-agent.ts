@@ -4,13 +4,14 @@ import type { AgentOffer } from './agent-offers.ts';
 import { labelledFor } from './offered-seats.ts';
 
 /**
- * Updates a seat's agent ID if the seat's volumes are now offered under a different agent ID. An agent gets a new ID if
- * it is unregistered, or if it reboots with different resources. It still keeps its reservations and volumes. The seat
- * is updated only if the agent's address is unchanged, because the other members connect to that address.
+ * Updates a seat's agent ID if the seat's volumes are now offered under a different agent ID. An agent gets a new ID
+ * after it has unregistered, or after it has rebooted with different resources. The agent keeps its reservations and
+ * volumes. The seat is updated only if the agent's address is unchanged, because the other members connect to that
+ * address.
  *
  * An abandoned seat normally stays abandoned, because its replacement may already have been launched. While the cluster
- * is being adopted, no replacements exist yet, so an abandoned seat is put back into use. The same applies during an
- * outage, when the cluster needs every disk that it can get.
+ * is being adopted, no replacements exist yet, so an abandoned seat is put back into use. An abandoned seat is also
+ * reused during an outage, because the cluster then needs every disk.
  */
 export function withNewAgents(record: ClusterRecord, offers: readonly AgentOffer[]): ClusterRecord {
   const isAdopting = record.epoch.phase === 'adopting';

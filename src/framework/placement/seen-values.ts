@@ -7,7 +7,7 @@ import { isOpenGroup, type SeenValues } from './placement-rules.ts';
 
 /** Tracks the groups (such as racks) seen in recent offers, for GROUP_BY constraints that omit the group count. */
 
-/** When each group last appeared in a suitable offer, keyed by constraint field (such as `rack`) and then value. */
+/** When each group last appeared in a suitable offer. The keys are the constraint field (`rack`), then its value. */
 export type ValueSightings = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
 /**
@@ -21,8 +21,8 @@ export function seenValuesOf(sightings: ValueSightings, nowMs: number): SeenValu
 }
 
 /**
- * Records the group (such as the rack) of each offer that could host a member. An offer also counts if it fails only
- * the GROUP_BY constraint.
+ * Records the group (such as the rack) of each offer that could host a member. This includes offers that meet every
+ * requirement except the GROUP_BY constraint.
  */
 export function withSightings(
   before: ValueSightings,

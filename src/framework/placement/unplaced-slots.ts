@@ -48,7 +48,7 @@ export interface Unplaced {
   readonly summary: OfferSummary | null;
 }
 
-/** Explains why a slot has no seat: the agents are too small, all hosts are taken, or no offer has fit yet. */
+/** Explains why a slot has no seat: the agents are too small, all hosts are taken, or no offer has been suitable. */
 export function explainUnplaced(unplaced: Unplaced): Blocked {
   const { slot, capacity, record, rules, summary, need } = unplaced;
   const { cpus, memMb } = reservedShare(need);

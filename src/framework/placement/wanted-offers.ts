@@ -8,7 +8,9 @@ import type { Match } from './match-offers.ts';
 
 /** Pure functions that decide when the scheduler needs offers, and which offers it keeps instead of declining. */
 
-/** Returns a key for each reason why offers are needed. When a new key appears, the scheduler sends REVIVE. */
+/**
+ * Lists the reasons why offers are needed, with one key per reason. When a new key appears, the scheduler sends REVIVE.
+ */
 export function wantedKeys(
   match: Match,
   seen: Observation,
@@ -29,8 +31,8 @@ export function wantedKeys(
   const leaving = [...match.record.leaving, ...unread]
     .filter((entry) => isUninstalling(match.record) || needsOffers(entry, seen))
     .map(({ seat }) => `leaving:${seat.id}:${seen.mesos.tasks.get(seat.task)?.kind === 'over'}`);
-  // An uninstall needs a fresh offer for each seat once its task has terminated. The key includes the task's state, so
-  // that termination produces a new key and triggers a REVIVE.
+  // During an uninstall, each seat needs a fresh offer after the seat's task has terminated. The key includes the
+  // task's state, so that termination produces a new key and triggers a REVIVE.
   const stopped = isUninstalling(match.record)
     ? match.record.seats.map(({ id, task }) => `stopped:${id}:${seen.mesos.tasks.get(task)?.kind === 'over'}`)
     : [];
@@ -44,8 +46,8 @@ const RESCAN_DURATION_MS = 60_000;
 
 /**
  * Whether to request offers for a seat that is waiting to be released. After ten minutes, offers are requested for only
- * one minute per hour, because the agent may never return. The requests never stop entirely, because only an offer can
- * show that the agent has returned without the reservation. A wall-clock jump merely shifts this schedule.
+ * one minute per hour, because the agent may never return. The requests never stop entirely, because the agent may
+ * return without the reservation. Only an offer would reveal that. A wall-clock jump merely shifts this schedule.
  */
 function needsOffers({ seat, sinceMs }: Pick<Leaving, 'seat' | 'sinceMs'>, seen: Observation): boolean {
   if (consequencesOf(seat)?.keepsVolume === true) return false;
@@ -57,8 +59,9 @@ function needsOffers({ seat, sinceMs }: Pick<Leaving, 'seat' | 'sinceMs'>, seen:
 }
 
 /**
- * Whether to scan offers for seats of this cluster that the cluster record lacks. A seat can be missing if its agent
- * was unreachable when the cluster was adopted. If the agent returns, only an offer reveals the seat.
+ * Whether to scan offers for seats that belong to this cluster but are missing from the cluster record. A seat can be
+ * missing if its agent was unreachable when the cluster was adopted. If the agent returns, only an offer reveals the
+ * seat.
  */
 function scansForStrays(record: ClusterRecord, ageMs: number): boolean {
   const { epoch } = record;
@@ -73,9 +76,9 @@ function isRescanDue(ageMs: number): boolean {
 }
 
 /**
- * Returns the offers to hold, because Mesos is slow to repeat a declined offer. Holding the offer for a member's seat
- * allows an immediate relaunch. Offers for seats that are missing from the cluster record are held too. The scheduler
- * can then release such a seat as soon as it knows that the data is not needed.
+ * Returns the offers to hold instead of declining them. Mesos is slow to repeat a declined offer. Holding the offer for
+ * a member's seat allows an immediate relaunch. Offers for seats that are missing from the cluster record are held too.
+ * The scheduler can then release such a seat as soon as the seat's data turns out to be unneeded.
  */
 export function keptOffers(
   seen: Observation,

@@ -38,7 +38,7 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
     revisions.push((await findLogEnd(archive, epoch, signal)).position.lastRevision);
     revisions.push(...(await scanFulls(archive, epoch, signal)).sound.map(revisionOf));
   }
-  // Count the end of the log too. If the log ends with a gap, those revisions existed but are not archived.
+  // Include the end of the log, which may be a gap. The revisions in a gap existed, but were not archived.
   revisions.push(ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
   const last = (await restorableRanges(archive, ancestry, signal)).at(-1);
   return {
@@ -56,7 +56,7 @@ export async function resolveRestore(
   return await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
     const archive = await requireArchive(archiving, signal);
     const plan = await planRestore(archive, target, { epoch, nowMs: clock.wallMs(), signal });
-    // Keep a target time instead of its revision, because the time also selects which users and roles are restored.
+    // Do not replace a target time with a revision, because the time also decides which users and roles are restored.
     const point = { epoch: plan.ancestry.epoch.document.epoch, target: to };
     return { point, revision: String(plan.revision), atMs: plan.atMs };
   });

@@ -26,7 +26,7 @@ export type PortAnswer =
 
 /** The data that a new cluster starts with. Nothing is read until a method is called. */
 export interface InitialSnapshot {
-  /** The location for use in messages. It contains no credentials. */
+  /** The location of the data, as shown in messages. It contains no credentials. */
   readonly place: string;
   /** Rejects if the data cannot be restored. The error stops the scheduler. */
   check(signal: AbortSignal): Promise<void>;

@@ -58,14 +58,16 @@ type Outcome = { readonly problem: string | null };
 type Surveyed = ArchiveEnd | { readonly problem: string };
 
 const PROBE_INTERVAL_MS = 1_000;
-/** The age at which a probe result or a pass's request is outdated. It is reached only if the scheduler has stalled. */
+/** Probe results and a pass's requests expire at this age. They get this old only if the scheduler has stalled. */
 const AGE_MS_MAX = 6_000;
 const FENCE_RETRY_FIRST_MS = 5_000;
 const FENCE_RETRY_MAX_MS = 5 * 60_000;
 const SURVEY_INTERVAL_MS = 30_000;
 const ARCHIVE_RETRY_FIRST_MS = 1_000;
 const ARCHIVE_RETRY_MAX_MS = 10_000;
-/** The number of attempts to archive the data before a restore. It is low because the members are stopped meanwhile. */
+/**
+ * How many times to try archiving the data before a restore. Kept low, because the members are down during this step.
+ */
 const ARCHIVE_FILE_TRIES = 3;
 
 export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {

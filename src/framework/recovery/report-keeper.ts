@@ -10,13 +10,14 @@ import type { Archiving } from '../archiving/archiving.ts';
 import { RequestedWork, type Work } from './requested-work.ts';
 
 /**
- * Copies recovery reports to the state store's log and to the archive in the background, because the cluster record
- * holds only the latest reports. Every new scheduler checks the copies again, so a crash cannot lose a report.
+ * Copies recovery reports in the background to the state store's log and to the archive. The copies are needed because
+ * the cluster record holds only the latest reports. Every new scheduler checks the copies again, so a crash cannot lose
+ * a report.
  */
 export interface ReportKeeper {
   /** Called after every pass, once the cluster record is stored. */
   passed(record: ClusterRecord): void;
-  /** Returns the reports, oldest first. If the log cannot be read, returns only those in the cluster record. */
+  /** Returns the reports, oldest first. If the log cannot be read, returns only the reports in the cluster record. */
   list(): Promise<readonly RecoveryReport[]>;
   stop(): void;
 }
@@ -44,7 +45,7 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
   const toLog: Copy = async (reports, signal) => {
     const known = new Map((await logged()).map((report) => [report.id, JSON.stringify(report)]));
     for (const report of reports) {
-      // Parse the report so that its properties have the same order as in `known`, and the strings can be compared.
+      // Parsing puts the report's properties in the same order as in `known`, so the JSON strings can be compared.
       const entry = JSON.stringify(reportSchema.parse(report));
       if (signal.aborted || known.get(report.id) === entry) continue;
       await store.append('recoveries', entry).catch((error: unknown) => {

@@ -14,7 +14,10 @@ interface Running<Result> {
   result: Result | null;
 }
 
-/** Keeps background work running while each pass requests it. Otherwise, aborts the work and discards its result. */
+/**
+ * Keeps background work running as long as every pass requests it. Work that is no longer requested is aborted, and its
+ * result is discarded.
+ */
 export class RequestedWork<Result> {
   readonly #running = new Map<string, Running<Result>>();
   readonly #onResult: () => void;

@@ -35,7 +35,7 @@ export function createTickets(ports: {
   };
 }
 
-/** Returns the file that a job downloads, and therefore needs a ticket for. */
+/** Returns the file that a job downloads. The job needs a ticket for this file. */
 export function inputOf(job: Job): Ticket['file'] {
   if (job.kind === 'fetch') return job.sha256;
   return job.kind === 'build' && job.source.kind === 'initial-snapshot' ? 'initial-snapshot' : 'archive';

@@ -8,7 +8,8 @@ export function containerOf({ image, containerizer }: ImageArtifact, user: strin
     return { type: 'MESOS', mesos: { image: { type: 'DOCKER', docker: { name: image } } } };
   }
   const parameters = [
-    // Set the user explicitly. The Docker containerizer applies the task's user to the volumes, but not to the process.
+    // Set the user explicitly. The Docker containerizer makes the task's user own the volumes, but does not run the
+    // process as that user.
     { key: 'user', value: user },
     { key: 'entrypoint', value: IMAGE_LAYOUT.node },
     // Disable the image's health check, which is meant for schedulers.

@@ -115,8 +115,8 @@ function commandOf(input: MemberTaskInput): CommandInfo {
 }
 
 /**
- * Resolves `pinned`, the tarball, image or source checkout that a seat is set to run. Falls back to the scheduler's
- * configured artifact if `pinned` is no longer available.
+ * Returns the tarball, image or source checkout that a seat is set to run, as named by `pinned`. Falls back to the
+ * scheduler's configured artifact if `pinned` is no longer available.
  */
 export function artifactOf(
   pinned: string,

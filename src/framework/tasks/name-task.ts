@@ -5,8 +5,8 @@ import type { FrameworkConfig } from '../config.ts';
 import { type Ownership, taskLabels } from '../mesos/labels.ts';
 
 /**
- * The extra resources reserved for the name task, which publishes a member's client DNS name. These are the smallest
- * amounts that Mesos accepts without a warning.
+ * The extra resources reserved for a member's name task. These are the smallest amounts that Mesos accepts without a
+ * warning.
  */
 export const NAME_SHARE: NonNullable<Seat['nameShare']> = { cpus: 0.01, memMb: 32 };
 

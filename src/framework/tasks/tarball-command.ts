@@ -12,20 +12,22 @@ import { VOLUME_PATH } from './volume-paths.ts';
  * volume. See `docs/contributing/decisions/0009-the-program-on-the-volume.md`.
  */
 
-/** The file name of the downloaded tarball. tar detects whether the file is compressed. */
+/** The file name of the downloaded tarball. `tar` detects whether the file is compressed. */
 const TARBALL = 'etcd-mesos.tar';
 /** The file name of a second tarball, from which only etcd is used. See {@link MixedArtifact}. */
 const ETCD_TARBALL = 'etcd.tar';
 const IN_SANDBOX = TARBALL_LAYOUT.directory;
 const ON_VOLUME = `${VOLUME_PATH}/${TARBALL_LAYOUT.onVolume}`;
-/** The free space needed to unpack onto a volume that has its own disk. With less, the sandbox is used instead. */
+/** If a volume has its own disk and less free space than this, the tarball is unpacked into the sandbox instead. */
 const FREE_BYTES_MIN = 512 * 1024 ** 2;
 const HAS_FREE_SPACE = `free=$(stat -f -c '%a * %S' ${VOLUME_PATH}/) && [ $(($free)) -ge ${FREE_BYTES_MIN} ]`;
 const SHARES_DISK = `[ "$(stat -c %d .)" = "$(stat -c %d ${VOLUME_PATH}/)" ]`;
 
-/** Prefers OpenSSL, which is four times as fast as sha256sum on some distributions. Both print the same lines. */
+/**
+ * Prefers OpenSSL, which is four times as fast as sha256sum on some distributions. The two tools give identical output.
+ */
 const DEFINE_SUMS = 'sums() { openssl dgst -sha256 -r "$@" 2>/dev/null || sha256sum -b "$@"; }';
-/** Links the volume's program into the sandbox. Fails if the volume is mounted with `noexec`. */
+/** Creates a link in the sandbox to the program on the volume. Fails if the volume is mounted with `noexec`. */
 const LINK = `[ -x ${ON_VOLUME}/${TARBALL_LAYOUT.etcd} ] && ${ON_VOLUME}/${TARBALL_LAYOUT.node} --version >/dev/null && ln -s ${ON_VOLUME} ${IN_SANDBOX}`;
 const UNPACK_IN_SANDBOX = `{ rm -rf ${ON_VOLUME}; tar -xf ${TARBALL}; } || exit ${TASK_EXIT.cannotUnpack}`;
 /**
@@ -68,12 +70,15 @@ export function tarballCommandOf(
   };
 }
 
-/** Unpacks a mixed artifact into the sandbox, because a copy on the volume must match the files of one tarball. */
+/**
+ * Unpacks a mixed artifact into the sandbox. The volume is not used, because the files there must all come from the
+ * same tarball.
+ */
 export function mixedCommandOf(
   { supervisor, etcd }: MixedArtifact,
   nodeOptions: string,
 ): Pick<CommandInfo, 'uris' | 'value'> {
-  // The second tarball's etcd overwrites the first one's.
+  // The etcd binary from the second tarball overwrites the one from the first tarball.
   const tarballs = [
     ...(supervisor.kind === 'uri' ? [{ tarball: supervisor, name: TARBALL, path: IN_SANDBOX }] : []),
     ...(etcd.kind === 'uri'
@@ -121,7 +126,7 @@ function verifyFiles({ filesSha256 }: VolumeCopy): string {
 
 function unpackOnVolume({ data }: Seat): string {
   return [
-    // Do not write to a previously used volume that now looks empty, because its disk is probably not mounted.
+    // If a previously used volume now looks empty, its disk is probably not mounted. Do not write to it.
     ...(data === null ? [] : [`[ -f ${VOLUME_PATH}/volume.json ]`]),
     `rm -rf ${ON_VOLUME}`,
     `{ ${SHARES_DISK} || { ${HAS_FREE_SPACE}; }; }`,

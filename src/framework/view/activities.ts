@@ -62,7 +62,7 @@ function sizeChanges(before: ClusterRecord, after: ClusterRecord): readonly Acti
 
 function epochChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
   const { epoch } = after;
-  // Skip an epoch that a recovery has started, because `recoveryChanges` reports it.
+  // If a recovery started the epoch, leave the report to `recoveryChanges`.
   if (after.recoveries.at(-1)?.id !== before.recoveries.at(-1)?.id) return [];
   if (before.epoch.attempt !== epoch.attempt || before.epoch.number !== epoch.number) {
     return [
@@ -241,7 +241,7 @@ function join(...parts: readonly string[]): string {
   return parts.filter((part) => part !== '').join(': ');
 }
 
-/** Reports when a single zone or host gains or loses a majority of the members. */
+/** Reports when a majority of the members starts or stops sharing one zone or host. */
 function concentrationChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
   const was = concentrationsOf(before);
   const is = concentrationsOf(after);

@@ -21,8 +21,8 @@ export interface BlockedInput {
 }
 
 /**
- * Lists the reasons why the scheduler is blocked. These include the reasons that the reconciler reports, as well as
- * unsuitable offers, failed orders and other clusters' reservations.
+ * Lists the reasons why the scheduler is blocked. The list starts from the reconciler's reasons, and adds unsuitable
+ * offers, failed orders and other clusters' reservations.
  */
 export function explainBlocked(
   { decision, match, capacity, quotas, problems, foreign }: BlockedInput,

@@ -7,7 +7,7 @@ import type { FrameworkConfig } from '../config.ts';
 /**
  * Returns the next endpoint view, or `previous` if nothing has changed. The view depends only on the stored cluster
  * record, so it is complete as soon as a scheduler has read the record. The view omits the members' health, because
- * each proxy gets that from the supervisors.
+ * each proxy asks the supervisors directly.
  */
 export function nextEndpointView(
   previous: EndpointView | null,

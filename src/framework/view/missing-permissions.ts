@@ -5,7 +5,10 @@ import { isDenial } from '../mesos/denials.ts';
 import type { MesosView } from '../mesos/mesos-view.ts';
 import { createId, destroyId, latestOperation, reserveId, unreserveId } from '../mesos/recorded-tasks.ts';
 
-/** Lists the requests that Mesos has denied. An entry disappears once a retry succeeds or is no longer needed. */
+/**
+ * Lists the requests that Mesos has denied. An entry disappears once a retry succeeds or the request is no longer
+ * needed.
+ */
 export function missingPermissions(view: MesosView, record: ClusterRecord): readonly Blocked[] {
   const releases = record.leaving.flatMap(({ seat }) =>
     [destroyId, unreserveId].flatMap((idOf) => deniedOperation(view, idOf(seat.id, ''), seat.slot)),

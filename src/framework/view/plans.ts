@@ -13,8 +13,8 @@ import { updatePlan, withPauseStatus } from './update-plan.ts';
 
 /**
  * Presents the scheduler's work as DC/OS plans, phases and steps. Plans are derived from the cluster record and the
- * observed state, and are not stored. An uninstall is reported as the `deploy` plan, because DC/OS waits for `deploy`
- * to complete before it removes a scheduler.
+ * observed state, and are not stored. An uninstall is reported as the `deploy` plan, because DC/OS removes a scheduler
+ * only after `deploy` is complete.
  */
 export function plansOf(
   snapshot: Pick<SchedulerSnapshot, 'record' | 'observation' | 'decision' | 'uninstalled'>,

@@ -8,8 +8,8 @@ import type { Seat } from '../../protocol/record/seat.ts';
  * Learners are excluded because they do not serve clients. Members that a scale-down is about to remove are also
  * excluded, and so are seats that still hold the data of an earlier epoch.
  *
- * If the member list is unavailable, the URLs come from the seats that have a member ID. A seat that is still joining
- * is then listed only if there is no other.
+ * If the member list is unavailable, the URLs come from the seats that have a member ID. In that case, a joining seat
+ * is listed only if no other seat has a member ID.
  */
 export function endpointsOf(
   record: ClusterRecord,

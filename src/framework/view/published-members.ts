@@ -7,7 +7,9 @@ import type { Observation } from '../../reconcile/observation.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-/** Builds each member's status from the cluster record, the latest decision, and Mesos and supervisor reports. */
+/**
+ * Builds each member's status from the cluster record, the latest decision, and what Mesos and the supervisors report.
+ */
 
 type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
 
@@ -58,8 +60,8 @@ function memberOf(seat: Seat, { observation: seen, decision }: Known): Published
 }
 
 /**
- * Returns the warnings for a member's etcd version. The scheduler computes them itself if it knows the version, because
- * an older supervisor may not know about every etcd defect.
+ * Returns the warnings for a member's etcd version. An older supervisor may not know about every etcd defect. The
+ * scheduler therefore computes the warnings itself whenever the version is known.
  */
 function warningsOf(etcdVersion: string | null, status: MemberStatus | null): string[] {
   const version = readEtcdVersion(etcdVersion);

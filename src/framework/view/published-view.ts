@@ -143,7 +143,7 @@ function disruptionStepOf({ begun, kind, task }: Disruption, seat: Seat | undefi
 }
 
 function masterUrlOf({ master, masterUrl }: SchedulerSnapshot['mesos']): string | null {
-  // Keep an HTTPS URL as is. A master reports no scheme, and its certificate may not cover the address that it reports.
+  // Keep an HTTPS URL as is. The address that a master reports has no scheme, and may be missing from its certificate.
   if (masterUrl?.startsWith('https:') === true) return masterUrl;
   const host = master?.address?.ip ?? master?.address?.hostname ?? master?.hostname;
   const port = master?.address?.port ?? master?.port;

@@ -8,7 +8,7 @@ import {
   describeStep,
 } from '../../protocol/status/recovery-status.ts';
 
-/** Returns the activity log entries for the progress that a recovery has made between two cluster records. */
+/** Compares two versions of the cluster record, and returns activity log entries for the recovery's progress. */
 export function recoveryChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
   return [
     ...vouchedHosts(before, after),

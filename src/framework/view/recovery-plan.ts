@@ -13,13 +13,13 @@ import type { SchedulerSnapshot } from './snapshot.ts';
 type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
 
 /**
- * Builds the DC/OS `recovery` plan. It has a phase for each slot whose member has failed, and the phase `cluster` while
- * the cluster as a whole needs recovery.
+ * Builds the DC/OS `recovery` plan. The plan has a phase for each slot whose member has failed. While the cluster as a
+ * whole needs recovery, the plan also has a phase named `cluster`.
  */
 export function recoveryPhases(record: ClusterRecord, known: Known): Phase[] {
   const whole = clusterSteps(record, known);
   const cluster = whole.length === 0 ? [] : [phaseOf('cluster', 'serial', whole)];
-  // Do not list the members as failed during a recovery, which stops them on purpose.
+  // A recovery stops the members on purpose, so do not list them as failed.
   if (record.epoch.phase !== 'formed' || record.recovery !== null) return cluster;
   const members = slotsOf(record.size)
     .map((slot) => ({ slot, steps: stepsOf(record, known, slot) }))
@@ -125,7 +125,7 @@ function inPlace({ disruption }: ClusterRecord, known: Known, seat: Seat): Step[
   return [step(name, 'STARTING', 'the member is not a healthy voter yet')];
 }
 
-/** Whether the member is a healthy voter. A member whose role is hidden by etcd authentication counts as a voter. */
+/** Whether the member is a healthy voter. If etcd authentication hides the role, the member counts as a voter. */
 function votes({ decision }: Known, seat: Seat): boolean {
   const member = decision?.members.find((one) => one.seat === seat.id);
   return member?.healthy === true && member.role !== 'learner';

@@ -137,7 +137,7 @@ function errorsOf(record: ClusterRecord, pass: Pass | null, target: Target): str
   return objection === null ? errors : [...errors, `cannot update any member: ${objection}`];
 }
 
-/** Marks a plan that an operator has paused. The status becomes WAITING unless it is COMPLETE or ERROR. */
+/** Marks a plan that an operator has paused. Any status other than COMPLETE or ERROR becomes WAITING. */
 export function withPauseStatus(plan: PublishedPlan, record: ClusterRecord): PublishedPlan {
   const pause = record.plans.paused.find((one) => one.plan === plan.name);
   if (pause === undefined) return plan;

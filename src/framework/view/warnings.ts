@@ -90,8 +90,8 @@ const UNCOMPACTED_WARN_SHARE = 0.5;
 const DAY_MS = 86_400_000;
 
 /**
- * Warns if a member's database is close to etcd's quota, not counting free pages. Warns earlier if the history has not
- * been compacted for a day, because most applications compact at least that often.
+ * Warns if a member's database is close to etcd's quota. Free pages do not count as used. If the history has not been
+ * compacted for a day, the warning starts at a smaller size. Most applications compact at least once a day.
  * @param uncompactedMs the time since the last compaction
  */
 export function quotaWarningsOf(
@@ -113,7 +113,7 @@ export function quotaWarningsOf(
   });
 }
 
-/** Warns if a member runs an etcd version that etcd-mesos rejects for new clusters because of a serious defect. */
+/** Warns if a member runs an etcd version with a serious defect. New clusters cannot use such a version. */
 export function defectiveMembersOf(members: readonly PublishedMember[]): readonly ViewWarning[] {
   const refused = members.flatMap(({ slot, etcdVersion }) => {
     const refusal = refusalOf(etcdVersion);

@@ -12,7 +12,7 @@ export interface AgentCheckpoint {
   readonly frameworks: readonly FrameworkInfo[];
   readonly operations: readonly AgentOperation[];
   readonly drain?: AgentDrain;
-  /** The executors of task groups. Absent in checkpoints written by agents without task group support. */
+  /** The executors of task groups. Absent if the agent that wrote the checkpoint did not support task groups. */
   readonly executors?: readonly CheckpointedExecutor[];
 }
 

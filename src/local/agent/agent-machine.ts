@@ -138,7 +138,7 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
       acknowledgeUpdate(agent, message);
       return;
     case 'apply-operation':
-      // The master assumes that the operation succeeds. If it fails, re-register to report the actual resources.
+      // The master assumes success. If the operation fails, re-register to report the actual resources.
       if (!applyOperation(agent, message)) register(agent);
       return;
     case 'acknowledge-operation':
@@ -152,7 +152,7 @@ function handleMessage(agent: Agent, message: MasterToAgent): void {
   }
 }
 
-/** Kills all tasks and exits. Reservations and volumes are kept for the next agent with the same work directory. */
+/** Kills all tasks and exits. Reservations and volumes are kept for the next agent that uses this work directory. */
 function shutDown(agent: Agent, message: string): void {
   shutDownFrameworks(agent, null);
   agent.isChanged = true;

@@ -31,7 +31,7 @@ export function launchTask(agent: Agent, { framework, role, task: info }: Messag
   agent.outputs.push({ kind: 'launch', spec: { ...specOf(task), volumes } });
 }
 
-/** Launches a task group, starting the group's executor if it is not already running. */
+/** Launches a task group. Also starts the group's executor, unless that executor is already running. */
 export function launchGroup(agent: Agent, message: Message<'launch-group'>): void {
   const { framework, role, executor: info } = message;
   const frameworkId = framework.id?.value ?? '';

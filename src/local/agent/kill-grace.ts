@@ -5,8 +5,8 @@ import type { AgentDrain } from './agent-checkpoint.ts';
 const GRACE_MS_DEFAULT = 3000;
 
 /**
- * Returns the grace period before SIGKILL. A KILL call's `policy` overrides the task's own kill policy. If the agent is
- * being drained, the drain's maximum grace period caps the result.
+ * Returns the grace period before SIGKILL. A KILL call's `policy` overrides the task's own kill policy. During a drain,
+ * the result is limited to the drain's maximum grace period.
  */
 export function killGraceMs(
   { kill_policy: own }: TaskInfo,

@@ -4,7 +4,7 @@ import type { TaskStatus } from '../../mesos/wire.ts';
 /** The initial delay before an unacknowledged update is resent. The delay doubles with each retry. */
 export const UPDATE_RETRY_FIRST_MS = 10_000;
 export const UPDATE_RETRY_MAX_MS = 600_000;
-/** Once the queue is this long, a new update replaces the last one if both have the same task state. */
+/** Once the queue is this long, a new update replaces the last queued update if their task states match. */
 export const UPDATES_MAX = 1000;
 
 /** The status updates of one task. An update is sent only after the previous update has been acknowledged. */

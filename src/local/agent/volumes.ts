@@ -19,8 +19,9 @@ export function volumesOf(workDirectory: string, { resources }: TaskInfo): Conta
 }
 
 /**
- * Returns the paths in the executor's sandbox that a task in a task group can access. These are the task's persistent
- * volumes and its SANDBOX_PATH volumes of type PARENT. The `volume/sandbox_path` isolator exposes them to the task.
+ * For a task in a task group, returns the paths that the task can access in the executor's sandbox. These are the
+ * task's persistent volumes and its SANDBOX_PATH volumes of type PARENT. The `volume/sandbox_path` isolator exposes
+ * them to the task.
  */
 export function parentPathsOf(info: TaskInfo): NonNullable<ContainerSpec['parentPaths']> {
   const persistent = volumesAmong(info.resources).map(({ disk }) => {

@@ -63,7 +63,7 @@ export interface LocalCluster {
   readonly masterAddress: string;
   readonly directory: string;
   readonly agents: readonly LocalAgent[];
-  /** Returns the agent's most recent ID, even after a wipe. Returns `null` if the agent has never registered. */
+  /** Returns the agent's most recent ID, even after {@link wipe}. Returns `null` if the agent has never registered. */
   agentId(index: number): string | null;
   /** Pauses the agent process with SIGSTOP. The agent's tasks keep running. */
   stopAgent(index: number): void;
@@ -82,7 +82,7 @@ export interface LocalCluster {
   shutDownAgent(index: number): Promise<void>;
   /** Reports to the master that the agent will never come back. */
   markGone(index: number): Promise<void>;
-  /** Kills the agent's tasks, and stops offering the agent's resources until it is reactivated. */
+  /** Kills the agent's tasks. The agent's resources are not offered until the agent is reactivated. */
   drainAgent(index: number, drain?: DrainOptions): Promise<void>;
   /** Stops offering the agent's resources. The agent's tasks keep running. */
   deactivateAgent(index: number): Promise<void>;

@@ -110,7 +110,10 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
   };
 }
 
-/** Whether the leader sent the response. A standby responds with a redirect, or with 503 if there is no leader. */
+/**
+ * Whether the response came from the leading master. A standby responds with a redirect, or with 503 if there is no
+ * leader.
+ */
 export function isFromLeader({ status }: MasterResponse): boolean {
   return status !== 307 && status !== 503;
 }

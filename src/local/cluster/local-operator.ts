@@ -28,7 +28,7 @@ export interface LocalOperator {
 const NS_PER_MS = 1e6;
 
 export function createLocalOperator(ask: LocalMasters['ask'], clock: Clock): LocalOperator {
-  /** Sends a call. The body goes in a field named after the call type in lower case, such as `mark_agent_gone`. */
+  /** Sends a call. The name of the body's field is the call type in lower case, such as `mark_agent_gone`. */
   async function call(type: string, body: object): Promise<void> {
     const response = await ask('POST', '/api/v1', { type, [type.toLowerCase()]: body });
     if (response.status >= 200 && response.status < 300) return;

@@ -104,7 +104,7 @@ export function signalRole(identity: ProcessIdentity | null, signal: NodeJS.Sign
   if (identity !== null && isAlive(identity)) sendSignal(identity.pid, signal);
 }
 
-/** Returns the fatal error from a process's log, or the last log line if there is no such error. */
+/** Returns the fatal error from a process's log. If there is none, returns the last line of the log. */
 function lastLine(path: string): string {
   try {
     const text = readFileSync(path, 'utf8').trimEnd();

@@ -19,8 +19,8 @@ export interface PortRange {
 }
 
 /**
- * Finds a range of free ports on 127.0.0.1. Lock files keep other local clusters from using the range until this
- * process exits. Rejects with code `no-free-ports` if no range is available.
+ * Finds a range of free ports on 127.0.0.1. Until this process exits, lock files prevent other local clusters from
+ * using the range. Rejects with code `no-free-ports` if no range is available.
  */
 export async function claimPortRange(count: number, random: Random): Promise<PortRange> {
   const rangeCount = Math.floor((LAST_PORT - FIRST_PORT + 1) / count);

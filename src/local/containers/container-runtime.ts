@@ -11,8 +11,9 @@ export interface ContainerRuntime {
    */
   launch(spec: ContainerSpec): void;
   /**
-   * Launches a task group. Several groups can share an executor, which is started for the first group. Task events
-   * carry the task's container ID. The executor itself emits only `executor-ended`, after all task events.
+   * Launches a task group. Several groups can share an executor. The executor starts when its first group is launched.
+   * A task's events carry the task's container ID. The executor itself emits only `executor-ended`, after all task
+   * events.
    */
   launchGroup(spec: GroupSpec): void;
   /**
@@ -30,7 +31,7 @@ export interface ContainerSpec {
   readonly command: CommandInfo;
   readonly healthCheck: HealthCheck | null;
   readonly check?: CheckInfo;
-  /** The grace period between SIGTERM and SIGKILL when the task is killed for failing its health check. */
+  /** If the task is killed for failing its health check, this is the grace period between SIGTERM and SIGKILL. */
   readonly killGraceMs: number;
   /** The persistent volumes. Each entry maps a sandbox path to a host directory. */
   readonly volumes: readonly { readonly containerPath: string; readonly hostPath: string }[];
@@ -73,7 +74,7 @@ export type ContainerEvent =
    * reported only once. In a task group, `containerIsGone` is set if the task has already exited.
    */
   | { readonly kind: 'killing'; readonly becauseUnhealthy: boolean; readonly containerIsGone?: boolean }
-  /** The task exited. `killed` is true if the executor had sent it SIGTERM or SIGKILL. */
+  /** The task exited. `killed` is true if the executor had sent SIGTERM or SIGKILL to the task. */
   | {
       readonly kind: 'exited';
       readonly code: number | null;

@@ -73,7 +73,7 @@ export function createExecutorConnection(options: ExecutorConnectionOptions): Ex
     const opened = connect(`/proc/self/fd/${directoryFd}/${EXECUTOR_SOCKET}`);
     socket = opened;
     for (const order of waiting.splice(0)) opened.write(toJsonLine(order));
-    // Read the journal on connect to catch up, and again whenever the executor announces a new event.
+    // Read the journal once connected, to catch up. Read it again whenever the executor announces a new event.
     opened.once('connect', reportEvents);
     opened.on('data', reportEvents);
     opened.once('error', (error) => logger.debug('executor connection failed', { directory, error }));

@@ -6,7 +6,7 @@ import type { ContainerEvent, ContainerSpec } from './container-runtime.ts';
 export const EXECUTOR_SOCKET = 'socket';
 export const EXECUTOR_JOURNAL = 'journal';
 export const EXECUTOR_IDENTITY = 'executor.json';
-/** An executor prints this when its socket is open. */
+/** An executor prints this line once it is listening on its socket. */
 export const EXECUTOR_READY = 'ready\n';
 
 /** A request from the agent to an executor, sent over the executor's socket as one line of JSON. */
@@ -25,8 +25,9 @@ export interface PreparedTask {
 }
 
 /**
- * One event in the executor's journal, which is a JSON Lines file. The agent reads events from this file, so a crash of
- * either process cannot lose or duplicate an event. The executor's socket only signals that the file has grown.
+ * One event in the executor's journal, which is a JSON Lines file. The agent reads events from this file, so no event
+ * is lost or duplicated if the agent or the executor crashes. The executor's socket only signals that the file has
+ * grown.
  */
 export interface JournalEntry {
   readonly event: ContainerEvent;

@@ -22,10 +22,10 @@ export interface ExecutorOptions {
 }
 
 /**
- * Runs a single task like Mesos's command executor, or task groups like Mesos's default executor. The executor starts,
- * checks and kills tasks on request, and writes every event to its journal. It survives agent restarts, and exits when
- * the main process of its last task exits. Child processes left behind by a task keep running, as they do with Mesos's
- * posix launcher.
+ * Runs either a single task (as Mesos's command executor does) or task groups (as Mesos's default executor does). On
+ * request, the executor starts, checks and kills tasks. It writes every event to its journal. The executor survives
+ * agent restarts, and exits when the main process of its last task exits. If a task leaves child processes behind, they
+ * keep running, as they do with Mesos's posix launcher.
  */
 export async function runExecutor({ directory, clock }: ExecutorOptions): Promise<void> {
   process.chdir(directory);

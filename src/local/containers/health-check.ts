@@ -27,8 +27,8 @@ export interface HealthCheckOptions extends Checking<HealthCheck> {
 }
 
 /**
- * Runs a task's health check the way Mesos's executors do. Waits for the initial delay, then probes repeatedly with an
- * interval between probes. Failures during the grace period are ignored until the first success.
+ * Runs a task's health check the way Mesos's executors do. Waits for the initial delay, then probes at the configured
+ * interval. Failures are ignored until the grace period ends or a probe succeeds.
  */
 export async function runHealthCheck(options: HealthCheckOptions): Promise<void> {
   const { check, clock } = options;
@@ -88,7 +88,7 @@ async function repeat(
   }
 }
 
-/** Avoids TypeScript's type narrowing, which assumes that `signal.aborted` cannot change across an `await`. */
+/** This function exists because TypeScript wrongly assumes that `signal.aborted` cannot change across an `await`. */
 function isAborted(signal: AbortSignal): boolean {
   return signal.aborted;
 }

@@ -9,7 +9,10 @@ export function createJournalWriter(path: string): (entry: JournalEntry) => void
   };
 }
 
-/** Returns a function that reads the entries added since its last call. A missing file is treated as empty. */
+/**
+ * Returns a function that reads the journal. Each call returns only the entries added since the previous call. A
+ * missing file is treated as empty.
+ */
 export function createJournalReader(path: string): () => readonly JournalEntry[] {
   let offset = 0;
   return () => {

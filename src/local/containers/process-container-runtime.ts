@@ -17,7 +17,7 @@ import { ownerOf } from './process-table.ts';
 import { removeOldSandboxes, sandboxOf } from './sandbox.ts';
 import { prepareGroup, prepareTask, type TaskPreparationOptions } from './task-preparation.ts';
 
-/** The delay between a task's start and the start of the next spare executor. */
+/** After a task has started, wait this long before starting the next spare executor. */
 const REFILL_MS = 1_000;
 
 /** The wait status that Mesos reports for an executor that was killed (SIGKILL). */
@@ -138,7 +138,7 @@ export function createProcessContainerRuntime(
     },
     recover: (found) => {
       for (const container of found) recoverContainer(runtime, container);
-      // Delete the directories left behind by finished tasks and by executors that were started but never used.
+      // Delete the leftover directories of finished tasks and of unused spare executors.
       for (const name of inherited) {
         const path = join(directory, name);
         if (containers.has(name) || ownerOf(join(path, EXECUTOR_IDENTITY)) !== null) continue;
@@ -248,7 +248,7 @@ async function startExecutor(runtime: Runtime, container: Container): Promise<vo
 function cancel(runtime: Runtime, container: Container, launching: Launch, event: ContainerEvent): void {
   launching.preparing.abort();
   container.launches.delete(launching);
-  // Defer the events, so that the caller does not receive them while its own call is still running.
+  // Defer the events, so that the caller receives them only after its call has returned.
   setImmediate(() => {
     for (const { containerId } of launching.tasks) report(runtime, containerId, event);
     if (container.isUsed || container.launches.size > 0 || !runtime.containers.has(container.id)) return;

@@ -13,7 +13,7 @@ export interface ProcessIdentity {
 
 export type ProcessTable = ReadonlyMap<number, ProcessEntry>;
 
-/** The maximum number of process table scans when pausing a process tree. Rescans catch newly forked children. */
+/** When a process tree is paused, the process table is scanned up to this many times to find newly forked children. */
 const STOP_ROUNDS_MAX = 10;
 /** The maximum number of kill rounds, in case processes keep respawning. */
 const KILL_ROUNDS_MAX = 50;
@@ -92,8 +92,8 @@ export function processTree(table: ProcessTable, roots: Iterable<number>): Reado
 }
 
 /**
- * Sends a signal to `roots` and their process trees. The processes are paused first, because a child forked during the
- * signalling would be missed.
+ * Sends a signal to `roots` and their process trees. The processes are paused first. Otherwise, a process could fork a
+ * child that never receives the signal.
  */
 export function signalTree(roots: readonly number[], signal: 'SIGTERM' | 'SIGKILL'): void {
   const stopped = new Set<number>();

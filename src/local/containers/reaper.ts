@@ -10,8 +10,8 @@ export const CLUSTER_VARIABLE = 'ETCD_MESOS_LOCAL_CLUSTER';
 export const HOST_VARIABLE = 'ETCD_MESOS_LOCAL_HOST';
 
 /**
- * Returns the processes that have the given environment variable, plus their process trees. Including the trees catches
- * daemons that have cleared their environment.
+ * Returns the processes that have the given environment variable, plus their process trees. The trees are needed to
+ * find daemons that have cleared their environment.
  */
 export function markedProcesses(table: ProcessTable, variable: string, value: string): ReadonlySet<number> {
   return processTree(table, processesWithVariable(table, `${variable}=${value}`));

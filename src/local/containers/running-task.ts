@@ -63,7 +63,7 @@ export function startTask({ task, clock, executorPid, onEvent }: TaskOptions): R
   });
   return { kill: (graceMs) => kill(graceMs, false) };
 
-  /** Reports a failed start like Mesos does, by writing the reason to stderr and reporting exit code 1. */
+  /** Handles a failed start as Mesos does: writes the reason to stderr and reports exit code 1. */
   function failToStart(error: unknown): RunningTask {
     writeSync(
       stderr,

@@ -22,7 +22,9 @@ export function linkVolumes(volumes: ContainerSpec['volumes'], sandbox: string):
   for (const { containerPath, hostPath } of volumes) link(hostPath, join(sandbox, containerPath));
 }
 
-/** Links directories from the executor's sandbox into the task's sandbox. Creates missing ones, as Mesos does. */
+/**
+ * Links directories from the executor's sandbox into the task's sandbox. As in Mesos, missing directories are created.
+ */
 export function linkParentPaths(
   paths: NonNullable<ContainerSpec['parentPaths']>,
   parentSandbox: string,

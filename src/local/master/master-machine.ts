@@ -17,7 +17,7 @@ import { recover, registryOf } from './state/recovery.ts';
 
 /**
  * The local Mesos master, implemented as a state machine without I/O. Each input produces an ordered list of actions.
- * The master process connects this machine to an HTTP server, while the simulation calls it directly.
+ * The master process connects this state machine to an HTTP server. The simulation calls the state machine directly.
  */
 export interface MasterMachine {
   /** The caller must execute the returned outputs in order. */
@@ -92,7 +92,7 @@ export function createMasterMachine(options: MasterMachineOptions): MasterMachin
     },
   };
 
-  /** Prepends a `store` output if the registry has changed, so that the change is saved before messages are sent. */
+  /** If the registry has changed, puts a `store` output first, so that the change is saved before messages are sent. */
   function withStore(): readonly MasterOutput[] {
     const registry = registryOf(master);
     const text = JSON.stringify(registry);

@@ -66,10 +66,10 @@ export type MasterToAgent =
       readonly kind: 'reregistered';
       readonly agentId: string;
       readonly pingTimeoutMs: number;
-      /** The tasks that the master launched on this agent but that the agent did not report. */
+      /** The tasks that the master launched on this agent, but that are missing from the agent's report. */
       readonly unknownTasks: readonly AgentTask[];
     }
-  /** Asks the agent to re-register, because the master does not recognize its connection. */
+  /** Asks the agent to re-register, because the master does not recognize the agent's connection. */
   | { readonly kind: 'reregister-asked' }
   | { readonly kind: 'ping' }
   /** The agent has been marked as gone, so it must kill its tasks and exit. */

@@ -59,7 +59,7 @@ export function startAgent(options: AgentProcessOptions): AgentProcess {
   function handle(input: AgentInput): void {
     if (isStopping()) return;
     const outputs = machine.handle(input, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
-    // Checkpoint how many container events were handled, so that a restarted agent neither skips nor repeats any.
+    // Save the number of handled container events, so that a restarted agent neither skips nor repeats an event.
     if (input.kind === 'container' && !outputs.some(({ kind }) => kind === 'persist')) store();
     for (const output of outputs) execute(output);
     if (!isStopping()) alarm.set(machine.nextWakeMs());

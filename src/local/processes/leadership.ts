@@ -3,7 +3,7 @@ import type { LocalMasterInfo } from '../master/state/master-io.ts';
 /** Leader election among masters, implemented by ZooKeeper or by a test double. */
 export interface MasterElection {
   /**
-   * Campaigns for leadership until `close` is called. Calls `onLeader` with the initial leader and after every leader
+   * Takes part in the election until `close` is called. Calls `onLeader` with the initial leader and after every leader
    * change. The argument is `self` if this master was elected, or `null` if no leader is known.
    */
   stand(self: LocalMasterInfo, onLeader: (leader: LocalMasterInfo | null) => void): void;

@@ -120,7 +120,7 @@ export async function startMaster(options: MasterProcessOptions): Promise<Master
   };
 }
 
-/** Throws unless `ip` is a loopback address. The master may lack authentication, so remote access is unsafe. */
+/** Throws unless `ip` is a loopback address. Remote access is unsafe, because authentication may be disabled. */
 function assertLoopback(ip: string): void {
   if (isIPv4(ip) && ip.startsWith('127.')) return;
   const message = `the local Mesos can only listen on a loopback address (127.x.y.z), not on '${ip}'`;

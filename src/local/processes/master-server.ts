@@ -188,7 +188,7 @@ function acceptLink(
   });
 }
 
-/** All kinds of agent messages. The `Record` type makes the compiler report a missing kind. */
+/** All kinds of agent messages. With the `Record` type, the compiler reports any kind that is left out. */
 const AGENT_MESSAGES: Readonly<Record<AgentToMaster['kind'], true>> = {
   register: true,
   reregister: true,

@@ -7,7 +7,7 @@ export interface Alarm {
   stop(): void;
 }
 
-/** The maximum timer delay. A timer with a longer delay fires early, which is harmless. */
+/** The maximum timer delay. If a longer delay is requested, the timer fires early, which is harmless. */
 const WAIT_MS_MAX = 3_600_000;
 
 export function createAlarm(clock: Clock, onDue: () => void): Alarm {

@@ -1,4 +1,4 @@
-/** Maps each action to the JSON field that lists its objects in a `mesos-master --acls` file. */
+/** For each action, the JSON field of a `mesos-master --acls` file that lists the action's objects. */
 export const ACL_OBJECTS = {
   register_frameworks: 'roles',
   run_tasks: 'users',

@@ -21,7 +21,7 @@ interface OperationAction {
   readonly action: Action;
   /** The action's name in Mesos's error messages. */
   readonly name: string;
-  /** Returns the role or principal that the ACLs are checked against for this resource. */
+  /** Returns the resource's role or principal. This value is the object that the ACLs must allow. */
   readonly objectOf: (resource: Resource) => string | undefined;
 }
 

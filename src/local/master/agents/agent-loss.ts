@@ -100,7 +100,7 @@ export function markAgentGone(master: Master, agentId: string): boolean {
   return true;
 }
 
-/** Removes any old agent that has the same address as a new agent. This happens when a host is rebuilt. */
+/** Removes any old agent that has the same address as a new agent, as is the case after a host is rebuilt. */
 export function removeAtSameAddress(master: Master, description: AgentDescription): void {
   const pid = pidOfAgent(description);
   for (const agent of [...master.agents.values()]) {

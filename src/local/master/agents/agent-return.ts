@@ -73,7 +73,10 @@ function toTask(agentId: string, { frameworkId, role, task, executorId, status, 
   };
 }
 
-/** @param mayBeInFlight whether to keep executors that the agent omitted, as their launch may still be in transit */
+/**
+ * @param mayBeInFlight if true, executors that the agent did not report are kept, because their launch messages may
+ * still be in transit
+ */
 export function restoreExecutors(
   agent: Agent,
   reported: readonly AgentExecutor[],
@@ -86,8 +89,9 @@ export function restoreExecutors(
 }
 
 /**
- * Stores the operations that the agent reports. If the agent omits an operation that may still be in transit, the
- * master assumes that it will succeed. Any other omitted operation is reported to the framework as OPERATION_DROPPED.
+ * Stores the operations that the agent reports. If an unreported operation may still be on its way to the agent, the
+ * master assumes that the operation will succeed. For any other unreported operation, the framework receives
+ * OPERATION_DROPPED.
  */
 export function restoreOperations(
   master: Master,

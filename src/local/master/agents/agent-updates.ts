@@ -26,7 +26,7 @@ export function handleTaskUpdate(
   sendEvent(master, framework, { type: 'UPDATE', update: { status } });
 }
 
-/** Frees the resources of an exited task group executor, and notifies the framework. */
+/** Called when a task group's executor has exited. Frees the executor's resources and notifies the framework. */
 export function handleExecutorExit(
   master: Master,
   agent: Agent,
@@ -41,7 +41,10 @@ export function handleExecutorExit(
   });
 }
 
-/** Forwards an operation's outcome to the framework. If the operation has no ID, the master just acknowledges it. */
+/**
+ * Forwards an operation's outcome to the framework. If the operation has no ID, the master only acknowledges the
+ * outcome.
+ */
 export function handleOperationUpdate(master: Master, agent: Agent, outcome: AgentOperation): void {
   const { operationUuid: uuid, frameworkId, operation, state, message, statusUuid } = outcome;
   const framework = master.frameworks.get(frameworkId);

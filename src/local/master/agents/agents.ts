@@ -146,7 +146,7 @@ function ping(master: Master, agent: Agent): void {
   sendToAgent(master, agent, { kind: 'ping' });
 }
 
-/** If an agent receives no ping for this long, it can assume that the master has marked it unreachable. */
+/** After this long without a ping, an agent can assume that it has been marked unreachable. */
 function pingTimeoutMs({ config }: Master): number {
   return config.agentPingTimeoutMs * (config.agentPingTimeoutsMax + 1);
 }

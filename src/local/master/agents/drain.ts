@@ -4,7 +4,7 @@ import { allocateSoon, sendToAgent } from '../state/sending.ts';
 import { tasksOn } from '../state/usage.ts';
 import { markAgentGone, withdrawOffers } from './agent-loss.ts';
 
-/** Kills all tasks on an agent, and stops offering the agent's resources until it is reactivated. */
+/** Kills all tasks on an agent. The agent's resources are not offered until the agent is reactivated. */
 export function drainAgent(
   master: Master,
   agentId: string,
@@ -37,7 +37,7 @@ export function sendDrain(master: Master, agent: Agent): void {
   sendToAgent(master, agent, { kind: 'drain', maxGraceMs, markGone });
 }
 
-/** Completes the drain of each agent that has no tasks or operations left, marking the agent as gone if requested. */
+/** Completes each drain whose agent has no tasks or operations left. If requested, also marks the agent as gone. */
 export function finishDrains(master: Master): void {
   for (const [agentId, drain] of [...master.drains]) {
     if (drain.state !== 'DRAINING' || !master.agents.has(agentId) || isBusy(master, agentId)) continue;

@@ -172,7 +172,7 @@ const frameworkInfo = z.looseObject({
 });
 const suppressed = z.array(z.string()).default([]);
 
-/** Maps each call type to the field name and schema of its body, or to `null` if the call has no body. */
+/** For each call type, the name and schema of the field that holds the body. `null` if the call has no body. */
 export const BODIES = {
   SUBSCRIBE: {
     field: 'subscribe',

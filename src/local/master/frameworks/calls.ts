@@ -70,7 +70,7 @@ export function changeFramework(
   return null;
 }
 
-/** Returns the framework's roles that are listed in `roles`, or all of its roles if `roles` is empty. */
+/** Returns the framework's roles, filtered by `roles`. An empty `roles` list selects all of them. */
 function rolesOf(framework: Framework, roles: readonly string[] = []): readonly string[] {
   return framework.info.roles.filter((role) => roles.length === 0 || roles.includes(role));
 }

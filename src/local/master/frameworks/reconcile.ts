@@ -29,7 +29,7 @@ export function reconcileTask(master: Master, framework: Framework, query: TaskQ
     return;
   }
   const agentId = query.agent_id?.value ?? framework.unreachableTasks.get(taskId)?.agentId;
-  // Do not respond yet if the task could be on an agent that has not re-registered since the failover.
+  // After a failover, the task could be on an agent that has not re-registered yet. In that case, do not respond.
   const isRecovering =
     agentId === undefined ? master.recoveredAgents.size > 0 : master.recoveredAgents.has(agentId);
   if (!isRecovering) sendTaskUpdate(master, framework, taskId, statusOfUnknownTask(master, agentId));

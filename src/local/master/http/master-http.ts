@@ -86,7 +86,7 @@ function redirect({ leadership, config }: Master, { path }: Request): Reply {
   return { status: 307, headers: { location }, body: '' };
 }
 
-/** Handles a scheduler call. The order of the checks and the error messages match Mesos. */
+/** Handles a scheduler call. The checks run in the same order as in Mesos, and give the same error messages. */
 function answerScheduler(
   master: Master,
   request: Request,

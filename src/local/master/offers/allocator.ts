@@ -8,7 +8,7 @@ import {
   subtractResources,
 } from '../../resources/resources.ts';
 
-/** A recipient of offers, which is a framework in one of its roles. */
+/** A recipient of offers: a framework together with one of its roles. */
 export interface Recipient {
   readonly frameworkId: string;
   readonly role: string;
@@ -37,8 +37,8 @@ const MEM_MILLI_MIN = 32_000;
 
 /**
  * Allocates each agent's free resources using dominant resource fairness (DRF). Roles are sorted by dominant share, and
- * so are the frameworks within each role. Reserved resources are offered only to their role. As in Mesos, each
- * framework in turn is offered all remaining resources on the agent that its role can use.
+ * so are the frameworks within each role. Reserved resources are offered only to their role. As in Mesos, the
+ * frameworks take turns. Each is offered everything that is left on the agent and usable by the framework's role.
  */
 export function allocate(
   supplies: readonly Supply[],
@@ -70,7 +70,10 @@ export function isRefused(
   return filters.some(({ resources }) => containsResources(resources, offered));
 }
 
-/** Returns the resources that the role can use, in Mesos's order (unreserved ranges, reserved, unreserved scalars). */
+/**
+ * Returns the resources that the role can use, in Mesos's order: unreserved ranges, then reserved resources, then
+ * unreserved scalars.
+ */
 function offerable(free: Resources, role: string): Resources {
   const unreserved = free.filter((resource) => reservationRole(resource) === null);
   return [

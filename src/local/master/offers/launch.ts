@@ -7,7 +7,7 @@ import { type MasterStatus, sendTaskUpdate, sendToAgent } from '../state/sending
 import { sum } from '../state/usage.ts';
 import { executorProblem, taskProblem } from './launch-validation.ts';
 
-/** The state of an ACCEPT call in progress. `remaining` holds the resources that its operations have not used yet. */
+/** The state of an ACCEPT call in progress. `remaining` holds the offered resources that are still unused. */
 export interface Acceptance {
   readonly framework: Framework;
   readonly agent: Agent;

@@ -26,7 +26,10 @@ function isIndex(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0;
 }
 
-/** Validates nested reservations. Each refinement must be dynamic and use a sub-role of the role that it refines. */
+/**
+ * Validates nested reservations. Each refinement must be dynamic, and its role must be a sub-role of the previous
+ * reservation's role.
+ */
 function reservationProblem(reservations: readonly ReservationInfo[]): string | null {
   for (const [at, { type, role }] of reservations.entries()) {
     if (role === '*') return 'Invalid reservation: role "*" cannot be reserved';

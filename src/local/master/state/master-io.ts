@@ -31,8 +31,8 @@ export type MasterInput =
   | { readonly kind: 'agent-message'; readonly link: string; readonly message: AgentToMaster }
   | { readonly kind: 'agent-link-lost'; readonly link: string }
   /**
-   * This master has won the election and restores its state from `registry`, which is `null` if nothing was stored.
-   * This input is ignored if the master is already the leader.
+   * This master has won the election and must restore its state from `registry` (`null` if nothing was stored). This
+   * input is ignored if the master is already the leader.
    */
   | { readonly kind: 'elected'; readonly registry: Registry | null }
   /** Another master is now the leader, or there is no leader (`null`). Used only with multiple masters. */

@@ -40,7 +40,7 @@ export interface Master {
   readonly links: Map<string, string>;
   /** Agents that were recovered from the registry after a failover and have not re-registered yet. */
   readonly recoveredAgents: Map<string, AgentDescription>;
-  /** The deadline for the agents in `recoveredAgents` to re-register, or `null` if there are none. */
+  /** The time by which the agents in `recoveredAgents` must re-register, or `null` if there are no such agents. */
   recoveredDueMs: number | null;
   readonly unreachableAgents: Map<string, UnreachableAgent>;
   readonly goneAgents: Set<string>;
@@ -61,7 +61,10 @@ export interface Master {
   nextOffer: number;
 }
 
-/** Whether this master leads, or is a standby that redirects to the leader. A standalone master always leads. */
+/**
+ * Whether this master is the leader or a standby. A standby redirects requests to the leader. A standalone master is
+ * always the leader.
+ */
 export type MasterLeadership =
   | { readonly kind: 'leading'; readonly electedWallMs: number }
   | { readonly kind: 'standby'; readonly leader: LocalMasterInfo | null };

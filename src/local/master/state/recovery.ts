@@ -15,7 +15,7 @@ export function registryOf(master: Master): Registry {
   };
 }
 
-/** Restores the state stored by the previous leader, and starts the timeout for agents to re-register. */
+/** Restores the state stored by the previous leader, and sets a deadline for agents to re-register. */
 export function recover(master: Master, registry: Registry): void {
   for (const [id, description] of Object.entries(registry.admitted)) {
     master.recoveredAgents.set(id, description);

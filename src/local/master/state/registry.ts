@@ -37,7 +37,7 @@ export interface MaintenanceWindow {
 }
 export type Unavailability = NonNullable<Offer['unavailability']>;
 
-/** Identifies a machine. An agent belongs to the machine if both its host name and its IP address match. */
+/** Identifies a machine. An agent belongs to the machine if the two have the same host name and the same IP address. */
 export interface MachineId {
   readonly hostname?: string;
   readonly ip?: string;
