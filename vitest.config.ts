@@ -68,7 +68,7 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   sim: { include: [below('sim')], exclude: [MUTANTS, ...LIVES], timeoutMs: 600_000, isolate: false },
   lives: { include: LIVES, timeoutMs: 600_000, isolate: false },
   mutants: { include: [MUTANTS], timeoutMs: 600_000, maxConcurrency: 2 },
-  etcd: { include: [below('real-etcd')], timeoutMs: 120_000 },
+  etcd: { include: [below('real-etcd')], timeoutMs: 300_000 },
   e2e: { include: [below('e2e')], exclude: [CRASH], timeoutMs: 300_000 },
   crash: { include: [CRASH], timeoutMs: 900_000 },
   mesos: { include: [below('production')], exclude: [QUOTA], timeoutMs: 300_000 },

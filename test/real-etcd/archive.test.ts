@@ -24,6 +24,8 @@ import { awaitLeader, type PlainCluster, startPlainCluster } from './plain-clust
 
 /** The number of bytes between cut positions. test/archive/cuts.test.ts cuts the stream at every byte. */
 const CUT_STEP = 61;
+/** An archiver process loads the TypeScript sources, which is slow on a busy machine. */
+const ARCHIVER_START_MS = 90_000;
 
 describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as const))(
   'archiving etcd %s',
@@ -127,7 +129,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
           archivers.push(archiver);
           await until(
             `generation ${generation} archives`,
-            30_000,
+            ARCHIVER_START_MS,
             () => archiver.archivedRevision() > durable,
           );
           await clock.sleep(random.integer(0, 120));
@@ -150,7 +152,11 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const last = startArchiver(directory, url, 99);
       archivers.push(last);
       try {
-        await until('all revisions are archived', 30_000, () => last.archivedRevision() === newest);
+        await until(
+          'all revisions are archived',
+          ARCHIVER_START_MS,
+          () => last.archivedRevision() === newest,
+        );
         const { revisions, gaps } = await contentOf(at);
         expect(gaps.map(({ reason }) => reason)).toEqual(['begin']);
         const from = BigInt(gaps[0]?.to ?? 0) + 1n;

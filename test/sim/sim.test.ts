@@ -25,8 +25,9 @@ describe('the simulation', () => {
 
 /** Each test swaps in a faulty component and expects the corresponding invariant check to fail. */
 describe('the simulation detects', () => {
-  const found = async (faultyParts: FaultyParts, invariant: string): Promise<boolean> => {
-    for (let seed = 1; seed <= 60; seed += 1) {
+  /** @param first a seed that has detected the fault before. Later seeds are tried if it no longer does. */
+  const found = async (faultyParts: FaultyParts, invariant: string, first = 1): Promise<boolean> => {
+    for (let seed = first; seed < first + 60; seed += 1) {
       const { failure } = await runScenario({ seed, faultyParts });
       if (failure?.includes(`${invariant} violated`) === true) return true;
     }
@@ -44,7 +45,7 @@ describe('the simulation detects', () => {
   });
 
   test('a supervisor that does not see that its etcd was removed', async () => {
-    expect(await found({ processes: hideRemoval }, 'S4')).toBe(true);
+    expect(await found({ processes: hideRemoval }, 'S4', 18)).toBe(true);
   });
 });
 
