@@ -18,7 +18,7 @@ const SERVICE_KEYS = [
 export const ACCOUNT_IN_SECRET_STORE = 'dcos-secret-store';
 
 /**
- * Extracts the options that affect permissions from an options file of the DC/OS package, and renames them to the
+ * Takes an options file of the DC/OS package and returns the options that affect permissions, renamed to the
  * scheduler's keys. Returns `null` for any other kind of options file.
  */
 export function packagePermissionOptions({ name, content }: OptionFile): OptionFile | null {
@@ -26,7 +26,7 @@ export function packagePermissionOptions({ name, content }: OptionFile): OptionF
   if (!sections.success) return null;
   const { service = {}, node = {}, etcd = {} } = sections.data;
   const relevant = {
-    // As in the package, the legacy key takes precedence, because `service.name` always has a value.
+    // As in the package, the legacy `framework-name` overrides `service.name`, which always has a value.
     'service.name': etcd['framework-name'] || service['name'],
     'service.user': service['user'],
     'service.service_account': service['service_account'],

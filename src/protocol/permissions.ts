@@ -58,14 +58,16 @@ export function dcosGrants(scope: PermissionScope): readonly DcosGrant[] {
     grant(`agent:task:user:${user}`, 'create'),
     ...(storage === 'persistent' ? forVolumes : []),
     grant(`master:framework:role:${role}`, 'read'),
-    // Unrestricted, as members have no app ID. Mesos still lists only tasks of frameworks that the account may read.
+    // This grant covers all app IDs, because members have none. Even so, Mesos lists a task only if the account may
+    // read the task's framework.
     grant('master:task:app_id', 'read'),
-    // One Mesos action, VIEW_ROLE, guards a role's weight, quota and reservations. DC/OS names it after the weight.
+    // One Mesos action, VIEW_ROLE, guards a role's weight, quota and reservations. DC/OS calls this permission
+    // `weight`.
     ...rolesToView(scope).map((viewed) => grant(`master:weight:role:${viewed}`, 'read')),
   ];
 }
 
-/** Mesos hides a refined reservation unless the principal may also view the role that it refines. */
+/** Mesos shows a refined reservation only if the principal may also view the pre-reserved role. */
 function rolesToView({ role, preReservedRole, storage }: PermissionScope): readonly string[] {
   return preReservedRole === null || storage === 'sandbox' ? [role] : [role, preReservedRole];
 }

@@ -31,7 +31,9 @@ const RESTORE_KEY =
   'Restore the key file from a backup, because running members accept only orders signed with that key. ' +
   'For a new cluster, delete the file to generate a new key.';
 
-/** Parses a key file. Throws an {@link OrderKeyError} if it is not an unencrypted Ed25519 private key in PEM. */
+/**
+ * Parses a key file. Throws an {@link OrderKeyError} unless `pem` is an unencrypted Ed25519 private key in PEM format.
+ */
 export function parseOrderKey(pem: string): OrderKey {
   let privateKey: KeyObject;
   try {

@@ -1,6 +1,6 @@
 import { CodedError } from '../base/errors.ts';
 
-/** A request of the proxy, or to the proxy, has failed. The proxy retries and shows the error in its status. */
+/** A request from or to the proxy has failed. The proxy retries and shows the error in its status. */
 export class ProxyError extends CodedError<
   /** A source does not know the framework or its members. */
   | 'not-found'

@@ -4,7 +4,7 @@ import type { Seat } from '../protocol/record/seat.ts';
 
 /**
  * Adjusts the record after the wall clock has jumped by `byMs`. Otherwise, timeouts would expire too early or too late,
- * and a recovery could underestimate its loss.
+ * and a recovery could underestimate the lost writes.
  */
 export function withShiftedClock(record: ClusterRecord, byMs: number): ClusterRecord {
   const { intent, disruption, outage, recovery } = record;

@@ -88,8 +88,8 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
 
 /**
  * A recovery suspends all other work, except for keeping the supervisors running. Normally, orders wait until a
- * majority of the supervisors is fenced. A recovery's orders do not, because that majority may be lost. Instead, the
- * recovery fences every supervisor that it reaches.
+ * majority of the supervisors is fenced. A recovery cannot wait for this, because that majority may be lost. Instead,
+ * the recovery fences every supervisor that it reaches.
  */
 function decideDuringRecovery(pass: Pass, membership: Membership | null): Decision {
   releaseUnusedSeats(pass, membership);
@@ -172,7 +172,8 @@ const NO_QUORUM = 'membership changes are suspended because no member can comple
  */
 function permittedActions(pass: Pass): Action[] {
   const { generation } = pass.record;
-  // Do not wait for supervisors whose seat is abandoned or has long been unreachable. They may never respond.
+  // Do not wait for a supervisor if its seat is abandoned or has been unreachable for a long time. They may never
+  // respond.
   const holders = pass.record.seats.filter((seat) => seat.data?.started === true && isAwaited(pass, seat));
   const unfenced = holders.filter((seat) => (freshStatus(pass, seat)?.fence.generation ?? 0) < generation);
   if (holders.length === 0 || holders.length - unfenced.length >= quorumOf(holders.length)) {
@@ -205,7 +206,10 @@ function fence(pass: Pass, seat: DraftSeat): void {
   );
 }
 
-/** Keeps only the first order that changes membership or leadership. Such changes must not overlap (invariant S2). */
+/**
+ * Of the orders that change membership or leadership, keeps only the first. Such changes must not overlap (invariant
+ * S2).
+ */
 function withOneClusterChange(actions: readonly Action[]): Action[] {
   let taken = false;
   return actions.filter((action) => {

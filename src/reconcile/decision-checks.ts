@@ -102,7 +102,8 @@ function isExplained(body: OrderBody, { intent, disruption, epoch }: ClusterReco
     case 'member-remove': {
       if (intent === null || !intent.committed) return false;
       const { memberId } = body.args;
-      // The intent may also remove the learner that it adds. Accept any member ID until the learner's ID is recorded.
+      // An intent that adds a learner may remove that learner again. Accept any member ID until the learner's ID is
+      // recorded.
       return (
         intent.remove?.memberId === memberId ||
         (intent.add !== null && (intent.add.memberId ?? memberId) === memberId)
@@ -243,7 +244,7 @@ const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
   });
 };
 
-/** Returns the seat on which the action would stop etcd, if any. */
+/** If the action would stop etcd on a seat, returns that seat. */
 function stoppedBy(action: Action, { seats }: ClusterRecord): Seat | undefined {
   if (action.kind === 'kill') return seats.find(({ task }) => task === action.task);
   const isStop = action.body.kind === 'stop' || action.body.kind === 'defragment';

@@ -61,7 +61,10 @@ export interface Decision {
   /** The new cluster record. It must be stored before `wants` or `actions` are carried out. */
   readonly record: ClusterRecord;
   readonly wants: readonly Want[];
-  /** The actions to run. They may start or kill several members, but make at most one other change to the cluster. */
+  /**
+   * The actions to run. They may start or kill several members. Apart from that, they make at most one change to the
+   * cluster.
+   */
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   readonly health: ClusterHealth;

@@ -22,7 +22,7 @@ export function reinstateSeat(seat: DraftSeat): void {
 interface Consequences {
   /** Whether the member keeps serving until it is replaced or removed, as it does during a planned move. */
   readonly mayServe: boolean;
-  /** Whether the member may be restarted with its existing data if the cluster needs the member. */
+  /** Whether the member may be restarted with its existing data when needed. */
   readonly mayStartAgain: boolean;
   /**
    * The event that puts an abandoned seat back into use, unless its member is already being replaced.
@@ -75,9 +75,9 @@ export const PROVEN = {
   removed: 'etcd says that this member was removed from its cluster',
   unlisted: 'the cluster does not list its member any more',
   notAdopted: 'the cluster that was adopted does not list it',
-  /** A message prefix. The details reported by etcd are appended. */
+  /** A message prefix. The caller appends the details that the supervisor reported. */
   cut: 'its log lacks what its member had reported',
-  /** A message prefix. The number of voters in the majority and the compared revision are appended. */
+  /** A message prefix. The caller appends how many voters agree, and the revision at which they were compared. */
   differs: 'its data differs from that of',
 } as const;
 

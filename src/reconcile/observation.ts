@@ -27,7 +27,7 @@ export interface Spec {
   readonly compactKeepRevisions: number;
   /** The tarball or image that members should run, encoded as in the cluster record. See `ArtifactPin`. */
   readonly artifact: string;
-  /** Set if {@link artifact} is an image and the scheduler has no tarball for agents that cannot start it. */
+  /** Set if {@link artifact} is an image and the scheduler has no tarball for agents that cannot run the image. */
   readonly isImageOnly?: boolean;
   /** URIs of all tarballs that this scheduler can serve, keyed by SHA-256 in lower-case hex. */
   readonly kept: ReadonlyMap<string, string>;
@@ -110,13 +110,17 @@ export interface Observation {
   readonly mesos: {
     /** Whether the scheduler is connected to the Mesos event stream. */
     readonly subscribed: boolean;
-    /** Tasks in the cluster record that the master has not reported since the scheduler last subscribed. */
+    /**
+     * Tasks that are in the cluster record, but that the master has not reported since the scheduler last subscribed.
+     */
     readonly unanswered: ReadonlySet<string>;
     /** Every task that the master has reported, keyed by task ID. Includes tasks that are not in the record. */
     readonly tasks: ReadonlyMap<string, TaskEvidence>;
     /** The seats that Mesos is currently offering, keyed by seat ID. */
     readonly offered: ReadonlyMap<string, OfferedSeat>;
-    /** Agents that were marked gone, or replaced by an agent at the same address that lacks the member's volume. */
+    /**
+     * Agents that were marked gone. An agent is also gone if a new agent has its address but lacks the member's volume.
+     */
     readonly agentsGone: ReadonlySet<string>;
     /** The agents in `agentsGone` that an operator has marked gone, thereby confirming that their hosts are off. */
     readonly markedGone: ReadonlySet<string>;
@@ -131,7 +135,7 @@ export interface Observation {
   readonly archive: ObservedArchive | null;
   /** The newest revision that is old enough to compact. `null` if unknown or if periodic compaction is off. */
   readonly expiredRevision: string | null;
-  /** The cluster's revision at some of the linearizable reads that this scheduler has seen, oldest first. */
+  /** Samples of the cluster's revision, oldest first. Each comes from a linearizable read that this scheduler saw. */
   readonly revisions: readonly { readonly revision: string; readonly ageMs: number }[];
   /** The time since each member last completed a linearizable read, keyed by seat ID. */
   readonly upToDateAgesMs: ReadonlyMap<string, number>;

@@ -152,7 +152,10 @@ export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string)
   if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);
 }
 
-/** Moves a seat to `record.oldDisks`. If that list is full, forgets its oldest disk, preferably one not `kept`. */
+/**
+ * Moves a seat to `record.oldDisks`. If that list is full, drops the oldest disk that is not `kept`. If all disks are
+ * `kept`, drops the oldest one.
+ */
 export function setAside(
   { record, seen }: Pass,
   seat: DraftSeat,

@@ -27,14 +27,20 @@ export function isEveryVoterHealthy({ voters, healthy }: VoterSet): boolean {
   return [...voters].every((id) => healthy.has(id));
 }
 
-/** Checks for a quorum before and after removing a voter (invariant S1). A learner can always be removed. */
+/**
+ * Checks that the cluster has a quorum both before and after a voter's removal (invariant S1). A learner can always be
+ * removed.
+ */
 export function objectionToRemoval(set: VoterSet, memberId: string): Objection {
   if (!set.voters.has(memberId)) return null;
   const voters = new Set([...set.voters].filter((id) => id !== memberId));
   return objectionToChange(set, { voters, healthy: set.healthy });
 }
 
-/** Checks for a quorum before and after promoting a learner (invariant S1). Assumes that the learner is healthy. */
+/**
+ * Checks that the cluster has a quorum both before and after a learner's promotion (invariant S1). Assumes that the
+ * learner is healthy.
+ */
 export function objectionToPromotion(set: VoterSet, memberId: string): Objection {
   return objectionToChange(set, {
     voters: new Set([...set.voters, memberId]),

@@ -27,7 +27,7 @@ const archiveRecordSchema = z.strictObject({
 });
 export type ArchiveRecord = z.infer<typeof archiveRecordSchema>;
 
-/** The full backup that was taken before etcd's minor version was last changed. */
+/** The full backup that was taken before the latest change of etcd's minor version. */
 const upgradeFullSchema = z.strictObject({
   /** The rollout ID. */
   rollout: z.string().min(1),
@@ -64,7 +64,7 @@ const epochSchema = z.strictObject({
     /** A recovery restored the cluster. The cluster ID was known in advance, so the epoch began as `formed`. */
     z.strictObject({
       kind: z.literal('restored'),
-      /** The epoch and the last revision that the data came from. `null` for `--initial-snapshot`. */
+      /** The epoch that the data came from, and the data's last revision. `null` for `--initial-snapshot`. */
       parent: z.strictObject({ epoch: z.number().int().min(1), revision: uint64Text }).nullable(),
       /** The revision at which this epoch began. */
       firstRevision: uint64Text,
@@ -108,7 +108,7 @@ export const recordSchema = z.strictObject({
   size: z.number().int().min(1).max(7),
   /**
    * The value that `--cluster-size` had when an operator last scaled the cluster manually. The scheduler ignores the
-   * option as long as it still has this value. `null` if the option has not been overridden.
+   * option until its value changes. `null` if the option has not been overridden.
    */
   sizeOption: z.number().int().min(1).max(7).nullable(),
   /** The resize in progress, or `null` if there is none. */
@@ -165,7 +165,7 @@ export const recordSchema = z.strictObject({
   /** The reports of the most recent recoveries, oldest first. */
   recoveries: z.array(reportSchema).max(REPORTS_MAX),
   oldDisks: z.array(oldDiskSchema).max(OLD_DISKS_MAX),
-  /** The seats in use whose volumes also hold old data that was not recovered. Only an operator can discard it. */
+  /** Current seats whose volumes also hold old, unrecovered data. Only an operator can discard that data. */
   keptOldData: z.array(z.string().min(1)).max(32),
   /** When the last two automatic recoveries started their epochs. The times are adjusted if the wall clock jumps. */
   automaticAtMs: z.array(wallMs).max(2),

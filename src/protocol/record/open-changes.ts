@@ -47,7 +47,7 @@ export const disruptionSchema = z.strictObject({
   handoverMs: z.number().min(0),
   /** The target of a `move-leader` disruption. `null` for other kinds, which choose a new leader when needed. */
   heir: etcdId.nullable(),
-  /** Whether the disruption has started, so the member no longer counts as healthy. Stored before taking action. */
+  /** Whether the disruption has started. If so, the member no longer counts as healthy. Stored before taking action. */
   begun: z.boolean(),
 });
 export type Disruption = z.infer<typeof disruptionSchema>;
@@ -64,7 +64,9 @@ export type Target = z.infer<typeof targetSchema>;
 /** A rolling update that applies new options, resources or software to one member at a time. */
 export const rolloutSchema = z.strictObject({
   id: z.string().min(1),
-  /** The configuration to roll out, copied from the scheduler's options. Changing them starts a new rollout. */
+  /**
+   * The configuration to roll out, copied from the scheduler's options. Changing those options starts a new rollout.
+   */
   target: targetSchema,
   /** The `options` scope updates only etcd options and resources. The `all` scope also installs the new tarball. */
   scope: z.enum(['options', 'all']),
@@ -88,9 +90,14 @@ export const rolloutSchema = z.strictObject({
     .nullable(),
   /** Seats that need more resources than their agents have. Their members are moved to other agents. */
   noRoom: z.array(z.string().min(1)).max(32),
-  /** How long all members have been healthy. Counting stops once this is long enough for the rollout to continue. */
+  /**
+   * How long all members have been healthy. The value stops growing once it is high enough for the rollout to continue.
+   */
   steadyMs: z.number().min(0),
-  /** The failure that halted the rollout. To continue, an operator must resume it or change the tarball or options. */
+  /**
+   * The failure that halted the rollout. To continue, an operator must resume the rollout or change the tarball or
+   * options.
+   */
   failed: z.strictObject({ slot: slotName, message: z.string().min(1), atMs: wallMs }).nullable(),
 });
 export type Rollout = z.infer<typeof rolloutSchema>;
@@ -126,7 +133,7 @@ export const spaceSchema = z.strictObject({
       waitedMs: z.number().min(0),
       /** The number of defragmentation rounds so far. */
       rounds: z.number().int().min(0),
-      /** The in-use size of the largest member database at the time when NOSPACE recovery gave up. */
+      /** How many bytes were in use in the largest member database when NOSPACE recovery gave up. */
       inUseBytes: z.number().min(0),
     })
     .nullable(),

@@ -24,7 +24,7 @@ export const outageSchema = z.strictObject({
   revisions: z.array(z.strictObject({ revision: uint64Text, atMs: wallMs })).max(64),
   /** The highest revision that any member has reported. */
   knownRevision: uint64Text,
-  /** The tasks whose hosts were declared to be off by the fence command or an operator. */
+  /** The tasks whose hosts are switched off, according to the fence command or an operator. */
   vouched: z.array(z.strictObject({ task: z.string().min(1), by: operatorName })).max(32),
   /** The duration of the outage. */
   waitedMs: z.number().min(0),
@@ -36,7 +36,7 @@ export type Outage = z.infer<typeof outageSchema>;
 /** `quorum-loss` restores the latest state. `restore` and `initial-snapshot` restore a state that an operator chose. */
 const kindSchema = z.enum(['quorum-loss', 'restore', 'initial-snapshot']);
 
-/** The data that a recovery may use. `all` is the most advanced disk plus the archive's later revisions. */
+/** The data that a recovery may use. `all` is the most up-to-date disk plus the archive's later revisions. */
 export const SOURCE_CHOICES = ['all', 'disks', 'archive'] as const;
 export type SourceChoice = (typeof SOURCE_CHOICES)[number];
 
@@ -75,9 +75,9 @@ export const recoverySchema = z.strictObject({
   choice: z.enum(SOURCE_CHOICES),
   /** The point that a `restore` goes back to. */
   point: archivePointSchema.nullable(),
-  /** How many milliseconds of writes may be lost without further approval, or `null` for no limit. */
+  /** How many milliseconds of writes the recovery may lose before it needs further approval, or `null` for no limit. */
   maxLossMs: z.number().min(0).nullable(),
-  /** Whether an operator accepts recovered data in which etcd authentication is disabled. */
+  /** Whether an operator has accepted that etcd authentication may be disabled in the recovered data. */
   mayDropAuthentication: z.boolean(),
   members: z.array(memberEvidenceSchema).max(32),
   /** The sources that turned out to be unusable. `source` is a seat ID, `archive` or `initial-snapshot`. */
@@ -89,7 +89,7 @@ export const recoverySchema = z.strictObject({
   stepStartedAtMs: wallMs,
   /** The time spent waiting for more members to get the data file. */
   waitedMs: z.number().min(0),
-  /** The time in the current step during which a member or a job made no progress. */
+  /** How long a member or a job has been stalled during the current step. */
   stalledMs: z.number().min(0),
   /** The seats that failed to write a draft. They become founders only if no other seat is ready. */
   failedSeats: z.array(z.string().min(1)).max(16),
@@ -145,7 +145,10 @@ export const reportSchema = z.strictObject({
       sourceSeat: z.string().nullable(),
       /** The highest revision that the old cluster is known to have reached. */
       knownRevision: uint64Text,
-      /** The latest time at which the old cluster may have acknowledged a write. The loss bound ends here. */
+      /**
+       * The latest time at which the old cluster may have acknowledged a write. The period of possibly lost writes ends
+       * at this time.
+       */
       servedUntilMs: wallMs,
       loss: lossSchema,
       file: dataFileSchema,
@@ -181,7 +184,7 @@ export const oldDiskSchema = z.strictObject({
   /**
    * - `unread`: the disk will be examined if it returns.
    * - `recovered`: the new epoch has everything that is on the disk.
-   * - `kept`: the disk may hold writes that were not recovered. Only an operator can discard it.
+   * - `kept`: the disk may hold writes that were not recovered. Only an operator can discard such a disk.
    */
   state: z.enum(['unread', 'recovered', 'kept']),
 });

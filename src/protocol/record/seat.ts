@@ -80,8 +80,8 @@ export const seatSchema = z.strictObject({
   /** How long the task has been observed to be unreachable, measured with the monotonic clock. */
   absentMs: z.number().min(0),
   /**
-   * Why the seat was abandoned. Unless its member recovers first, a replacement member is started on a new seat. See
-   * src/reconcile/losses.ts for details on each cause.
+   * Why the seat was abandoned. A replacement member is started on a new seat, unless the old member recovers first.
+   * See src/reconcile/losses.ts for details on each cause.
    */
   lost: z
     .strictObject({
@@ -116,8 +116,8 @@ export const seatSchema = z.strictObject({
 export type Seat = z.infer<typeof seatSchema>;
 
 /**
- * An abandoned seat. The scheduler kills the seat's task, then waits for an offer that lets it release the volume and
- * the reservation.
+ * An abandoned seat. The scheduler kills the seat's task, then releases the volume and the reservation once Mesos
+ * offers them.
  */
 export const leavingSchema = z.strictObject({ seat: seatSchema, reason: z.string().min(1), sinceMs: wallMs });
 export type Leaving = z.infer<typeof leavingSchema>;

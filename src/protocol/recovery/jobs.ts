@@ -19,8 +19,8 @@ export type ArchivePoint = z.infer<typeof archivePointSchema>;
 
 const sourceSchema = z.discriminatedUnion('kind', [
   /**
-   * The member's own disk, including the log entries that it did not know to be committed. With `addArchive`, the
-   * archive's later revisions are added, and the archive wins where the two disagree (invariant S6).
+   * The member's own disk, including log entries that the member did not know to be committed. `addArchive` adds the
+   * archive's later revisions. Where disk and archive disagree, the archive wins (invariant S6).
    */
   z.object({ kind: z.literal('disk'), addArchive: z.boolean() }),
   z.object({ kind: z.literal('archive'), ...archivePointSchema.shape }),
@@ -67,7 +67,7 @@ export type LogReading = z.infer<typeof logReadingSchema>;
 export const dataFileSchema = z.object({
   sha256: sha256Text,
   sizeBytes: z.number().int().min(0),
-  /** The last revision whose changes the file contains. */
+  /** The revision of the last change in the file. */
   revision: uint64Text,
   /** The revision that etcd will report. It is higher than `revision` if the revision was raised. */
   headRevision: uint64Text,
@@ -79,7 +79,9 @@ export const dataFileSchema = z.object({
   archiveRevision: uint64Text.nullable(),
   /** The first revision at which the disk's log disagreed with the archive, or `null` if they agree. */
   forkRevision: uint64Text.nullable(),
-  /** The revision at which the file matches a hash from the live cluster, or `null` if no hash was comparable. */
+  /**
+   * The revision at which the file's hash matches a hash from the live cluster, or `null` if none could be compared.
+   */
   provenRevision: uint64Text.nullable(),
   /** Whether etcd authentication is enabled in the file. */
   authentication: z.boolean(),
@@ -90,7 +92,7 @@ export type DataFile = z.infer<typeof dataFileSchema>;
 
 export const examinationSchema = z.object({
   revision: uint64Text,
-  /** The number of key changes after `afterRevision`, and the first few keys as printable text. */
+  /** The number of changes to keys after `afterRevision`, and the first few of those keys as printable text. */
   changes: z.number().int().min(0),
   keys: z.array(z.string().max(120)).max(10),
   /** The path of the snapshot file, relative to the volume. */
@@ -128,7 +130,7 @@ export const draftSchema = z.object({
   epoch: epochNumber,
   attempt: z.number().int().min(1),
   token: z.string().min(1),
-  /** The hash of the data file, read back from this member's disk before the draft was written. */
+  /** The hash of the data file on this member's disk, computed before the draft was written. */
   sha256: sha256Text,
   clusterId: etcdId,
   memberId: etcdId,
@@ -145,8 +147,8 @@ export const recoveryStatusSchema = z.object({
   /** Whether the volume holds data of an epoch before the member's current one. */
   hasOldEpochs: z.boolean(),
   /**
-   * The time since the start of this member's last successful linearizable read of the current data, or `null` if
-   * unknown. A read also counts if a quorum rejected it as unauthenticated.
+   * How long ago this member began its last successful linearizable read, or `null` if unknown. Only reads of the
+   * current data count. A read that a quorum rejected as unauthenticated also counts as successful.
    */
   quorumAgeMs: z.number().min(0).nullable(),
 });

@@ -3,18 +3,18 @@ import { slotName, uint64Text } from '../identifiers.ts';
 import { lossSchema, SOURCE_CHOICES } from '../record/recovery.ts';
 
 /**
- * What has become of a member of a cluster that has no quorum.
+ * The state of a member while the cluster has no quorum.
  * - `present`: the supervisor responds, and the member can run.
  * - `broken`: the supervisor responds, but etcd cannot run on the member's data.
  * - `silent`: Mesos reports the task as running or starting, but the supervisor does not respond.
  * - `unreachable`: Mesos has lost contact with the task or says that it is gone. The member may still be running.
  * - `ended`: the member is not running, but its disk may return.
- * - `gone`: the member is not running, and its disk is lost or is no longer awaited.
+ * - `gone`: the member is not running, and its disk is lost or the scheduler has stopped waiting for the disk.
  */
 const FATES = ['present', 'broken', 'silent', 'unreachable', 'ended', 'gone'] as const;
 export type Fate = (typeof FATES)[number];
 
-/** Tells operators where a cluster without a quorum stands, and which recoveries are possible. */
+/** Describes an outage for operators: the state of the cluster, and which recoveries are possible. */
 export const outlookSchema = z.object({
   /** Identifies the outage, so that an operator's approval cannot apply to a later one. */
   outage: z.string(),

@@ -7,8 +7,8 @@ import type { OrderKey } from '../signature.ts';
 import { sha256Text } from './jobs.ts';
 
 /*
- * A ticket permits downloads of one file during a recovery. Its times come from the clock of the scheduler that signed
- * it and are never compared with another host's wall clock, so clock skew cannot block a recovery.
+ * A ticket permits downloads of one file during a recovery. The times in a ticket come from the signing scheduler's
+ * clock. They are never compared with another host's wall clock, so clock skew cannot block a recovery.
  */
 
 /** The request header that carries a ticket. Tickets are not put in URLs, because URLs end up in logs. */
@@ -51,7 +51,7 @@ export function signTicket(grant: TicketGrant, key: OrderKey, nowMs: number): st
 
 export interface TicketCheck extends Pick<Ticket, 'cluster' | 'file'> {
   readonly publicKey: KeyObject;
-  /** Returns the time on the clock that issued the ticket. Called only if the ticket is otherwise valid. */
+  /** Returns the current time on the signing scheduler's clock. Called only if the ticket is otherwise valid. */
   readonly nowMs: (ticket: Ticket) => number;
 }
 

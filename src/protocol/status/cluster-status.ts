@@ -101,7 +101,7 @@ export function memberRow(member: PublishedMember): MemberRow {
 function stateOf(member: PublishedMember): string {
   if (member.seat === null) return 'waiting for an offer';
   if (member.healthy) return 'healthy';
-  // `phase` is the supervisor's last report, which may be older than the loss of its task.
+  // `phase` comes from the supervisor's last report. The task may have been lost since then.
   const isLost = /GONE|UNREACHABLE|LOST|UNKNOWN|DROPPED|FAILED|KILLED|FINISHED/.test(member.mesosState ?? '');
   if (isLost && member.phase === 'running' && member.revision === null) return 'no response';
   return member.phase ?? 'no response';

@@ -94,7 +94,7 @@ export function outageLines({ recovery: { outlook } }: PublishedView): readonly 
 }
 
 /**
- * For each unreachable host that holds up a recovery, the command that marks its agent as gone.
+ * Lists the commands that mark agents as gone, one for each unreachable host that blocks a recovery.
  * @param isDcos whether the reader uses the DC/OS CLI
  */
 export function markGoneLines({ recovery, mesos }: PublishedView, isDcos: boolean): readonly StatusLine[] {
@@ -104,7 +104,7 @@ export function markGoneLines({ recovery, mesos }: PublishedView, isDcos: boolea
   return [
     statusLine(null, 'If a host is switched off, mark its agent as gone. This cannot be undone.'),
     statusLine(null, 'This confirms that etcd is not running there and will not resume.'),
-    statusLine(null, highlight('If it is only cut off, two clusters may accept writes.', 'warning')),
+    statusLine(null, highlight('If the host is still running, two clusters may accept writes.', 'warning')),
     ...[...hosts].map(([agentId, hostname]) =>
       statusLine(
         hostname,

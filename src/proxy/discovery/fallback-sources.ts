@@ -11,7 +11,10 @@ interface Fallback {
   readonly name: 'dns' | 'master';
   readonly find: ((signal: AbortSignal) => Promise<readonly MemberAddress[]>) | null;
   readonly isWanted: () => boolean;
-  /** The interval between lookups. While no member is usable, it starts at {@link FIRST_RETRY_MS} and grows to this. */
+  /**
+   * The interval between lookups. While no member is usable, the interval starts at {@link FIRST_RETRY_MS} and grows to
+   * this value.
+   */
   readonly everyMs: number;
 }
 
@@ -21,7 +24,7 @@ const LOOKUP_MS_MAX = 30_000;
 const DNS_EVERY_MS = 2_000;
 const MASTER_EVERY_MS = 30_000;
 
-/** DNS lags behind and its records have no order, so it is no longer used once the proxy has had a view. */
+/** The proxy stops using DNS once it has received a view, because DNS records lag behind and have no version. */
 export async function pollDns(discovery: Discovery, signal: AbortSignal): Promise<void> {
   const isWanted = (): boolean => discovery.table.known.view === null;
   await poll(discovery, { name: 'dns', find: discovery.findInDns, isWanted, everyMs: DNS_EVERY_MS }, signal);

@@ -13,7 +13,10 @@ const LOOKUP_MS_MAX = 10_000;
 const LOOKUP_FIRST_MS = 1_000;
 const LOOKUP_EVERY_MS_MAX = 5_000;
 
-/** Polls the scheduler's API until `signal` aborts. If no known address responds, asks the master for the current one. */
+/**
+ * Polls the scheduler's API until `signal` aborts. If no known address responds, asks the master for the API's current
+ * address.
+ */
 export async function pollScheduler(discovery: Discovery, signal: AbortSignal): Promise<void> {
   const { clock, board, table, schedulers, master } = discovery;
   if (schedulers.length === 0 && master === null) return board.noteUnused('scheduler');

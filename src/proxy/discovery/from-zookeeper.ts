@@ -4,7 +4,7 @@ import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { ProxyError } from '../proxy-error.ts';
 import { type Discovery, endpointsSchema, viewIn } from './sources.ts';
 
-/** The delay before a retry, and between two checks of whether the view names another node. */
+/** The delay before a retry. Also the interval for checking whether the view names a different ZooKeeper node. */
 const RETRY_MS = 500;
 const SESSION_MS_MAX = 2_000;
 

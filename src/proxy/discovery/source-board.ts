@@ -2,7 +2,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { SOURCE_NAMES, type SourceName, type SourceStatus } from '../../protocol/api/proxy-status.ts';
 
-/** Remembers how each source did last, and logs changes. */
+/** Remembers whether each source last worked or failed, and logs when that changes. */
 export class SourceBoard {
   readonly #log: Logger;
   readonly #statuses = new Map<SourceName, SourceStatus>();

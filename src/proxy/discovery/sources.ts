@@ -25,7 +25,7 @@ export interface Sources {
   readonly openZooKeeper: (servers: ZooKeeperUrl['servers']) => ZooKeeper;
 }
 
-/** What the loop of each source works with. */
+/** The dependencies that the loops of all sources share. */
 export interface Discovery extends Sources {
   readonly clock: Clock;
   readonly transport: HttpTransport;

@@ -13,7 +13,8 @@ export interface Dns {
 
 /**
  * Finds the members in Mesos-DNS. A member's task publishes its client and supervisor ports under one host name. The
- * standard `_etcd-client._tcp` records cover members that an earlier release launched, and records made by hand.
+ * standard `_etcd-client._tcp` records are read too, because they list members that an earlier release launched or that
+ * an operator added to DNS by hand.
  */
 export async function findInDns(dns: Dns, domain: string): Promise<readonly MemberAddress[]> {
   const lookUp = async (service: string) => {

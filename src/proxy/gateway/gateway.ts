@@ -15,7 +15,10 @@ export interface GatewayOptions {
 
 /** How long a new client waits for a usable member. gRPC clients allow 20 seconds for connecting. */
 const WAIT_MS_MAX = 15_000;
-/** How long requests in flight may take to finish. Watches never finish, so they are cut and resume elsewhere. */
+/**
+ * How long requests in flight may take to finish. Watches never finish, so the proxy cuts them off and the clients
+ * resume them on another member.
+ */
 const GRACE_MS: Readonly<Record<Eviction | 'proxy-stopping', number>> = {
   'old-epoch': 0,
   'member-failing': 1_000,
@@ -79,7 +82,7 @@ export class Gateway {
     }
   }
 
-  /** Drains all connections. Keep calling {@link review} until none is open. */
+  /** Drains all connections. Keep calling {@link review} until all of them are closed. */
   stop(): void {
     this.#isStopping = true;
     const nowMs = this.#options.clock.monotonicMs();

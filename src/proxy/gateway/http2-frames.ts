@@ -1,12 +1,12 @@
-/* Follows the frame boundaries in what an HTTP/2 server sends (RFC 9113, section 4.1). Payloads are never read. */
+/* Tracks the frame boundaries in the output of an HTTP/2 server (RFC 9113, section 4.1). Payloads are never read. */
 
 const HEADER_BYTES = 9;
 const TYPE = { headers: 1, settings: 4, pushPromise: 5, goAway: 7, continuation: 9 } as const;
 const END_HEADERS = 0x4;
 
 /**
- * A GOAWAY frame without an error and with the highest stream ID (section 6.8). The client finishes its requests on
- * this connection, and opens another connection for new ones.
+ * A GOAWAY frame that reports no error and carries the highest possible stream ID (section 6.8). The client finishes
+ * its requests on this connection, and opens another connection for new ones.
  */
 export const GO_AWAY = Uint8Array.of(0, 0, 8, TYPE.goAway, 0, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0);
 
@@ -25,7 +25,10 @@ export class FrameTracker {
     return this.protocol === 'http2' && this.#headerBytes + this.#payloadLeft === 0 && !this.#isInHeaderBlock;
   }
 
-  /** Consumes the next bytes. With `stopsAtBoundary`, it stops at the first boundary. Returns the number consumed. */
+  /**
+   * Consumes the next bytes. If `stopsAtBoundary` is set, stops at the first frame boundary. Returns the number
+   * consumed.
+   */
   consume(bytes: Uint8Array, stopsAtBoundary = false): number {
     let at = 0;
     while (at < bytes.length && this.protocol !== 'other') {
@@ -43,7 +46,7 @@ export class FrameTracker {
     if (at < 3) this.#length = at === 0 ? byte : this.#length * 256 + byte;
     else if (at === 3) this.#type = byte;
     else if (at === 4) this.#isInHeaderBlock = carriesHeaders(this.#type) && (byte & END_HEADERS) === 0;
-    // A server begins with a SETTINGS frame, which has no flags and stream ID 0.
+    // A server begins with a SETTINGS frame, which has stream ID 0 and no flags.
     if (this.protocol === 'unknown' && at >= 3 && byte !== (at === 3 ? TYPE.settings : 0))
       this.protocol = 'other';
     this.#headerBytes = (at + 1) % HEADER_BYTES;

@@ -11,15 +11,18 @@ export const SOCKET_OPTIONS = {
 
 /** Long enough for TCP to repeat one lost SYN. */
 const CONNECT_MS_MAX = 1_500;
-/** How long a draining connection must be silent to count as idle, if it cannot be sent a GOAWAY. */
+/** If a GOAWAY cannot be sent, a draining connection counts as idle after this much silence. */
 const IDLE_MS = 500;
-/** All links read their member's data into this buffer, so that an idle link needs none. */
+/** All links read their member's data into this buffer, so that an idle link needs no buffer of its own. */
 const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
 
 export interface LinkPorts {
-  /** Writes as much as the socket takes without waiting, and returns the number of bytes. Keeps no reference to them. */
+  /** Writes as many bytes as the socket accepts immediately, and returns their count. Keeps no reference to `bytes`. */
   readonly writeNow: (socket: Socket, bytes: Uint8Array) => number;
-  /** Called once. `isUnused` means that the member was never reached and the client is untouched. */
+  /**
+   * Called once. `isUnused` means that the member was never reached, so the client's socket can be used for another
+   * link.
+   */
   readonly onEnd: (link: Link, isUnused: boolean) => void;
 }
 
@@ -64,7 +67,7 @@ export class Link {
     }
   }
 
-  /** Closes a draining link if its time is up, or if it is idle and the client cannot be asked to leave. */
+  /** Closes a draining link at its deadline. If a GOAWAY cannot be sent, closes the link as soon as it is idle. */
   tick(nowMs: number): void {
     const drain = this.#drain;
     if (drain === null) return;
@@ -95,7 +98,7 @@ export class Link {
     client.resume();
   }
 
-  /** Returns `false` to pause the member until the client has caught up. */
+  /** Returns `false` to pause reading from the member until the client has caught up. */
   #fromMember(bytes: Uint8Array): boolean {
     const size = this.#frames.consume(bytes, this.#wantsGoAway);
     this.#send(this.#client, bytes.subarray(0, size));

@@ -3,7 +3,7 @@ import { viewMemberSchema } from '../../protocol/api/endpoint-view.ts';
 
 const { slot, seat, supervisor } = viewMemberSchema.shape;
 
-/** Where a member may be. An endpoint view knows all fields, but DNS may know only the client URL. */
+/** A possible address of a member. An endpoint view provides all fields, but DNS may provide only the client URL. */
 export const memberAddressSchema = z.object({
   ...viewMemberSchema.shape,
   slot: slot.nullable(),
@@ -16,7 +16,7 @@ export function bareAddress(client: string, supervisorUrl: string | null): Membe
   return { client, supervisor: supervisorUrl, slot: null, seat: null, zone: null, draining: false };
 }
 
-/** Returns the host, without the brackets of an IPv6 address, and the port. */
+/** Returns the URL's host and port. An IPv6 address is returned without brackets. */
 export function socketAddressOf(url: string): { readonly host: string; readonly port: number } {
   const { hostname, port, protocol } = new URL(url);
   return { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || (protocol === 'https:' ? 443 : 80)) };

@@ -9,7 +9,7 @@ export interface FollowedEpoch {
   readonly epoch: number | null;
   /** Only members with this etcd cluster ID get connections. `null` if the epoch has begun but has no member yet. */
   readonly clusterId: string | null;
-  /** The highest revision seen. It takes the place of the epoch if no supervisor is known. */
+  /** The highest revision seen. If no supervisor is known, the proxy compares revisions instead of epochs. */
   readonly revision: bigint;
 }
 
@@ -20,7 +20,8 @@ export function withView(followed: FollowedEpoch | null, view: EndpointView): Fo
 }
 
 /**
- * Applies the members' latest reports. One supervisor that knows of a later epoch is enough to end the current one.
+ * Applies the members' latest reports. The proxy leaves the current epoch as soon as any supervisor reports a later
+ * epoch.
  * @param mayChangeCluster whether the reports may select another cluster
  */
 export function withReports(
@@ -46,7 +47,10 @@ function commonestCluster(reports: readonly MemberReport[]): string | null {
   return [...groups].toSorted(([, a], [, b]) => b.length - a.length)[0]?.[0] ?? null;
 }
 
-/** A later epoch never has a lower revision (invariant S7). The proxy stays with its cluster while that has a leader. */
+/**
+ * A later epoch never has a lower revision (invariant S7). The proxy does not switch clusters while its current cluster
+ * has a leader.
+ */
 function byRevision(followed: FollowedEpoch | null, reports: readonly MemberReport[]): FollowedEpoch | null {
   const serving = reports.filter(knowsLeader).toSorted((a, b) => Number(b.revision - a.revision));
   const best = serving.find(({ clusterId }) => clusterId === followed?.clusterId) ?? serving[0];

@@ -13,11 +13,17 @@ export interface MemberChecksOptions {
   readonly ask: (address: MemberAddress, signal: AbortSignal) => Promise<MemberReport>;
 }
 
-/** Supervisors have room for few long polls, which are left to the scheduler. They poll etcd at this same interval. */
+/**
+ * The proxy uses no long polls, because a supervisor allows only a few and the scheduler needs them. Supervisors poll
+ * etcd at this same interval.
+ */
 const CHECK_EVERY_MS = 500;
 const CHECK_MS_MAX = 2_000;
 
-/** Returns a function that starts to poll each new member of the table, until it leaves the table or `signal` aborts. */
+/**
+ * Returns a function that starts polling each new member in the table. Polling stops when the member leaves the table
+ * or `signal` aborts.
+ */
 export function createMemberChecks(options: MemberChecksOptions, signal: AbortSignal): () => void {
   const polled = new WeakSet<KnownMember>();
   return () => {

@@ -11,7 +11,9 @@ export interface MemberReport {
   readonly cluster: string | null;
   readonly slot: string | null;
   readonly seat: string | null;
-  /** The highest epoch that the supervisor knows to have begun. Its own data may still be from an earlier one. */
+  /**
+   * The latest epoch that has begun, as far as the supervisor knows. The member's data may be from an earlier epoch.
+   */
   readonly epoch: number | null;
   /** The etcd cluster ID of the data in that epoch, or `null` if the member has none yet. */
   readonly clusterId: string | null;

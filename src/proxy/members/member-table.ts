@@ -13,7 +13,7 @@ import { type KnownMember, latestReport, type Routing } from './routing.ts';
 
 const addresses = z.array(memberAddressSchema).max(VIEW_MEMBERS_MAX).default([]);
 
-/** What a proxy keeps across restarts. `master` and `dns` are the addresses that those sources gave last. */
+/** What a proxy keeps across restarts. `master` and `dns` hold the latest addresses from those two sources. */
 export const savedMembersSchema = z.object({
   view: endpointViewSchema.nullable(),
   master: addresses,
@@ -27,24 +27,31 @@ export interface MemberTableOptions {
   readonly saved: SavedMembers | null;
   /** This machine's IP addresses. */
   readonly localHosts: readonly string[];
-  /** The proxy's zone. If `null`, it is the zone of a member on this machine. */
+  /** The proxy's zone. If `null`, the proxy uses the zone of a member on this machine. */
   readonly zone: string | null;
   readonly onChange: () => void;
 }
 
-/** How long all supervisors of the followed cluster must be silent before another cluster can take its name. */
+/**
+ * The proxy may switch to another cluster of the same name once all supervisors of the followed cluster have been
+ * silent for this long.
+ */
 export const CLUSTER_GONE_MS = 10_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /**
  * Combines what the sources and the members report. The newest endpoint view names the members. Addresses from DNS,
- * from the master or from an older view never replace it, but are checked too, in case all its members are gone.
+ * from the master or from an older view never replace that view. The proxy still checks them, in case all members in
+ * the view are gone.
  */
 export class MemberTable {
   readonly #options: MemberTableOptions;
   #known: SavedMembers = { view: null, master: [], dns: [] };
   #viewFrom = 'saved';
-  /** The members of an older view of this epoch. A scheduler that has lost its record may start a lower generation. */
+  /**
+   * The members of an older view of this epoch. A scheduler that has lost its record may restart with a lower
+   * generation.
+   */
   #older: readonly MemberAddress[] = [];
   #members: readonly KnownMember[] = [];
   #followed: FollowedEpoch | null = null;
@@ -70,7 +77,7 @@ export class MemberTable {
     return this.#viewFrom;
   }
 
-  /** The view that a source offers but the proxy does not follow: an earlier epoch, or a second cluster. */
+  /** A view that the proxy has received but ignores, because it describes an earlier epoch or a second cluster. */
   get ignored(): EndpointView | null {
     return this.#ignored?.view ?? null;
   }
@@ -136,7 +143,7 @@ export class MemberTable {
       this.#accept(this.#ignored.view, this.#ignored.from);
       this.#listMembers();
     } else if (this.#isOpen || (this.#areSourcesTried && areAllChecked)) {
-      // Wait for all first reports, because the first member to respond could be one of an old epoch.
+      // Wait for all first reports, because the first member to respond could belong to an old epoch.
       this.#follow(withReports(this.#followed, reports, isGone && this.#known.view === null));
       this.#isOpen = this.#followed !== null;
     }
@@ -161,7 +168,7 @@ export class MemberTable {
     const { localHosts } = this.#options;
     const isLocal = ({ client }: MemberAddress): boolean => localHosts.includes(socketAddressOf(client).host);
     const zone = this.#options.zone ?? all.find(isLocal)?.zone ?? null;
-    // An abandoned seat can have the same ports as its successor, so prefer the one that stays.
+    // An abandoned seat can have the same ports as its successor, so prefer the seat that is not draining.
     const unique = [...Map.groupBy(all, ({ client }) => client).values()].flatMap(
       (same) => same.find((address) => inView.includes(address) && !address.draining) ?? same.slice(0, 1),
     );

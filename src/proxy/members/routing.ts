@@ -82,7 +82,7 @@ export function pickMember(routing: Routing, tried: ReadonlySet<KnownMember>): K
 export type Eviction = 'old-epoch' | 'member-leaving' | 'member-failing';
 
 /**
- * Returns `null` if the connections may stay. Without a better member, they stay even on a failing one.
+ * Returns `null` if the connections may stay. They stay even on a failing member if no better member exists.
  * @param clusterId the cluster ID that the member had when the connections were made
  */
 export function evictionOf(member: KnownMember, clusterId: string | null, routing: Routing): Eviction | null {

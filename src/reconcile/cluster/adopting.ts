@@ -18,7 +18,7 @@ import { tokenOf } from './formation.ts';
 /**
  * Rebuilds a cluster record that was lost while no member was running. The scheduler finds the seats by their
  * reservation labels and launches supervisors to read the volumes. During adoption, no seats are added and no volumes
- * are initialized. The scheduler starts a member only after identifying the cluster that its data belongs to.
+ * are initialized. The scheduler starts a member only after finding out which cluster the member's data belongs to.
  */
 export function adopt(pass: Pass): void {
   wakeWithin(pass, BUSY_WAKE_MS);
@@ -260,7 +260,7 @@ function dataOf({ number, attempt }: ClusterOrigin): NonNullable<DraftSeat['data
   return { epoch: number, attempt, started: true, memberId: null, floor: null };
 }
 
-/** Raises the scheduler's generation above any that a supervisor has seen, so that its orders are accepted. */
+/** Raises the generation above the highest one that any supervisor has seen, so that supervisors accept new orders. */
 function raiseGeneration(pass: Pass): void {
   const { record } = pass;
   const seen = record.seats.map((seat) => freshStatus(pass, seat)?.fence.generation ?? 0);

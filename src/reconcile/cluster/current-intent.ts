@@ -78,7 +78,7 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
     return;
   }
   if (adding === undefined || addSeat === undefined) {
-    // Keep a healthy voter until its replacement is ready, regardless of why its seat was abandoned.
+    // Keep a healthy voter until its replacement is ready, regardless of why the voter's seat was abandoned.
     const isServing = membership.set.healthy.has(intent.remove?.memberId ?? '');
     if (removing !== undefined && (intent.add === null || !isServing)) {
       // Check the replacement again, because it may have failed since the intent was created (invariant S1).
@@ -138,7 +138,7 @@ function bringUpLearner(
   order(pass, membership.contact.seat, { kind: 'member-promote', args }, reason);
 }
 
-/** Whether etcd failed to start because the member list changed after the join order was sent. */
+/** Whether etcd failed to start because the member list in the join order was out of date. */
 function hasOutdatedList({ phase, etcd, floor }: MemberStatus): boolean {
   const line = etcd?.lastExit?.line ?? '';
   return phase === 'backing-off' && floor === null && line.includes('error validating peerURLs');
@@ -158,7 +158,7 @@ function startLearner(pass: Pass, membership: Membership, seat: DraftSeat, learn
   order(pass, seat, { kind: 'start', args }, `${seat.slot} is joining as a learner`);
 }
 
-/** How long to try transferring leadership before removing a member that is still the leader. */
+/** How long to try transferring leadership away from a member. After this time, the member is removed anyway. */
 const LEADER_REMOVAL_WAIT_MS = 600_000;
 
 function remove(
@@ -208,7 +208,9 @@ function waitForSuccessor(pass: Pass, intent: Draft<Intent>): void {
   block(pass, 'waits-for-successor', intent.slot, 'waiting for the new volume to be prepared');
 }
 
-/** The voter IDs to send with an order. The supervisor rejects the order if etcd's voters differ (invariant S1). */
+/**
+ * The voter IDs to send with an order. The supervisor rejects the order if etcd lists different voters (invariant S1).
+ */
 function votersOf(membership: Membership): string[] {
   return [...membership.set.voters].sort();
 }

@@ -92,7 +92,7 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
   const { disruption } = pass.record;
   if (disruption === null) return;
   const seat = seatById(pass, disruption.seat);
-  // Cancel the disruption. If its task was already killed, `keepMembersRunning` takes care of the relaunch.
+  // Cancel the disruption. If the member's task was already killed, `keepMembersRunning` takes care of the relaunch.
   if (seat === undefined || seat.lost !== null || pass.record.epoch.phase !== 'formed') {
     pass.record.disruption = null;
     return;
@@ -215,7 +215,7 @@ function defragmentLimitMs(dbSizeBytes: number): number {
   return Math.min(DEFRAGMENT_MS_MAX, 60_000 + Math.ceil(dbSizeBytes / 20_000));
 }
 
-/** How long a disruption can wait before it is cancelled. A much later restart would surprise the operator. */
+/** A disruption is cancelled after waiting this long, because an operator would not expect a restart so much later. */
 const GIVE_UP_MS = 600_000;
 
 /** Whether the disruption has timed out. A wall-clock jump shortens or extends the timeout, which is harmless. */

@@ -61,8 +61,8 @@ function prepareMembers(pass: Pass): void {
 }
 
 /**
- * Before the cluster is bootstrapped, replaces seats whose etcd version has a serious known bug. Returns an error
- * message if a replacement would not help because the configured tarball contains the same version.
+ * Before the cluster is bootstrapped, replaces seats whose etcd version has a serious known bug. If the configured
+ * tarball contains the same version, a replacement would not help, so an error message is returned.
  */
 function retireDefectiveSeats(pass: Pass): string | null {
   let found: string | null = null;

@@ -25,7 +25,7 @@ export function moveFromMaintenance(pass: Pass, membership: Membership | null): 
   abandonSeat(seat, { cause: 'maintenance', message });
 }
 
-/** Whether to cancel a move because maintenance was called off, a repair is more urgent, or the task has exited. */
+/** Whether to cancel a move. The reasons are cancelled maintenance, a more urgent repair, or a task that has exited. */
 function mayStay(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { intent, seats } = pass.record;
   if (intent?.committed === true && intent.remove?.seat === seat.id) return false;

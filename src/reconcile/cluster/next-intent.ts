@@ -66,8 +66,8 @@ function removalOfUnknownMember(pass: Pass, membership: Membership): Change | un
 }
 
 /**
- * Whether the member is unexpected. This applies to a learner that the scheduler is not currently adding, and to a
- * voter that has never started and has no seat.
+ * Whether the member is unexpected. A learner is unexpected unless the scheduler is currently adding it. A voter is
+ * unexpected if it has never started and has no seat.
  */
 function isUnexplained(pass: Pass, membership: Membership, member: EtcdMember): boolean {
   const { id, name } = member;

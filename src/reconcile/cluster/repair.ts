@@ -33,8 +33,8 @@ function prepareSuccessors(pass: Pass, membership: Membership): void {
     if (member === undefined && !isPrepared(pass, seat)) {
       orderPrepare(pass, seat, 'a new member');
     } else if (member !== undefined && status.phase === 'idle' && status.identity === null) {
-      // etcd lists this member, so its volume must have lost its data. A rebuilt cluster record may not know that the
-      // data existed, so record that now.
+      // etcd lists this member, so its volume must have lost its data. Note in the cluster record that the seat had
+      // data, because a rebuilt record may lack this fact.
       const { number: epoch, attempt } = pass.record.epoch;
       seat.data = { epoch, attempt, started: true, memberId: member.id, floor: null };
       abandonSeat(seat, {
@@ -65,7 +65,7 @@ function resolveDuplicateSeats(pass: Pass, membership: Membership): void {
 }
 
 /**
- * Picks which of a slot's two seats to keep, and never picks a seat without a member. Prefers a learner to a voter,
+ * Picks which of a slot's two seats to keep. Only a seat with a member can be picked. Prefers a learner to a voter,
  * because the learner is replacing the voter. Otherwise, prefers a healthy member.
  */
 function preferredOf(membership: Membership, one: DraftSeat, other: DraftSeat): DraftSeat | undefined {

@@ -203,7 +203,10 @@ function waitsForPeer(pass: Pass, seat: DraftSeat): boolean {
 
 const STAGGER_MS_MAX = 5_000;
 
-/** Whether a founder's draft is missing. Its supervisor will reject `start-draft`, then report the data as missing. */
+/**
+ * Whether a founder's draft is missing. If so, the supervisor will reject `start-draft`, then report the data as
+ * missing.
+ */
 function hasLostDraft(seat: DraftSeat, status: MemberStatus): boolean {
   return showsEarlierEpoch(seat, status) && status.dataProblem === null && status.recovery !== undefined;
 }
@@ -293,7 +296,8 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
         `but is kept until all members are healthy`;
       block(pass, 'surplus-kept', seat.slot, message);
     } else if (offered.has(seat.id) && isNameTaskOver(pass, seat)) {
-      // A newly launched task has no status yet, but uses part of the reservation. Releasing now would leak that part.
+      // A newly launched task has no status yet, but uses part of the reservation. Releasing the seat now would leave
+      // that part reserved.
       if (evidence === undefined && offered.get(seat.id)?.complete === false) continue;
       pass.wants.push({ kind: 'release', seat: seat.id, reason });
     }

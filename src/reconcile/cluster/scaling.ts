@@ -24,8 +24,8 @@ import { isEveryVoterHealthy, type Objection, objectionToRemoval, quorumOf } fro
 
 /*
  * Changes the cluster size. To scale up, `repair` adds a member to each empty slot. To scale down, the `decommission`
- * plan removes the surplus slots one at a time, highest first. Requesting the previous size cancels any steps that have
- * not started.
+ * plan removes the surplus slots one at a time, highest first. If an operator requests the previous size again, any
+ * steps that have not started are cancelled.
  */
 
 /**
@@ -100,7 +100,7 @@ function applySizeOption(pass: Pass, membership: Membership | null): void {
   const { record, spec, seen } = pass;
   const option = optionOf(record, spec);
   if (option === (record.sizeOption ?? record.size)) return;
-  // Skip the safety check during adoption, when the cluster size only specifies how many members to look for.
+  // Skip the safety check during adoption. In that phase, the cluster size only specifies how many members to look for.
   const isFree = option === record.size || record.epoch.phase === 'adopting';
   const objection = isFree ? null : objectionToSize(pass, membership, option);
   if (objection !== null) {
@@ -116,7 +116,7 @@ function applySizeOption(pass: Pass, membership: Membership | null): void {
 interface SurplusVoter {
   readonly member: EtcdMember;
   readonly slot: string;
-  /** The member's seat, or `null` if the seat was not found when the cluster was adopted. */
+  /** The member's seat, or `null` if the scheduler adopted the cluster without finding this seat. */
   readonly seat: DraftSeat | null;
 }
 
@@ -195,7 +195,7 @@ function objectionToDecommission(pass: Pass, membership: Membership, voter: Surp
   return 'another member is still waiting for an agent';
 }
 
-/** The longest that a scale-down waits for a failed voter to get a new seat before removing a healthy voter. */
+/** How long a scale-down waits for a failed voter to get a new seat. After that, it removes a healthy voter anyway. */
 const STAND_IN_MS_MAX = 60_000;
 
 /** Returns the unhealthy voters. `hasNoSeat` is true if the voter's seat is lost and has no replacement yet. */
@@ -225,7 +225,10 @@ function openRemoval(pass: Pass, membership: Membership): SurplusVoter | undefin
   return isScaleDown ? { member, seat, slot: intent.slot } : undefined;
 }
 
-/** Cancels a member removal that has become unnecessary or unsafe. An order in flight must time out first. */
+/**
+ * Cancels a member removal that has become unnecessary or unsafe. If the removal has already been ordered, waits for
+ * that order to time out.
+ */
 function reviewRemoval(pass: Pass, membership: Membership): void {
   const { intent, scaling } = pass.record;
   const open = openRemoval(pass, membership);
@@ -248,7 +251,7 @@ function reviewRemoval(pass: Pass, membership: Membership): void {
 /** How long to wait for an order to take effect before assuming that it has failed. */
 const ORDER_MS_MAX = 15_000;
 
-/** Whether a member is being added that etcd does not list yet, and that a scale-down has made unnecessary. */
+/** Whether the member being added has become surplus and is not yet in etcd's member list. */
 function isUnwantedAdditionPending(pass: Pass, { members }: Membership, { add }: Draft<Intent>): boolean {
   const seat = add === null ? undefined : seatById(pass, add.seat);
   if (add === null || seat?.lost?.cause !== 'surplus') return false;

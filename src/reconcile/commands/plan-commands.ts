@@ -137,7 +137,9 @@ function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
   return done(message + full + held);
 }
 
-/** Returns an error message if restarting a member would break the quorum of a small cluster, unless `force` is set. */
+/**
+ * Returns an error message if restarting a member would break the quorum of a small cluster. `force` skips this check.
+ */
 function riskOf(pass: Pass, force: boolean): { readonly message: string; readonly hint: string } | null {
   if (force) return null;
   const membership = membershipOf(pass);

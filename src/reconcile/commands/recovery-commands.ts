@@ -29,7 +29,7 @@ interface Approval {
   readonly by: string;
   /** The names of unreachable hosts that the operator declares to be switched off. */
   readonly hostsOff: readonly string[];
-  /** Whether to accept data in which etcd authentication is disabled, although the cluster had it enabled. */
+  /** Whether to accept data with etcd authentication disabled, even if the old cluster required authentication. */
   readonly mayDropAuthentication: boolean;
 }
 
@@ -42,7 +42,7 @@ export interface RecoverCommand extends Approval {
   readonly source: SourceChoice | null;
 }
 
-/** Takes the cluster back to a point that the archive is known to contain. */
+/** Restores the cluster to a point that is known to be in the archive. */
 export interface RestoreCommand extends Approval {
   readonly kind: 'restore';
   readonly point: ArchivePoint;
@@ -53,7 +53,7 @@ export interface RestoreCommand extends Approval {
 export type RecoveryCommand =
   | RecoverCommand
   | RestoreCommand
-  /** Destroys a volume of an earlier epoch that was kept for the operator. */
+  /** Destroys a volume that was kept for the operator after a recovery. */
   | { readonly kind: 'discard-disk'; readonly seat: string; readonly by: string };
 
 export function applyRecoveryCommand(
@@ -165,7 +165,9 @@ function restore(pass: Pass, command: RestoreCommand): CommandAnswer {
   return { ...done(message), recovery: id };
 }
 
-/** Records the hosts that the operator declares to be off. Refuses if a member on another host is unreachable. */
+/**
+ * Records the hosts that the operator declares to be off. Refuses unless they include every unreachable member's host.
+ */
 function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): CommandAnswer | null {
   const fates = fatesOf(pass);
   for (const host of hostsOff) {
@@ -191,7 +193,7 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
   if (unreachable.length === 0) return null;
   return refused(
     `${unreachable.map(nameOf).join(' and ')} may still be running`,
-    'Make sure that each of these hosts is switched off. Then name it with --host-off, or mark its agent gone in Mesos.',
+    'Make sure that these hosts are switched off. Then pass each host to --host-off, or mark its agent gone in Mesos.',
   );
 }
 

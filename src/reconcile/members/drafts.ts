@@ -1,7 +1,7 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { DraftSeat, Pass } from '../pass.ts';
 
-/** Whether the volume holds a draft of the current epoch that has not been started yet. */
+/** Whether the volume holds a draft for the current epoch, and etcd has not been started on that draft yet. */
 export function hasUnstartedDraft(
   { record: { epoch } }: Pass,
   { recovery, identity }: MemberStatus,
@@ -9,7 +9,7 @@ export function hasUnstartedDraft(
   return recovery?.draft?.token === epoch.token && identity?.token !== epoch.token;
 }
 
-/** Whether the supervisor still reports data of an older epoch than the cluster record lists for the seat. */
+/** Whether the epoch that the supervisor reports is older than the seat's epoch in the cluster record. */
 export function showsEarlierEpoch({ data }: DraftSeat, { identity }: MemberStatus): boolean {
   return identity !== null && data !== null && identity.epoch < data.epoch;
 }

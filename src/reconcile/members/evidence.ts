@@ -32,7 +32,8 @@ export function recordEvidence(pass: Pass): void {
   }
   for (const leaving of pass.record.leaving) recordTaskState(pass, membership, leaving.seat);
   for (const { seat } of pass.record.oldDisks) {
-    // Do not let `absentMs` grow. An old disk may never return, and the record would be rewritten every second.
+    // Do not let `absentMs` grow. Otherwise, an old disk that never returns would cause a write to the record every
+    // second.
     const { absentMs } = seat;
     recordTaskState(pass, membership, seat);
     seat.absentMs = Math.min(seat.absentMs, absentMs);
@@ -47,7 +48,7 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
   switch (evidence.kind) {
     case 'alive':
       // The task is alive, so discard an earlier terminal status unless the executor or agent confirmed it. The master
-      // can report such a status if it receives a launch twice and rejects the duplicate.
+      // can report a false terminal status if it receives a launch twice and rejects the duplicate.
       if (seat.taskEnd?.standing !== 'ended') seat.taskEnd = null;
       if (seat.taskEnd === null) {
         recordPresence(pass, seat);
@@ -62,7 +63,8 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
         if (seat.taskEnd === null && !hasRun(pass, seat, evidence.end) && !needsDownload(evidence.end)) {
           seat.quickEnds += 1;
         }
-        // Restart the timeout. The agent reported the exit, so it is back and will soon offer a disk the cluster needs.
+        // Restart the timeout. The agent must be back, because it reported the exit. It will soon offer a disk that the
+        // cluster needs.
         if (pass.record.outage !== null && evidence.end.source !== 'SOURCE_MASTER') seat.absentMs = 0;
         seat.taskEnd = evidence.end;
         raiseFloor(pass, seat, 0n);
@@ -121,7 +123,7 @@ function reinstateIfIntact(pass: Pass, membership: Membership | null, seat: Draf
   if (!hasOther) reinstateSeat(seat);
 }
 
-/** Whether the volume holds this member's data, up to the highest raft log position it has reported (invariant S4). */
+/** Whether the volume holds this member's data, and the data reaches the member's floor (invariant S4). */
 function hasIntactData(pass: Pass, seat: DraftSeat): boolean {
   const { data } = seat;
   const status = freshStatus(pass, seat);

@@ -13,14 +13,14 @@ import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 export const QUICK_END_MS = 30_000;
 /** Number of failed launches before a seat without data is replaced (about 10 s, including backoff). */
 const WITHOUT_DATA_MAX = 3;
-/** The limit on failed launches for a member with data, which is costly to replace. Allows about 80 s of retries. */
+/** The limit on failed launches for a member with data (about 80 s of retries). Such a member is costly to replace. */
 const WITH_DATA_MAX = 8;
 /** The limit on failed launches if a port is taken (about 20 s of retries). Port conflicts rarely go away. */
 const PORT_TAKEN_MAX = 5;
 /** How long to wait for a port conflict to clear before replacing a member that has data. */
 const PORT_TIMEOUT_MS = 60_000;
 
-/** Returns why the seat's host cannot run a member, or `null` if the host is not known to be at fault. */
+/** Returns why the seat's host cannot run a member, or `null` if nothing shows that the host is at fault. */
 export function whyHostFails(pass: Pass, seat: DraftSeat): string | null {
   const { taskEnd, hostname } = seat;
   const ports = freshStatus(pass, seat)?.portsTaken ?? [];

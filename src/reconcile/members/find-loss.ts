@@ -47,7 +47,7 @@ function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
   if (problem !== null) {
     const cause = problem === 'data-foreign' ? 'foreign-data' : 'data';
     const message = status.problem ?? `volume problem: ${problem}`;
-    // If the rollback was detected while etcd was running, entries are definitely missing from the end of its log.
+    // If the rolled-back data was detected while etcd was running, the end of etcd's log is definitely missing.
     const isTruncated = problem === 'data-rolled-back' && status.phase === 'running';
     return { cause, message: isTruncated ? `${PROVEN.cut}: ${message}` : message };
   }
@@ -97,7 +97,7 @@ function lossByTimeout(pass: Pass, seat: DraftSeat): Loss | null {
 }
 
 /**
- * Returns how long to wait for an offer of a seat whose task has terminated and which has no data. The timeout is
+ * Returns how long to wait for Mesos to offer a seat without data after the seat's task has terminated. The timeout is
  * shorter if the task never ran, because the reservation may not exist. If the seat is offered after the timeout, the
  * scheduler releases it.
  */

@@ -6,7 +6,7 @@ import { quorumOf } from '../quorum.ts';
 export interface HashVerdict {
   /** Members whose hash matches the majority. */
   readonly sound: ReadonlySet<string>;
-  /** Members whose hash differs from the majority's, even though their compact revision is the same. */
+  /** Members that have the same compact revision as the majority, but a different hash. */
   readonly differing: ReadonlySet<string>;
 }
 

@@ -1,12 +1,12 @@
 import { type DraftSeat, type Pass, seatById } from '../pass.ts';
 import { hasCaughtUp, type Membership, memberOf } from './membership.ts';
 
-/** After this time, a learner that is still behind is reported, and an operator may replace it. */
+/** If a learner is still behind after this time, the scheduler reports it, and an operator may replace it. */
 export const LEARNER_LAG_MS = 600_000;
 
 /**
- * Returns the seat of the joining learner if it is taking too long to catch up with the leader. The scheduler does not
- * replace it by itself, because the next learner would have to copy the same data.
+ * Returns the seat of the joining learner if it is taking too long to catch up with the leader. The learner is not
+ * replaced automatically, because the next learner would have to copy the same data.
  */
 export function laggingLearnerOf(pass: Pass, membership: Membership | null): DraftSeat | undefined {
   const { intent } = pass.record;

@@ -10,7 +10,7 @@ import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { seatsHidingStatus } from './etcd-authentication.ts';
 import { type HashVerdict, verdictOf } from './hashes.ts';
 
-/** A member that has recently responded to its supervisor, with its seat and latest status. */
+/** The seat and latest status of a member that has recently responded to its supervisor. */
 export interface Witness {
   readonly seat: DraftSeat;
   readonly status: MemberStatus;
@@ -202,7 +202,8 @@ export function healthOf(
   if (pass.record.epoch.phase !== 'formed') return { state: 'forming', ...base };
   if (pass.outlook !== null && pass.outlook.state !== 'waiting') return { state: 'quorum-lost', ...base };
   if (silent.length > 0) return { state: 'needs-user', ...base };
-  // An etcd restarted without a quorum answers its peers, but no status requests. Report this as a lost quorum.
+  // If etcd restarts without a quorum, it responds to its peers but not to status requests. Report this as a lost
+  // quorum.
   const isStranded =
     pass.record.outage?.quorum === 'impossible' &&
     members.some(({ status }) => status?.etcd?.servesPeers === true && status.phase === 'running');

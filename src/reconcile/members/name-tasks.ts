@@ -32,8 +32,8 @@ export function isNameTaskOver(pass: Pass, seat: DraftSeat): boolean {
 }
 
 /**
- * The minimum time that a member may fail to serve clients before its DNS name is withdrawn. The delay keeps the name
- * in place during an election or an etcd restart.
+ * A member that stops serving clients keeps its DNS name for at least this long. The delay keeps the name in place
+ * during an election or an etcd restart.
  */
 const NOT_SERVING_MS = 15_000;
 const ELECTIONS = 5;
@@ -80,7 +80,8 @@ function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat
   if (view.failingMs === 0 && view.notServingMs >= timeoutMs) {
     return `the member has not served clients for ${seconds(view.notServingMs)}`;
   }
-  // The member may be unreachable only from the scheduler, so keep its DNS name unless its client port is closed.
+  // Clients may still reach a member that the scheduler cannot reach. Keep its DNS name unless its client port is
+  // closed.
   const evidence = seat.nameTask === null ? undefined : evidenceOf(pass, seat.nameTask.task);
   const isPortClosed = evidence?.kind === 'alive' && evidence.healthy === false;
   if (isPortClosed && view.failingMs >= timeoutMs) {

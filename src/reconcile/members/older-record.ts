@@ -7,7 +7,7 @@ import { unknownMembers } from './unknown-tasks.ts';
 /**
  * Corrects a cluster record that was restored from an old copy. Such a record may be wrong about the running tasks, the
  * generation or whether etcd has started. The record also looks outdated if another scheduler has taken over.
- * Correcting it is harmless in that case, because this scheduler can no longer save any changes.
+ * Correcting the record is harmless in that case, because this scheduler can no longer save any changes.
  */
 export function correctOlderCopy(pass: Pass): void {
   correctTasks(pass);

@@ -8,8 +8,8 @@ import { isAwaited } from './timeouts.ts';
 
 /**
  * Whether a member may be restarted with its existing data (invariant S4). If the cluster has a quorum, the member must
- * be in the member list. Otherwise, a member that may have been removed is started last, so that its peers have time to
- * report the member list.
+ * be in the member list. Without a quorum, a member that may have been removed is started last, so that its peers have
+ * time to report the member list.
  *
  * Starting a removed member is safe because it cannot become the leader. If its log contains the removal, it does not
  * campaign. If its log lacks the removal, the voters have longer logs and refuse to vote for it.
@@ -108,7 +108,7 @@ function isUnlisted(pass: Pass, seat: DraftSeat): boolean {
  * - `waiting`: etcd has not been started yet.
  * - `starting`: etcd is looking for a leader.
  * - `silent`: the supervisor is not responding.
- * - `leaderless`: etcd found no leader within `LEADERLESS_MS`, or within `START_MS_MAX` if it is still loading data.
+ * - `leaderless`: etcd found no leader within `LEADERLESS_MS`. While etcd loads data, the limit is `START_MS_MAX`.
  * - `none`: the member cannot run.
  */
 type Prospect = 'waiting' | 'starting' | 'silent' | 'leaderless' | 'none';

@@ -8,7 +8,10 @@ export function hasTimedOut({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): b
   return absentMs >= (hasTerminated ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs);
 }
 
-/** Whether the supervisor responds or may still return. It may return until its seat is abandoned or times out. */
+/**
+ * Whether the supervisor responds or may still return. The scheduler stops expecting it once the seat is abandoned or
+ * times out.
+ */
 export function isAwaited(pass: Pass, seat: DraftSeat): boolean {
   return freshStatus(pass, seat) !== null || (seat.lost === null && !hasTimedOut(pass, seat));
 }

@@ -6,8 +6,8 @@ import type { Membership } from './membership.ts';
 import { isServing, memberOf } from './membership.ts';
 
 /**
- * Removes this framework's tasks and reservations if they are missing from the cluster record. To protect live members
- * from an outdated record, this happens only if the record includes every member in etcd's member list.
+ * Removes this framework's tasks and reservations if they are missing from the cluster record. This happens only if the
+ * record includes every member that etcd lists. Otherwise, an outdated record could cause live members to be removed.
  */
 export function removeUnknown(pass: Pass, membership: Membership | null): void {
   const current = isRecordCurrent(pass, membership);
@@ -68,7 +68,8 @@ interface UnknownTask {
 
 /**
  * Whether it is safe to destroy a volume that the cluster record does not list (invariant S8). The volume's slot must
- * have a healthy voter on another volume. If a scale-down removed that slot, all remaining voters must be healthy.
+ * have a healthy voter on another volume. If a scale-down removed that slot, all remaining voters must be healthy
+ * instead.
  */
 function isReplaced(pass: Pass, membership: Membership | null, slot: string): boolean {
   if (membership === null) return pass.record.epoch.phase !== 'formed';

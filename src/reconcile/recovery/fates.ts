@@ -7,7 +7,7 @@ import { isDisabled } from '../members/failing-launches.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf } from '../pass.ts';
 
 /*
- * Determines the state ("fate") of each member of a cluster that has no quorum. Three separate questions matter: does
+ * Determines the state ("fate") of each member while the cluster has no quorum. Three separate questions matter: does
  * Mesos report the member as stopped, has it really stopped, and can its disk still return?
  */
 
@@ -115,8 +115,8 @@ function voucherOf({ seen, record }: Pass, seat: DraftSeat): string | null {
 }
 
 /**
- * Whether the member has certainly stopped. Either its executor saw it exit, or its host is back in Mesos and the
- * member's ports are closed. Closed ports alone prove nothing, because a firewall can refuse connections too.
+ * Whether the member has certainly stopped. This is so if its executor saw it exit, or if its host is back in Mesos and
+ * the member's ports are closed. Closed ports alone prove nothing, because a firewall can refuse connections too.
  */
 function hasEnded({ seen }: Pass, { id, taskEnd, lost }: DraftSeat): boolean {
   if (taskEnd?.standing === 'ended') return true;
@@ -128,7 +128,7 @@ function hasEnded({ seen }: Pass, { id, taskEnd, lost }: DraftSeat): boolean {
   return isHostBack && seen.recovery.addresses.get(id) === 'closed';
 }
 
-/** Whether the member may still be running where the scheduler cannot stop it. */
+/** Whether the member may still be running out of the scheduler's reach. */
 export function mayRunUnseen({ fate }: MemberFate): boolean {
   return fate === 'silent' || fate === 'unreachable';
 }

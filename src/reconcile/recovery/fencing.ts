@@ -18,7 +18,7 @@ export function fenceHosts(pass: Pass, due: readonly MemberFate[]): string {
   for (const { seat, evidence } of due) {
     if (seat.lost === null) abandonSeat(seat, { cause: 'unreachable', message: evidence });
   }
-  // Do not fence if no supervisor responds. The scheduler and the master may be cut off, rather than the members.
+  // Do not fence if no supervisor responds. The members may be fine while the scheduler and the master are cut off.
   if (pass.record.seats.every((seat) => liveStatus(pass, seat) === null)) {
     return '--fence-command will run once a replacement member is running, because the scheduler itself may be cut off';
   }
@@ -45,7 +45,7 @@ export function killIfSilent(pass: Pass, seat: DraftSeat): void {
   if ((view?.failingMs ?? 0) >= limitMs) killTask(pass, seat, 'the supervisor is not responding');
 }
 
-/** Longer than the 14 s for which members that start together can block each other's startup corruption check. */
+/** Members that start together can block each other's startup corruption check for 14 s, so this must be longer. */
 const FROZEN_MS_MIN = 20_000;
 
 /** Restarts members whose etcd has been frozen for `--reseed-timeout`. That may be enough to restore the quorum. */

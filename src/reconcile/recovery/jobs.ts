@@ -8,10 +8,12 @@ import { killTask } from './fencing.ts';
 export type JobOutcome<J extends Job> =
   | { readonly state: 'done'; readonly result: Extract<JobResult, { kind: J['kind'] }> }
   | { readonly state: 'running' }
-  /** `absent`: the supervisor is unresponsive. `stalled`: the job has not started, or is retried after a failure. */
+  /**
+   * `absent`: the supervisor is unresponsive. `stalled`: the job has not started, or is being retried after a failure.
+   */
   | { readonly state: 'absent' | 'stalled' | 'unusable'; readonly problem: string };
 
-/** Returns the state of a job on a seat, and orders the job unless the supervisor already has it. */
+/** Returns the state of a job on a seat, and orders the job if necessary. */
 export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, job: J): JobOutcome<J> {
   const status = liveStatus(pass, seat);
   if (status === null)

@@ -35,7 +35,10 @@ export function openRecovery(pass: Pass, fates: readonly MemberFate[], request: 
   return record.recovery;
 }
 
-/** Returns the epoch that a recovery will start. With `--initial-snapshot`, this is the still unused first epoch. */
+/**
+ * Returns the epoch that a recovery will start. With `--initial-snapshot`, this is the first epoch, which has not been
+ * used yet.
+ */
 export function nextEpochOf({ record: { epoch } }: Pass): number {
   return epoch.phase === 'formed' ? epoch.number + 1 : epoch.number;
 }
@@ -47,14 +50,17 @@ export function enterStep({ seen }: Pass, recovery: Recovery, step: RecoveryStep
   recovery.stalledMs = 0;
 }
 
-/** Returns the time spent in each step over all attempts, including the current step. */
+/** Returns the time spent in each step, summed over all attempts. The step in progress is included. */
 function timesOf({ times, step, stepStartedAtMs }: Recovery, wallMs: number): Recovery['times'] {
   const tookMs = Math.max(0, wallMs - stepStartedAtMs);
   if (times.every((one) => one.step !== step)) return [...times, { step, tookMs }];
   return times.map((one) => (one.step === step ? { step, tookMs: one.tookMs + tookMs } : one));
 }
 
-/** Starts over without the data file and drafts. A new cluster token keeps old drafts from starting (invariant S5). */
+/**
+ * Starts a new attempt, which reuses neither the data file nor the drafts. A new cluster token ensures that etcd never
+ * starts on an old draft (invariant S5).
+ */
 export function startNextAttempt(pass: Pass, recovery: Recovery): void {
   recovery.attempt += 1;
   recovery.token = tokenOf(pass.record.cluster, nextEpochOf(pass), recovery.attempt, pass.seen.freshId);
@@ -100,7 +106,7 @@ export function closeRecovery(
   record.recovery = null;
 }
 
-/** The minimum time that a step may go without progress. It is long enough to relaunch a killed supervisor. */
+/** The lower limit for a step's stall timeout. It is long enough to relaunch a killed supervisor. */
 const STALL_MS_MIN = 60_000;
 
 /** Adds the time since the last pass to `stalledMs`, and returns whether the current step has stalled for too long. */

@@ -13,7 +13,7 @@ export function isBeyondRepair({ fate }: MemberFate): boolean {
   return fate === 'gone' || fate === 'broken';
 }
 
-/** Whether the cluster cannot regain its quorum without the members that `isLost` selects. */
+/** Whether the cluster would need at least one of the members that `isLost` selects to regain its quorum. */
 export function isQuorumLost(
   pass: Pass,
   fates: readonly MemberFate[],
@@ -27,7 +27,7 @@ export function isQuorumLost(
   const { size, scaling, epoch } = pass.record;
   if (epoch.source.kind !== 'adopted' && fates.every(({ seat }) => isCertainVoter(pass, seat))) return true;
   if (others.length === 1 && lost.length > 1 && size > 1 && scaling === null) return true;
-  // The record cannot show the quorum size, because lost members may have been removed earlier. Use the member lists.
+  // Get the quorum size from the member lists. The record may still count lost members that were removed earlier.
   const lostIds = new Set(lost.map(({ seat }) => seat.data?.memberId));
   const lists = others.flatMap(({ status }) => (status?.probe == null ? [] : [status.probe.localMembers]));
   const isTooShort = (list: (typeof lists)[number]): boolean => {
@@ -43,7 +43,7 @@ export function hasFailedToElect(pass: Pass): boolean {
   return (pass.record.outage?.leaderlessMs ?? 0) >= electionLimitMs(pass);
 }
 
-/** Explains which member may still be running where the scheduler cannot stop it. Returns `null` if there is none. */
+/** Describes a member that may still be running out of the scheduler's reach. Returns `null` if there is none. */
 export function whoMayStillRun(pass: Pass, fates: readonly MemberFate[]): Objection {
   const unseen = fates.filter(mayRunUnseen).map(({ seat }) => nameOf(seat));
   if (unseen.length > 0) return `${unseen.join(' and ')} may still be running`;
@@ -75,7 +75,9 @@ function signOfNewerCluster(pass: Pass): string | null {
   return task === undefined ? null : `it does not contain the running task ${task}`;
 }
 
-/** Returns the IDs of the alive or unreachable member tasks (see `kind`) that are missing from the cluster record. */
+/**
+ * Returns the IDs of member tasks that are missing from the cluster record. `kind` selects alive or unreachable tasks.
+ */
 export function unrecordedTasks({ record, seen }: Pass, kind: 'alive' | 'unreachable'): readonly string[] {
   const known = new Set(seatsOf(record).map(({ task }) => task));
   const isUnknown = (task: string): boolean => !known.has(task) && !isNameTaskId(task);

@@ -31,7 +31,8 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
     };
   }
   const candidates = candidatesOf(pass);
-  // Unless a disk is the source, each attempt picks a different builder, in case the last one caused the failure.
+  // Unless a disk is the source, each attempt picks a different builder, in case the previous builder caused the
+  // failure.
   const chosen = recovery.builder?.seat ?? disk ?? candidates[(recovery.attempt - 1) % candidates.length]?.id;
   if (chosen === undefined) return stalled(pass, recovery, 'waiting for a member to be launched');
   recovery.builder = { seat: chosen, fromDisk: disk !== undefined };
@@ -63,7 +64,10 @@ function bestDiskOf(recovery: Recovery): string | undefined {
   return rankedDisks(recovery.members).find(({ seat }) => !isRejected(recovery, seat))?.seat;
 }
 
-/** Whether to fall back to the second-best disk. If that disk's log is shorter, an operator must have approved. */
+/**
+ * Whether to fall back to the second-best disk. If that disk's log is shorter, the recovery must have an operator's
+ * approval.
+ */
 function mayUseNextDisk(recovery: Recovery): boolean {
   const [best, next] = rankedDisks(recovery.members).filter(({ seat }) => !isRejected(recovery, seat));
   if (best === undefined || next === undefined) return false;
@@ -200,8 +204,8 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
 }
 
 /**
- * Whether the file's revision is still high enough, given the latest evidence. The revision must have been raised
- * unless the file provably contains every acknowledged write (invariant S7).
+ * Whether the file's revision is still high enough, given the latest evidence. If the file may lack an acknowledged
+ * write, the revision is high enough only if it was raised (invariant S7).
  */
 function isRaisedEnough(pass: Pass, recovery: Recovery, file: DataFile): boolean {
   if (compareUint64(file.headRevision, knownRevisionOf(pass)) < 0) {

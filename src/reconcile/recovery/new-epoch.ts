@@ -75,7 +75,7 @@ export function startEpoch(
     else {
       seat.data = { epoch: number, attempt, started: true, memberId, floor: null };
       seat.absentMs = 0;
-      // A member that was about to be moved still moves afterwards.
+      // A move that was planned before the recovery stays planned.
       if (consequencesOf(seat)?.mayServe === false) reinstateSeat(seat);
     }
     seat.paused = null;
@@ -123,7 +123,7 @@ function keepUnusedData(pass: Pass, recovery: Recovery, founders: readonly Found
   const { record } = pass;
   if (recovery.kind !== 'quorum-loss') return;
   const covered = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).map(({ seat }) => seat);
-  // If an earlier recovery never finished, keep the disk that it used, which may still hold the best copy.
+  // If an earlier recovery never finished, keep its source disk, which may still hold the best copy.
   const earlierSources = record.recoveries.flatMap(({ state, result }) =>
     covered.length === 0 && state !== 'finished' ? (result?.sourceSeat ?? []) : [],
   );

@@ -6,7 +6,9 @@ import { isAboutToReturn, keepsFailing, liveStatus, type MemberFate } from './fa
 
 /* Chooses the seats for the members of the new epoch. */
 
-/** Abandons the old seats that cannot take part, so that their slots get new seats. Their data is kept. */
+/**
+ * Abandons the old seats that cannot take part in the recovery, so that their slots get new seats. Their data is kept.
+ */
 export function replaceUnusableSeats(pass: Pass, { members }: Recovery, fates: readonly MemberFate[]): void {
   for (const { seat, status, fate, evidence: message } of fates) {
     const isMissing = members.some((member) => member.seat === seat.id && member.missing);
@@ -23,7 +25,7 @@ export function replaceUnusableSeats(pass: Pass, { members }: Recovery, fates: r
   }
 }
 
-/** Returns at most one seat for each slot that is ready to receive the recovered data. */
+/** Returns the seats that are ready to receive the recovered data, at most one per slot. */
 export function candidatesOf(pass: Pass): readonly DraftSeat[] {
   const isReady = (seat: DraftSeat): boolean => {
     const status = seat.taskEnd === null ? liveStatus(pass, seat) : null;

@@ -88,8 +88,8 @@ export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
 }
 
 /**
- * Chooses the disk to archive. If all voters' logs were read, this is the longest log that a quorum shares. That log
- * has every acknowledged write, and no entry that the cluster could discard if the restore is cancelled.
+ * Chooses the disk to archive. If all voters' logs were read, picks the disk with the longest log that a quorum shares.
+ * That log has every acknowledged write. All its entries also survive if the restore is cancelled.
  */
 function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
   const disks = rankedDisks(members);

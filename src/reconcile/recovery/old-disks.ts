@@ -44,7 +44,9 @@ export function tendOldDisks(pass: Pass): void {
   }
 }
 
-/** Treats seats of earlier epochs as unread old disks. After adoption, no report says whether they were recovered. */
+/**
+ * Treats seats of earlier epochs as unread old disks. After adoption, no report says whether their data was recovered.
+ */
 function setAsideEarlierEpochs(pass: Pass): void {
   const membership = membershipOf(pass);
   for (const seat of pass.record.seats.filter(
@@ -137,7 +139,7 @@ function verdictOf(pass: Pass, seat: DraftSeat, status: MemberStatus, report: Re
     return { kept: false, message: 'the disk has no log entries that are newer than the recovered data' };
   }
   if (report.kind === 'restore') return compareData(pass, seat, knownRevision);
-  // If the terms differ, the two logs are certain to match only up to the last revision known to be committed.
+  // If the Raft terms differ, the two logs may diverge after the last revision that is known to be committed.
   return compareData(pass, seat, last.term === source?.term ? file.revision : file.committedRevision);
 }
 

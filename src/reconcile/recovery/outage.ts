@@ -98,7 +98,7 @@ function areAllLeaderless(fates: readonly MemberFate[]): boolean {
   return present.every(isLeaderless) && fates.every(({ fate }) => fate !== 'silent');
 }
 
-/** Timestamps computed from ages vary slightly. Changes below this limit are ignored to avoid rewriting the record. */
+/** Timestamps computed from ages vary slightly. To avoid rewriting the record, changes below this limit are ignored. */
 const JITTER_MS = 2_000;
 
 function noteMember(pass: Pass, outage: Outage, seat: DraftSeat): void {
@@ -114,7 +114,7 @@ function noteMember(pass: Pass, outage: Outage, seat: DraftSeat): void {
   const atMs = pass.seen.wallMs - ageMs;
   if (atMs < (outage.upToDateAtMs[seat.id] ?? Number.NEGATIVE_INFINITY) + JITTER_MS) return;
   outage.upToDateAtMs[seat.id] = atMs;
-  // The member saw a quorum that the scheduler missed. Its duration is unknown, so assume that it lasted until now.
+  // The member saw a quorum that the scheduler missed. Assume that the quorum lasted until now, as its end is unknown.
   if (atMs > outage.servedUntilMs) outage.servedUntilMs = pass.seen.wallMs;
 }
 
@@ -126,7 +126,8 @@ export function vouchFor({ record }: Pass, outage: Outage, { task }: DraftSeat, 
 
 /**
  * Advances `servedUntilMs` after any period in which the cluster could have served clients unnoticed. If Mesos also
- * loses contact with a host, the host is assumed to have failed when it stopped responding. The report says so.
+ * loses contact with a host, the scheduler assumes that the host failed at the moment it stopped responding. The
+ * recovery report states this assumption.
  */
 function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[], isStopping: boolean): void {
   const { record, seen } = pass;

@@ -102,7 +102,9 @@ export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objec
   return `${slot} was not found when the cluster was adopted, and may still be running`;
 }
 
-/** Enforces `--auto-reseed-interval`. One extra recovery is allowed if the last one never reached a quorum. */
+/**
+ * Enforces `--auto-reseed-interval`. One extra recovery is allowed if the last recovered cluster never had a quorum.
+ */
 function brakeOf({ record, spec, seen }: Pass): Objection {
   const { intervalMs } = spec.recovery;
   const recent = record.automaticAtMs.filter((atMs) => intervalMs > 0 && seen.wallMs - atMs < intervalMs);

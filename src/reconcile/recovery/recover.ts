@@ -90,7 +90,8 @@ const STEPS: Readonly<Record<RecoveryStep, Step>> = {
 
 function runStep(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
   const { kind, choice, step } = recovery;
-  // Wait until the archive is read. It also shows whether another scheduler has started a later epoch (invariant S6).
+  // Wait until the archive is read. The archive also shows whether another scheduler has started a later epoch
+  // (invariant S6).
   const needsSurvey = kind === 'restore' || (kind === 'quorum-loss' && step !== 'read-logs');
   if (needsSurvey && isArchiveUnread(pass)) {
     const problem = archiveProblemOf(pass);

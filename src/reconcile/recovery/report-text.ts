@@ -6,7 +6,7 @@ import { quorumOf } from '../quorum.ts';
 import { fatesOf } from './fates.ts';
 import { rankedDisks, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
 
-/** Explains which source a recovery has used, which ones it has skipped, and what its loss bound assumes. */
+/** Explains which source a recovery used, which sources it skipped, and what its estimate of lost writes assumes. */
 export function describeChoice(pass: Pass, recovery: Recovery): string {
   const skipped = recovery.rejected.map(({ problem }) => `Not usable: ${problem}`);
   if (unstoredRevisionsOf(pass) !== null)
@@ -15,7 +15,10 @@ export function describeChoice(pass: Pass, recovery: Recovery): string {
   return [describeSource(recovery), ...skipped, ...(assumed === null ? [] : [assumed])].join('. ');
 }
 
-/** Adds a caveat if a majority stopped responding. It may have been only cut off, and still serving its clients. */
+/**
+ * Adds a caveat if a majority stopped responding. Those members may have kept serving clients behind a network
+ * partition.
+ */
 function assumptionOf(pass: Pass): string | null {
   const { outage, size } = pass.record;
   const fates = fatesOf(pass);

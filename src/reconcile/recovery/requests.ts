@@ -44,7 +44,7 @@ export interface RecoveryObservation {
   readonly addresses: ReadonlyMap<string, AddressState>;
   /** The results of the requested fence commands, keyed by seat ID. `problem` is `null` after exit code 0. */
   readonly fenced: ReadonlyMap<string, { readonly problem: string | null }>;
-  /** The result of the latest survey. A failed survey is retried while it is requested. */
+  /** The result of the latest survey. A failed survey is retried for as long as the passes keep requesting it. */
   readonly survey: ({ readonly id: string } & (ArchiveEnd | { readonly problem: string })) | null;
   /** The final result of the latest `archiveFile` request. */
   readonly archivedFile: { readonly id: string; readonly problem: string | null } | null;

@@ -28,7 +28,9 @@ export function archiveProblemOf(pass: Pass): string | null {
   return hasFailed ? `the archive cannot be read: ${survey.problem}` : null;
 }
 
-/** Returns why buffered revisions may be missing from the archive. Recovering without them needs approval. */
+/**
+ * Returns why buffered revisions may be missing from the archive. Recovering without those revisions needs approval.
+ */
 export function unstoredRevisionsOf(pass: Pass): string | null {
   const problem = archiveEndOf(pass)?.writeProblem;
   return problem === undefined ? null : `buffered revisions cannot be stored, and would be lost: ${problem}`;
@@ -47,14 +49,17 @@ export interface ReadDisk extends MemberEvidence {
   readonly last: LogPosition;
 }
 
-/** Returns the members whose logs were read, the most advanced one first. */
+/** Returns the members whose logs were read, most up-to-date first. */
 export function rankedDisks(members: readonly MemberEvidence[]): readonly ReadDisk[] {
   return members
     .flatMap((member) => (member.log?.last == null ? [] : [{ ...member, last: member.log.last }]))
     .toSorted((left, right) => compareLogs(right.last, left.last));
 }
 
-/** Returns the seat's disk and every disk whose log is not ahead of it, and so has no additional committed entries. */
+/**
+ * Returns the seat's disk and all disks that are level with it or behind it. Their logs have no additional committed
+ * entries.
+ */
 export function disksCoveredBy(members: readonly MemberEvidence[], seat: string | null): readonly ReadDisk[] {
   const disks = rankedDisks(members);
   const source = disks.find((disk) => disk.seat === seat);
@@ -65,7 +70,7 @@ export function isRejected(recovery: Recovery | null, source: string): boolean {
   return recovery?.rejected.some((one) => one.source === source) ?? false;
 }
 
-/** Returns the seat whose disk the data file is built from, or `null` if no disk is used. */
+/** Returns the seat whose disk is the source of the data file, or `null` if no disk is used. */
 export function sourceSeatOf({ builder }: Recovery): string | null {
   return builder?.fromDisk === true ? builder.seat : null;
 }

@@ -24,7 +24,7 @@ function lossOf(pass: Pass, disks: readonly DraftSeat[], revision: string | null
     ...disks.flatMap((seat) => outage?.upToDateAtMs[seat.id] ?? []),
     ...(revision === null ? [] : timesCoveredBy(pass, revision)),
   ];
-  // Ignore times after the cluster stopped serving, because they can only come from a wrong clock.
+  // Ignore times later than `servedUntilMs`, because only a wrong clock can produce them.
   const boundsMs = timesMs
     .map((atMs) => (outage?.servedUntilMs ?? 0) - atMs)
     .filter((boundMs) => boundMs >= 0);
@@ -50,7 +50,9 @@ export function knownRevisionOf(pass: Pass): string {
   ]);
 }
 
-/** Returns the possible write loss for the recovery's chosen source. It is final once the data file is built. */
+/**
+ * Returns the possible write loss for the recovery's chosen source. The result is final once the data file is built.
+ */
 export function lossOfRecovery(pass: Pass, recovery: Recovery): WriteLoss {
   if (recovery.kind !== 'quorum-loss') return { kind: 'requested' };
   const intact = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).filter(

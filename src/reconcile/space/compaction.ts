@@ -10,7 +10,7 @@ export function compactExpired(pass: Pass, membership: Membership): void {
   const bounds = [expiredRevision, archive?.archivedRevision ?? expiredRevision].toSorted(compareUint64);
   const target = bounds[0] ?? '0';
   const { revision } = membership.contact.probe;
-  // Do not compact beyond the current revision. The target can be that high if it was computed before a restore.
+  // Do not compact beyond the current revision. A target computed before a restore can exceed that revision.
   if (target === '0' || compareUint64(target, revision) > 0) return;
   compactTo(pass, membership, target, 'compacting revisions older than --auto-compaction-retention');
 }

@@ -27,7 +27,7 @@ type Space = Draft<SpaceRecord>;
 
 /**
  * Identifies the corrupt member after a CORRUPT alarm, or when etcd's startup check finds a data mismatch. A member
- * whose hash differs from the majority is replaced. If no hash has a majority, an operator must step in.
+ * whose hash differs from the majority is replaced. If no majority agrees on a hash, an operator must step in.
  *
  * etcd's startup check compares a member with its peers, so one corrupt peer can keep an intact member from starting.
  * If the running members' hashes differ, the blocked member is started once without the check to obtain its hash.
@@ -92,7 +92,7 @@ export function startMajorityUnchecked(pass: Pass, space: Space): void {
   const known = pass.record.seats.filter(({ data }) => data?.started === true).length;
   if (refusing.length < quorumOf(Math.max(known, pass.record.size))) return;
   startUnchecked(pass, null, refusing);
-  // Record a dummy hash request as timed out, so that hashes are requested as soon as the quorum is back.
+  // Store a dummy hash request that has already timed out, so that hashes are requested as soon as the quorum is back.
   space.hashes = { revision: '0', waitedMs: HASH_TIMEOUT_MS };
 }
 
@@ -111,7 +111,10 @@ function startUnchecked(pass: Pass, membership: Membership | null, refusing: rea
   }
 }
 
-/** Whether all running voters have reported a hash. Ignores voters whose supervisor lacks the `hash-kv` order. */
+/**
+ * Whether all running voters have reported a hash. Ignores voters whose supervisor does not support the `hash-kv`
+ * order.
+ */
 function haveAllHashes(pass: Pass, { witnesses, set }: Membership, { hashes }: Space): boolean {
   const known = hashes === null ? null : hashesAt(pass, hashes.revision);
   return witnesses
