@@ -8,7 +8,7 @@ export class DeadlineError extends CodedError<'deadline-passed'> {}
 export interface Deadline {
   /** Aborts with a {@link DeadlineError} on timeout. If the caller aborts first, the caller's reason is used. */
   readonly signal: AbortSignal;
-  /** Whether the deadline has expired. Calling {@link lift} prevents it from expiring later. */
+  /** Whether the deadline has expired. After {@link lift}, the deadline can no longer expire. */
   readonly passed: boolean;
   /**
    * Removes the time limit, for example once the headers of a streaming response have arrived. The caller can still
@@ -21,7 +21,7 @@ export interface Deadline {
   release(): void;
 }
 
-/** Without a reason, every `abort` would create an exception with a stack trace, which is slow. */
+/** If `abort` is given no reason, it creates an exception with a stack trace, which is slow. */
 const TIMER_CLEARED = 'the timer was cleared';
 
 /** Starts a deadline that expires after `durationMs`, or aborts earlier if `signal` aborts. */

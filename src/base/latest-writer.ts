@@ -1,10 +1,10 @@
 import type { Clock } from './ports.ts';
 
-/** Keeps one text stored somewhere. If it changes faster than it can be written, only the latest text is written. */
+/** Keeps the stored copy of a text up to date. If changes arrive during a write, only the latest is written next. */
 export interface LatestWriter {
   /** Writes the text in the background, unless it is already stored. */
   set(text: string): void;
-  /** The error that keeps the latest text from being stored, or `null`. */
+  /** Returns the error of the last write, or `null` if that write succeeded. */
   failure(): { readonly error: unknown } | null;
   /** Stops writing. Resolves when no write is in progress. */
   stop(): Promise<void>;
@@ -13,9 +13,9 @@ export interface LatestWriter {
 export interface LatestWriterOptions {
   /** The text that is stored now, or `null` if it is unknown. */
   readonly stored: string | null;
-  /** @param stopped aborts when the writer is stopped */
+  /** @param stopped a signal that aborts when the writer is stopped */
   readonly write: (text: string, stopped: AbortSignal) => Promise<void>;
-  /** @param isFirst whether the previous write had succeeded */
+  /** @param isFirst whether this is the first of consecutive failures */
   readonly onError: (error: unknown, isFirst: boolean) => void;
   readonly clock: Clock;
 }

@@ -62,8 +62,8 @@ export interface HttpResponse {
   /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   /**
-   * The body can be read only once, and throws an `HttpTransportError` if the connection breaks. Stopping the iteration
-   * early closes the connection.
+   * The body can be read only once. Reading throws an `HttpTransportError` if the connection breaks. Stopping the
+   * iteration early closes the connection.
    */
   readonly body: AsyncIterable<Uint8Array>;
 }

@@ -12,7 +12,7 @@ export interface CommandEntry {
   readonly name: string;
   /** One line for `etcd-mesos --help`. */
   readonly summary: string;
-  /** Marks a long-running command that logs to stdout. It keeps running if a log line cannot be written. */
+  /** Marks a long-running command that logs to stdout. Such a command survives a failure to write a log line. */
   readonly isService?: true;
   readonly load: () => Promise<CommandModule>;
 }

@@ -17,7 +17,8 @@ if (major < 22 || (major === 22 && minor < 22)) {
   process.exit(1);
 }
 enterSandbox();
-// Requires Node.js 24.12. Older versions cache one copy per path, and a member's path can change with each task.
+// Requires Node.js 24.12. Older versions cache the code separately for each path, and a member can run the program from
+// a different path in each task.
 if (BUILD_ID !== 'source' && (major > 24 || (major === 24 && minor >= 12))) {
   module.enableCompileCache({ directory: join(import.meta.dirname, '.compile-cache'), portable: true });
 }

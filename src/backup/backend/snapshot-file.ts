@@ -4,7 +4,7 @@ import { BackendError } from './backend-error.ts';
 
 /** The size of the SHA-256 hash that follows the database in a snapshot file. */
 export const HASH_BYTES = 32;
-/** The size of a database is a multiple of 512 bytes. A file with 32 extra bytes therefore ends with a hash. */
+/** The size of a database is a multiple of 512 bytes. If 32 bytes are left over, the file ends with a hash. */
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
 

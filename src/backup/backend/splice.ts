@@ -11,7 +11,7 @@ import { sealSnapshot } from './snapshot-file.ts';
 
 /** A batch of changes to apply on top of a full backup. */
 export interface SpliceBatch {
-  /** Consecutive revisions. The first revisions may overlap with the full backup. */
+  /** Consecutive revisions. The first few may already be in the full backup. */
   readonly revisions: readonly RevisionEvents[];
   /** The leases that this batch's events refer to. These leases may be missing from the full backup. */
   readonly leases: readonly SplicedLease[];
@@ -25,7 +25,7 @@ export interface SplicedLease {
 export interface SpliceOptions {
   readonly full: EtcdBackend;
   readonly batches: AsyncIterable<SpliceBatch> | Iterable<SpliceBatch>;
-  /** The revision to stop at, which must be at least the full backup's revision. `null` applies all batches. */
+  /** The revision to stop at. It must not be older than the full backup. `null` applies all batches. */
   readonly revision: bigint | null;
   /**
    * If set, the restored store is bumped to this revision and marked as compacted. The compaction forces clients to
@@ -47,7 +47,7 @@ export interface SpliceResult {
   readonly unknownLeases: readonly bigint[];
 }
 
-/** The TTL for leases whose original TTL is unknown. It gives clients enough time to renew their leases. */
+/** The TTL for leases whose original TTL is unknown. The value gives clients enough time to renew their leases. */
 export const UNKNOWN_LEASE_TTL_SECONDS = 300n;
 /** The TTL for leases that had already expired. etcd rounds this value up to its minimum TTL. */
 export const ENDED_LEASE_TTL_SECONDS = 1n;
@@ -85,8 +85,8 @@ export async function splice(
 }
 
 /**
- * Appends the logged changes to the writer's open `key` bucket, which must hold the records of `options.full`. Then
- * writes the `lease` and `meta` buckets.
+ * Appends the logged changes to the writer's open `key` bucket, then writes the `lease` and `meta` buckets. The `key`
+ * bucket must already hold the records of `options.full`.
  */
 export async function appendChanges(
   writer: BoltWriter,
@@ -200,7 +200,10 @@ function checkedEvent(bytes: Uint8Array, revision: bigint): EtcdEvent {
   return event;
 }
 
-/** Writes the leases from the full backup and the log, sorted by ID. Returns the IDs of leases with no known TTL. */
+/**
+ * Merges the leases of the full backup and the log, and writes them in ID order. Returns the IDs of leases with no
+ * known TTL.
+ */
 async function writeLeases(
   writer: BoltWriter,
   full: EtcdBackend,

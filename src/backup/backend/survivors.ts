@@ -3,7 +3,7 @@ import { KeyPlaces, NO_PLACE } from './key-places.ts';
 import { keyOf } from './key-value.ts';
 import { firstKeyOf, isTombstone } from './revision-key.ts';
 
-/** The memory limit for keys, enough for about a million. Larger key sets are processed in partitions. */
+/** The memory limit for keys. About a million keys fit. Larger key sets are processed in partitions. */
 const KEY_BYTES_MAX = 64 * 1024 * 1024;
 /** The keys are split into at most this many partitions, even if a partition then exceeds the memory limit. */
 const PARTS_MAX = 256;
@@ -12,7 +12,9 @@ const PARTS_MAX = 256;
 export interface Survivors {
   /** The number of records at or below the compact revision. */
   readonly count: number;
-  /** Whether the record survives. Compaction keeps the latest version of each key, unless that is a tombstone. */
+  /**
+   * Whether the record survives. Compaction keeps the latest version of each key, unless that version is a tombstone.
+   */
   isKept(ordinal: number): boolean;
   /** Whether the record survives the compaction and is still the latest version of its key at `revision`. */
   isNewest(ordinal: number): boolean;

@@ -3,7 +3,10 @@ import { corrupt, META_PAGES } from './format.ts';
 /** Tracks the unused pages of a database. Every page counts as free until it is marked as used. */
 export class FreePages {
   readonly #used: Uint8Array;
-  /** The page at which the search resumes, keyed by run length. Pages are never freed, so no earlier run can fit. */
+  /**
+   * For each page count, the page at which {@link take} resumes its search. Pages are never freed, so the part already
+   * searched cannot gain room.
+   */
   readonly #searchFrom = new Map<number, number>();
 
   constructor(pages: number) {
@@ -18,7 +21,7 @@ export class FreePages {
     }
   }
 
-  /** Allocates `count` consecutive pages and returns the first ID, or `null` if there is no such run. */
+  /** Allocates `count` consecutive free pages and returns the first ID. Returns `null` if there is no room. */
   take(count: number): number | null {
     let end = this.#searchFrom.get(count) ?? 0;
     let run = 0;

@@ -6,7 +6,7 @@ import type { FreePages } from './free-pages.ts';
 /** Pages are buffered and written in chunks of this size. */
 const PIECE_BYTES = 1024 * 1024;
 
-/** An element waiting to be written. `value` is the data in a leaf, or the child's page ID in a branch. */
+/** An element waiting to be written. In a leaf, `value` is the data. In a branch, it is the child's page ID. */
 export interface Element {
   readonly key: Uint8Array;
   readonly value: Uint8Array | number;
@@ -18,7 +18,7 @@ interface Extent {
   bytes: number;
 }
 
-/** Allocates, encodes and writes pages. Free pages are used first, and the file grows only if none fits. */
+/** Allocates, encodes and writes pages. The file grows only if the content does not fit into free pages. */
 export class PageOutput {
   readonly pageSizeBytes: number;
   readonly #file: WritableFile;

@@ -7,7 +7,7 @@ import {
   pageIdAt,
 } from './format.ts';
 
-/** The offsets of the key position, key length and value length fields within an element header. */
+/** Where an element header stores the key's position, the key's length and the value's length. */
 interface ElementLayout {
   readonly position: number;
   readonly keyBytes: number;
@@ -23,7 +23,7 @@ const BRANCH: ElementLayout = { position: 0, keyBytes: 4, valueBytes: null };
  */
 export class Leaf {
   readonly #page: Buffer;
-  /** The index in the page of this leaf's first element. It is 0 unless {@link after} skipped some elements. */
+  /** The index at which this leaf starts within the page. It is 0 unless {@link after} skipped some elements. */
   readonly #first: number;
   readonly count: number;
 

@@ -146,8 +146,8 @@ interface Step {
 }
 
 /**
- * Yields a tree's leaves in key order. The depth and the number of leaf pages are limited so that a corrupt file cannot
- * cause an endless loop. Throws if keys are out of order or a non-root leaf is empty.
+ * Yields a tree's leaves in key order. The tree's depth and its number of leaf pages are limited, so that a corrupt
+ * file cannot cause an endless loop. Throws if keys are out of order or a non-root leaf is empty.
  */
 async function* walk(
   pages: PageCache,
@@ -198,7 +198,10 @@ async function* walk(
   }
 }
 
-/** Checks that the branch keys above a leaf separate it from the previous leaf. Otherwise, lookups would miss keys. */
+/**
+ * Checks that the branch keys above a leaf separate it from the previous leaf. A wrong branch key would send lookups to
+ * the wrong leaf.
+ */
 function checkBranchKeys(path: readonly Step[], previous: Buffer | null, first: Buffer, name: string): void {
   for (const { branch, index } of path.toReversed()) {
     const key = branch.key(index);

@@ -26,13 +26,13 @@ export class TreeWriter {
     this.#limitBytes = Math.floor(output.pageSizeBytes * FILL);
   }
 
-  /** Continues an existing tree. Only the pages on its right edge are written again. Call this method first. */
+  /** Continues an existing tree. Only the last page of each level is rewritten. Call this method first. */
   resume({ branches, leaf }: RightEdge): void {
     if (leaf.hasBuckets) throw corrupt('found an unexpected nested bucket');
     for (const [number, branch] of branches.toReversed().entries()) {
       if (branch.count < 2) throw corrupt('a branch page has only one child');
       const level = this.#level(number);
-      // The last child is added again when its replacement is written.
+      // Skip the last child. It will be rewritten, and the new page is added then.
       for (let index = 0; index < branch.count - 1; index += 1) {
         const key = branch.key(index);
         level.elements.push({ key, value: branch.child(index) });

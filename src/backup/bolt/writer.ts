@@ -15,7 +15,7 @@ import type { Leaf } from './pages.ts';
 import { type BoltDatabase, openBolt } from './reader.ts';
 import { TreeWriter } from './tree-writer.ts';
 
-/** With this freelist page ID, bbolt finds the free pages when it opens the file. etcd's own files use it too. */
+/** The page ID that means "no freelist", as in etcd's own files. bbolt then scans for free pages on opening. */
 const NO_FREELIST = 2n ** 64n - 1n;
 
 /** A database that is being edited in place. */
@@ -35,7 +35,7 @@ export class BoltWriter {
   readonly #original: Original | undefined;
   readonly #output: PageOutput;
   readonly #freelistPage: bigint;
-  /** The root bucket's entries for the finished buckets, keyed by the bucket name in latin1. */
+  /** Maps the name of each finished bucket (in latin1) to its entry in the root bucket. */
   readonly #buckets = new Map<string, Buffer>();
   #open: { readonly name: string; readonly sequence: bigint; readonly tree: TreeWriter } | null = null;
 
@@ -50,9 +50,9 @@ export class BoltWriter {
 
   /**
    * Edits a database in place, and drops any bytes after its last page. Buckets are kept unless they are replaced with
-   * {@link begin}. Pages in use are never overwritten, so an open reader continues to see the old content. The writes
-   * are not ordered by syncs, so only edit a copy that can be discarded after a crash.
-   * @param freePages the pages to fill before the file grows. Consecutive edits can share one instance.
+   * {@link begin}. Pages in use are never overwritten, so an open reader continues to see the old content. The file is
+   * not synced between writes, so a crash can corrupt it. Only edit a copy that can be discarded.
+   * @param freePages the pages to fill before the file grows. Consecutive edits can share this object.
    */
   static async edit(file: EditableFile, freePages?: FreePages): Promise<BoltWriter> {
     const database = await openBolt(file);
@@ -67,7 +67,7 @@ export class BoltWriter {
     this.#open = { name: text, sequence, tree: new TreeWriter(this.#output, 0) };
   }
 
-  /** Like {@link begin}, but keeps the bucket's content in an edited database. New keys must follow the last key. */
+  /** Like {@link begin}, but keeps the bucket's existing entries. New keys must sort after the existing keys. */
   async extend(name: Uint8Array): Promise<void> {
     const bucket = (await this.#original?.database.root.bucket(name)) ?? null;
     this.begin(name, bucket?.sequence);

@@ -26,9 +26,12 @@ export const archiveDocumentSchema = z.strictObject({
 });
 export type ArchiveDocument = z.infer<typeof archiveDocumentSchema>;
 
-/** A position in the log. `sequence` identifies a segment, and the other fields describe its last valid frame. */
+/**
+ * A position in the log. `sequence` identifies a segment, and the other fields describe that segment's last valid
+ * frame.
+ */
 const logPositionSchema = z.strictObject({
-  /** The segment number. 0 means the start of the log, in which case `hash` is the hash of `epoch.json`. */
+  /** The segment number, or 0 at the start of the log. At the start, `hash` is the hash of `epoch.json`. */
   sequence: z.number().int().min(0),
   hash: sha256,
   lastRevision: uint64Text,
@@ -95,14 +98,13 @@ export const segmentHeaderSchema = z.strictObject({
   /** Identifies the scheduler that wrote the segment. A scheduler picks a new UUID each time it becomes active. */
   writer: z.string().min(1).max(100),
   /**
-   * The position in the previous segment from which this segment continues. Readers ignore any frames that the previous
-   * segment has after that position.
+   * Where the previous segment ends. Readers ignore any later frames in that segment.
    */
   previous: logPositionSchema,
   /** The segment's first revision. It equals `previous.lastRevision + 1` unless `gap` is set. */
   firstRevision: uint64Text,
   gap: gapSchema.nullable(),
-  /** The log has no gaps after this revision. Restoring from this segment needs a full backup at least this new. */
+  /** The log has no gaps after this revision. A restore from this segment needs a full backup at `base` or later. */
   base: uint64Text,
   /** A copy of the archive's and the epoch's metadata. `null` in spool files and in segments from older releases. */
   lineage: lineageSchema.nullable().default(null),
@@ -124,7 +126,7 @@ export const proofSchema = z.strictObject({
   revision: uint64Text,
   /** The CRC-32C checksum that HashKV returned. */
   hash: z.number().int().min(0),
-  /** The revision of the member's last compaction. Two hashes are comparable only if this revision is the same. */
+  /** The revision of the member's last compaction. Two hashes are comparable only if they agree in this field. */
   compactRevision: uint64Text,
   etcdVersion: z.string(),
   memberId: etcdId,

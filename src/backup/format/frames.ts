@@ -33,7 +33,7 @@ const ZSTD = 1;
 const LEAD_BYTES = 8;
 const HASH_BYTES = 32;
 const HEAD_BYTES = LEAD_BYTES + HASH_BYTES;
-/** The maximum payload size. It is high because a revision must fit in one frame, even if it deletes a million keys. */
+/** The maximum payload size. Even a revision that deletes a million keys must fit in one frame. */
 const PAYLOAD_BYTES_MAX = 1024 * 1024 * 1024;
 /** Payloads below this size are not compressed. */
 const COMPRESSED_FROM_BYTES = 256;

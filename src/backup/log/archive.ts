@@ -25,7 +25,9 @@ export interface Archive {
   readonly damage: string | null;
 }
 
-/** The period from one cluster bootstrap or restore to the next. Each epoch has its own full backups and log. */
+/**
+ * The period that starts when a cluster is bootstrapped or restored. Each epoch has its own full backups and log.
+ */
 export interface Epoch {
   readonly document: EpochDocument;
   /** The hash of `epoch.json`, which seeds the log's hash chain. */

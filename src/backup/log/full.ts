@@ -39,7 +39,7 @@ export interface FullOptions {
   readonly onProgress?: ((sizeBytes: number) => void) | undefined;
 }
 
-/** How many bytes to receive before resetting the read timeout. Resetting it per gRPC message would be too slow. */
+/** How many bytes to receive before resetting the read timeout. A reset after every gRPC message would be too slow. */
 const CHUNK_BYTES = 1024 * 1024;
 const CHUNK_MS_MAX = 60_000;
 
@@ -131,7 +131,7 @@ export async function dropFull(archive: Archive, full: Full, signal: AbortSignal
   await archive.store.remove(fullDataKey(epoch, full.name), signal);
 }
 
-/** Reads the revisions from the snapshot itself, because the member may have advanced since it reported its status. */
+/** Reads the revisions from the snapshot itself, because the status that the member reported may be outdated. */
 async function revisionsIn(database: ReadableFile): Promise<Pick<FullDocument, 'revision' | 'authRevision'>> {
   try {
     const { revision, authRevision } = await openBackend(database);

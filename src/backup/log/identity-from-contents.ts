@@ -18,7 +18,7 @@ export interface Identity {
   readonly lineage: Lineage;
 }
 
-/** How many objects of each kind (full backups, segments) to search for a copy of the lost metadata. */
+/** The search for the lost metadata reads at most this many full backups and this many segments. */
 const READ_MAX = 16;
 
 /**

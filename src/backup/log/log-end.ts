@@ -6,7 +6,7 @@ import { findBounds } from './log-search.ts';
 import { type LogPosition, segmentItems, sizeOf, startOfLog } from './log-segments.ts';
 
 export interface LogEnd {
-  /** The position after the last valid frame. It may be in the previous segment if the newest segment is empty. */
+  /** The position after the last valid frame. That frame may be in the previous segment if the newest one is empty. */
   readonly position: LogPosition;
   /** The header of the newest segment, or `null` if the log has no segments. */
   readonly header: SegmentHeader | null;
@@ -54,9 +54,9 @@ interface SegmentEnd {
 }
 
 /**
- * Returns the new end of the previous segment if it has grown since the given header was written, otherwise `null`. A
- * segment can grow if the old archiver appends revisions during a takeover. Those revisions count as part of the log
- * only while the following segment is empty.
+ * Checks whether the previous segment has grown since the given header was written. Returns its new end, or `null` if
+ * it has not grown. A segment can grow if the old archiver appends revisions during a takeover. Those revisions count
+ * as part of the log only while the following segment is empty.
  */
 async function grownBefore(
   archive: Archive,

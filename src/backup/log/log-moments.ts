@@ -8,7 +8,7 @@ export interface Moment {
 export interface RevisionByTime {
   /** The latest revision that could have been archived by the given time, or `null` if there is no such revision. */
   readonly revision: bigint | null;
-  /** The possible revisions, oldest first. Empty unless a clock jump makes the requested time ambiguous. */
+  /** If a clock jump makes the requested time ambiguous, the possible revisions, oldest first. Otherwise empty. */
   readonly candidates: readonly Moment[];
 }
 
@@ -83,7 +83,10 @@ function trustedIndexes(moments: readonly Moment[], nowMs: number): readonly num
     const skipped = (moments[next]?.revision ?? 0n) - (moments[index]?.revision ?? 0n) - BigInt(next - index);
     return skipped === 0n ? timeOf(at + 1) - timeOf(at) : 0;
   };
-  /** On each side of the backward clock jump at index `at`, finds the nearest forward jump of at least that size. */
+  /**
+   * The clock jumped back at index `at`. Finds the nearest jumps before and after it that moved the clock at least as
+   * far forward.
+   */
   const jumpsAround = (at: number, high: number, low: number): readonly [number, number] => {
     const isAsFar = (index: number): boolean => jumpAfter(index) >= high - low - SKEW_MS;
     const before = trusted.findLastIndex((_, index) => index < at && timeOf(index) <= low && isAsFar(index));

@@ -124,7 +124,7 @@ async function* validSegments(
 }
 
 /**
- * Returns the newest segment, or `null` if it is empty. In that case the caller reads the previous segment to its end.
+ * Returns the newest segment, or `null` if it is empty. After `null`, the caller reads the previous segment to its end.
  * This recovers any revisions that the previous writer appended before noticing that it had been fenced.
  */
 async function unlessEmpty(

@@ -32,7 +32,10 @@ export async function listRuns(
   const bounds = { first: found.first, last: end.sequence };
   const runs: LogRun[] = [];
   let [sequence, last] = [end.sequence, end.lastRevision];
-  /** The highest revision that an older range may include. Each gap lowers it, as a gap can overlap older segments. */
+  /**
+   * The highest revision that an older range may include. Each gap lowers this limit, because a gap can include
+   * revisions from older segments.
+   */
   let ceiling = end.lastRevision;
   while (sequence >= bounds.first) {
     const newest = await headerOf(archive, epoch, sequence, signal);
@@ -66,7 +69,8 @@ export async function baseOfLog(
   signal: AbortSignal,
 ): Promise<bigint> {
   const runs = await listRuns(archive, epoch, end, signal);
-  // Use the later of the two values. `runs` omits a gap at the end of the log, and the header ignores pruning.
+  // Use the later of the two values. `runs` does not show a gap at the end of the log, and `header.base` does not show
+  // that old segments were pruned.
   return laterOf(BigInt(header.base), runs.at(-1)?.after ?? 0n);
 }
 
@@ -127,7 +131,7 @@ async function firstOfRun(
   const within = { ...bounds, last: newest.sequence };
   const begins = await segmentOf(archive, epoch, within, BigInt(base) + 1n, signal);
   let header = await headerOf(archive, epoch, begins, signal);
-  // If the binary search found a segment outside the contiguous range of `newest`, walk backwards from `newest`.
+  // The binary search may have found a segment of another range. In that case, walk backwards from `newest`.
   if (header?.base !== base) header = newest;
   while (header.gap === null && header.previous.sequence >= bounds.first) {
     const before = await headerOf(archive, epoch, header.previous.sequence, signal);

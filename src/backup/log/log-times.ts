@@ -15,7 +15,7 @@ export interface LogPart {
 
 /** Controls the sampling density. At a distance of d segments from the target, samples are d / SPREAD apart. */
 const SPREAD = 8;
-/** The maximum number of segments to read in full if clock jumps make several segments match the requested time. */
+/** After clock jumps, several segments can match the requested time. At most this many are read in full. */
 const PLACES_MAX = 4;
 
 /**
@@ -39,7 +39,8 @@ export async function momentsAround(
     seen.set(sequence, moment);
     return await moment;
   };
-  // A future timestamp cannot be trusted. Treat its segment as early so that the search moves on to later segments.
+  // A future timestamp cannot be trusted. Treat its segment as older than `atMs`, so that the search moves on to later
+  // segments.
   const isEarly = async (sequence: number): Promise<boolean> => {
     const moment = await firstMomentOf(sequence);
     return moment !== null && (moment.atMs <= atMs || isFromFuture(moment, nowMs));
@@ -119,7 +120,7 @@ function samplesAround(centre: number, { first, last }: LogBounds): readonly num
 const inOrder = (sequences: readonly number[]): readonly number[] =>
   [...new Set(sequences)].toSorted((left, right) => left - right);
 
-/** Yields each revision in a segment with its timestamp. Also includes the first batch after the segment. */
+/** Yields each revision in a segment with its timestamp. Also yields the first batch after the segment. */
 async function* momentsIn(
   archive: Archive,
   epoch: Epoch,

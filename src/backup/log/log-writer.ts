@@ -242,7 +242,7 @@ export class LogWriter {
     await segment?.object.close().catch(() => undefined);
   }
 
-  /** Advances the log position past a segment that this writer did create, although the store's response was lost. */
+  /** Moves the log position past a segment that this writer created without receiving the store's response. */
   async #adoptSegment(sequence: number): Promise<void> {
     for await (const item of this.#readOwn(sequence)) {
       if (item.kind === 'header') this.#base = BigInt(item.header.base);
@@ -251,7 +251,10 @@ export class LogWriter {
     this.#nextSequence = sequence + 1;
   }
 
-  /** Reads one of this writer's segments. Throws {@link ArchiveError} (`fenced`) if another writer created it. */
+  /**
+   * Reads one of this writer's segments. Throws {@link ArchiveError} (`fenced`) if it turns out to belong to another
+   * writer.
+   */
   async *#readOwn(sequence: number): AsyncGenerator<SegmentItem, void, undefined> {
     const { archive, generation, writer } = this.#options;
     const key = this.#keyOf(sequence);

@@ -21,7 +21,7 @@ export interface ArchivedReports {
   readonly damaged: readonly { readonly object: string; readonly problem: string }[];
 }
 
-/** Stores a report, replacing an earlier version or a damaged copy. Writes nothing if it is already stored. */
+/** Stores a report, replacing an earlier version or a damaged copy. Does nothing if the report is unchanged. */
 export async function putReport(
   { store }: Archive,
   report: RecoveryReport,

@@ -23,7 +23,10 @@ import type { AddNote } from './source-data.ts';
 import { isDataError } from './unusable-source.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
-/** The search for a hash widens in steps, because a quiet cluster's log can cost one request per revision. */
+/**
+ * How many revisions back to search for a hash. The search widens in steps, because reading the log can take one
+ * request per revision if the cluster had few writes.
+ */
 const PROOF_SEARCH_REVISIONS = [0n, 100n, 1000n, PROOF_LOOKBACK_REVISIONS];
 
 /** The result of comparing data with a hash from the live cluster. */
@@ -33,7 +36,10 @@ export interface HashComparison {
   readonly mismatch: string | null;
 }
 
-/** Reads an epoch's archive for a recovery. Damage becomes a note, so that the intact parts can still be used. */
+/**
+ * Reads an epoch's archive for a recovery. Damage is only noted in the report, so that the intact parts can still be
+ * used.
+ */
 export class ArchivedHistory {
   readonly archive: Archive;
   readonly ancestry: Ancestry;
@@ -49,7 +55,7 @@ export class ArchivedHistory {
     this.#signal = signal;
   }
 
-  /** Returns the last revision that the log reaches from `revision` without a gap. */
+  /** Follows the log from `revision` to the next gap or to the end, and returns the last revision reached. */
   reachFrom(revision: bigint): bigint {
     return (
       this.ancestry.runs.find(({ after, last }) => after <= revision && revision < last)?.last ?? revision
@@ -100,8 +106,9 @@ export class ArchivedHistory {
   }
 
   /**
-   * Reads a small part of a full backup without a local copy. Returns `null` if the backup is damaged.
-   * @param needsChecksum whether the result would change the data, in which case the entire backup is verified first
+   * Reads a small part of a full backup directly from the archive. Returns `null` if the backup is damaged.
+   * @param needsChecksum whether the result would change the recovered data. If so, the entire backup is verified
+   * before the result is returned.
    */
   async inspect<T>(
     full: Full,
@@ -139,7 +146,7 @@ export class ArchivedHistory {
       await collectProofs(this.#proofs, this.archive, this.ancestry, { from, to, signal: this.#signal });
       const found = this.#proofs.within(first, to);
       if (found.length === 0 && from > first) continue;
-      // A hash from before the data's last compaction covers records that no longer exist.
+      // Skip hashes that were computed before the last compaction, because they cover records that no longer exist.
       return found.findLast((proof) => BigInt(proof.compactRevision) >= compactRevision) ?? null;
     }
     return null;

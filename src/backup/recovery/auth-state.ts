@@ -4,7 +4,7 @@ import type { BoltWriter } from '../bolt/writer.ts';
 
 type AuthVersion = Pick<EtcdBackend, 'authRevision' | 'isAuthEnabled'>;
 
-/** A backend's users, roles and authentication flag. The archive's log does not record changes to them. */
+/** A backend's users, roles and authentication flag. Changes to these do not appear in the archive's log. */
 export interface AuthState extends AuthVersion {
   readonly buckets: readonly { readonly name: Buffer; readonly pairs: ReadonlyMap<string, Buffer> }[];
 }

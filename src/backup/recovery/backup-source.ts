@@ -15,11 +15,11 @@ import { checkVersion } from './suitability.ts';
 import { isDataError, UnusableSourceError } from './unusable-source.ts';
 import { WorkingCopy } from './working-copy.ts';
 
-/** The scheduler has already checked the identity of the archive that it serves. */
+/** The archive is read through the scheduler, which has already checked the archive's ID and owner. */
 const ANY_ARCHIVE = { archiveId: null, owner: null } as const;
 const VERIFY_HINT = 'Run `etcd-mesos backup verify` to see what can be restored.';
 
-/** A full backup, and the revision up to which the log is added to it. */
+/** A way to restore: start from the backup `full`, and apply the log up to revision `to`. */
 interface Candidate {
   readonly full: Full;
   readonly to: bigint;
@@ -38,7 +38,10 @@ export async function openHistory(
   return new ArchivedHistory(archive, await findAncestry(archive, epoch, signal), note, signal);
 }
 
-/** Restores a point of the cluster's archive. Only `head` may result in an earlier revision than requested. */
+/**
+ * Restores a revision or a time from the cluster's archive. Only the target `head` may fall back to an earlier
+ * revision.
+ */
 export async function fromArchive(
   point: ArchivePoint,
   ports: BuildPorts,
@@ -58,7 +61,7 @@ export async function fromArchive(
   return await fromBackups(new ArchivedHistory(archive, ancestry, note, signal), candidates, revision, ports);
 }
 
-/** Restores the latest revision that can be restored. */
+/** Restores the latest revision possible. */
 export async function fromHead(history: ArchivedHistory, ports: BuildPorts): Promise<SourceData> {
   const data = await fromBackups(history, candidatesOf(history), 0n, ports);
   noteShortfall(history, data);
@@ -73,7 +76,7 @@ export function noteShortfall({ ancestry, note }: ArchivedHistory, { copy }: Sou
   );
 }
 
-/** Lists each full backup with the last revision that the log can add to it, newest first. */
+/** Lists the full backups, newest first. Each is paired with the last revision that can be restored from it. */
 export function candidatesOf(history: ArchivedHistory): readonly Candidate[] {
   return history.ancestry.fulls
     .map((full) => ({ full, to: history.reachFrom(revisionOf(full)) }))
@@ -102,7 +105,7 @@ export async function fromBackups(
       history.note(
         `Revision ${to} could not be restored from full backup ${full.name}: ${describeError(error)}.`,
       );
-      // If the log caused the mismatch, the full backup alone is still good.
+      // The log may have caused the mismatch, so also try the full backup without the log.
       const own = revisionOf(full);
       if (error.code === 'contradicted' && own >= atLeast && own < to) {
         queue.splice(queue.findLastIndex((other) => other.to > own) + 1, 0, { full, to: own });

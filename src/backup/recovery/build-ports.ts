@@ -15,7 +15,7 @@ export type SalvageExtent = 'whole-log' | 'committed';
 export interface SalvagedBackend {
   /** A private copy of the member's backend with the log applied. Any bytes after the last page are ignored. */
   readonly file: EditableFile;
-  /** A revision that is known to be committed. A lower bound is enough. */
+  /** A revision that is known to be committed. It need not be the latest such revision. */
   readonly committedRevision: bigint;
 }
 
@@ -28,19 +28,19 @@ export interface ExaminePorts {
 export interface SnapshotStream {
   readonly kind: 'file';
   readonly bytes: AsyncIterable<Uint8Array>;
-  /** The announced size, or `null` if unknown. */
+  /** The size that the sender announced, or `null` if unknown. */
   readonly sizeBytes: number | null;
 }
 export type InitialSnapshot = SnapshotStream | { readonly kind: 'archive'; readonly store: ArchiveStore };
 
 export interface BuildPorts extends ExaminePorts {
   readonly emptyFile: () => Promise<EditableFile>;
-  /** The cluster's own archive, which is only read. */
+  /** The cluster's own archive. The job never writes to it. */
   readonly archive: ArchiveStore;
   readonly initialSnapshot: () => Promise<InitialSnapshot>;
   /** The epoch and cluster of the data on the member's disk, or `null` if the disk has no data. */
   readonly disk: { readonly epoch: number; readonly clusterId: string } | null;
-  /** The version of the etcd that will run on the data file, such as `3.5.16`. */
+  /** The etcd version that will use the data file, such as `3.5.16`. */
   readonly etcdVersion: string;
   readonly quotaBytes: number;
   /** The current wall-clock time. */

@@ -15,7 +15,7 @@ const NOTE_CHARACTERS_MAX = 500;
 
 /**
  * Builds the data file for a new epoch, in the format of `etcdctl snapshot save`. Rejects with `UnusableSourceError` if
- * the source is at fault. After any other error, the job can be repeated.
+ * the source is at fault. After any other error, the job can be retried.
  */
 export async function buildDataFile(
   { source, raiseAbove }: Pick<Extract<Job, { kind: 'build' }>, 'source' | 'raiseAbove'>,
@@ -30,7 +30,7 @@ export async function buildDataFile(
     if (sizeBytes > ports.quotaBytes) {
       notes.add(
         `The data (${formatBytes(sizeBytes)}) exceeds the quota (${formatBytes(ports.quotaBytes)}). ` +
-          'etcd rejects writes until it has been compacted and defragmented.',
+          'etcd rejects writes until you compact and defragment the database.',
       );
     }
     return {
@@ -44,7 +44,7 @@ export async function buildDataFile(
       forkRevision: data.forkRevision?.toString() ?? null,
       provenRevision: data.provenRevision?.toString() ?? null,
       authentication: isAuthEnabled,
-      // The last notes matter most, because they describe the result.
+      // If there are too many notes, keep the last ones, because they describe the result.
       notes: [...notes].slice(-NOTES_MAX).map((note) => printable(note.slice(0, NOTE_CHARACTERS_MAX))),
     };
   });

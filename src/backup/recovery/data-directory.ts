@@ -12,12 +12,12 @@ import { encodeConfState, type RaftMember } from './raft-snapshot.ts';
 export interface DirectoryContent extends WalOwner {
   readonly members: readonly RaftMember[];
   readonly voters: readonly bigint[];
-  /** The log begins after this snapshot, so a member that joins later is sent the whole database. */
+  /** The log begins after this snapshot. The leader therefore sends the whole database to any new member. */
   readonly snapshot: RaftPosition;
-  /** The minor version whose schema the database gets. */
+  /** The database is given the schema of this etcd minor version. */
   readonly etcdMinor: number;
   readonly keepsAlarms: boolean;
-  /** The initial size of the log segment. Some etcd versions cannot repair a torn write beyond this size. */
+  /** The initial size of the log segment. Some etcd versions cannot repair a torn write past this offset. */
   readonly segmentBytes: number;
 }
 
@@ -29,7 +29,10 @@ export interface Founder {
   readonly etcdMinor: number;
 }
 
-/** Describes a founding member's data directory, with the same IDs and log position as `etcdutl snapshot restore`. */
+/**
+ * Describes a founding member's data directory. The IDs and the log position are those that `etcdutl snapshot restore`
+ * would write.
+ */
 export function founderContent({ name, token, members: listed, etcdMinor }: Founder): DirectoryContent {
   const members = listed.map((member) => ({ ...member, id: memberIdOf(member.peerUrl, token) }));
   const voters = [...BigUint64Array.from(members, ({ id }) => id).sort()];
@@ -48,7 +51,7 @@ export function founderContent({ name, token, members: listed, etcdMinor }: Foun
   };
 }
 
-/** Replaces the old cluster's members and log position in a database, in place. */
+/** Edits a database in place to replace the old cluster's members and log position. */
 export async function reassignDatabase(file: EditableFile, content: DirectoryContent): Promise<void> {
   const { snapshot, voters, etcdMinor } = content;
   const backend = await openBackend(file);

@@ -21,7 +21,7 @@ export async function fromDisk(extent: SalvageExtent, ports: BuildPorts): Promis
 
 /** Salvages the member's disk and adds everything newer from the archive (invariant S6). */
 export async function fromDiskAndArchive(ports: BuildPorts, note: AddNote): Promise<SourceData> {
-  // Open the archive first, so that no salvage is wasted while the store is unavailable.
+  // Open the archive first, so that an unavailable store fails the job before the salvage starts.
   const history = await historyOfDisk(ports, note);
   if (history === null) return await fromDisk('whole-log', ports);
   const data = await preferLaterBackup(await withLog('whole-log', history, ports), history, ports);
@@ -30,7 +30,7 @@ export async function fromDiskAndArchive(ports: BuildPorts, note: AddNote): Prom
   return data;
 }
 
-/** Returns `null` if the archive has nothing usable from the cluster that wrote the disk. */
+/** Returns `null` if the archive has nothing usable from the disk's cluster. */
 async function historyOfDisk(ports: BuildPorts, note: AddNote): Promise<ArchivedHistory | null> {
   const { disk, signal } = ports;
   if (disk === null) throw new UnusableSourceError('damaged', 'the disk holds no etcd data');
@@ -49,7 +49,10 @@ async function historyOfDisk(ports: BuildPorts, note: AddNote): Promise<Archived
   return null;
 }
 
-/** Salvages the disk and appends the archive's log. At a fork, starts over without the uncommitted entries. */
+/**
+ * Salvages the disk and appends the archive's log. If disk and archive differ (a fork), starts over without the disk's
+ * uncommitted entries.
+ */
 async function withLog(
   extent: SalvageExtent,
   history: ArchivedHistory,
@@ -63,7 +66,7 @@ async function withLog(
     if (forkRevision <= committedRevision) throw contradiction(`they differ at revision ${forkRevision}`);
     return { ...(await withLog('committed', history, ports)), forkRevision };
   }
-  // Revisions that could not be compared may hide a fork, so nothing is appended to them.
+  // Append the log only if all of the disk's revisions are confirmed. An unconfirmed revision may hide a fork.
   const isConfirmed = confirmedRevision >= revision;
   if (isConfirmed) await history.extend(copy, history.reachFrom(revision));
   const hash = await history.compareHash(copy);
@@ -81,16 +84,17 @@ async function withLog(
   };
 }
 
-/** Replaces the disk's data if a full backup leads to a later revision, for example after a gap in the log. */
+/** Uses a full backup instead of the disk if that restores a later revision, as it can after a gap in the log. */
 async function preferLaterBackup(
   disk: SourceData,
   history: ArchivedHistory,
   ports: BuildPorts,
 ): Promise<SourceData> {
   const { backend } = disk.copy;
-  // At the same revision, archived data is better than a tail that may never have been committed.
+  // If the disk's last revisions may be uncommitted, prefer a backup even if it only reaches the same revision.
   const atLeast = laterOf(backend.revision, disk.committedRevision + 1n);
-  // If the log has already been appended, an older backup would end at the same gap or damage.
+  // If the disk has no uncommitted revisions, the log was already appended up to its first gap or damage. A restore
+  // from an older backup would stop at the same point.
   const hasTail = disk.committedRevision < backend.revision;
   const candidates = candidatesOf(history).filter(
     ({ full, to }) => (hasTail ? to : revisionOf(full)) >= atLeast,
@@ -101,25 +105,25 @@ async function preferLaterBackup(
     const data = await fromBackups(history, candidates, atLeast, ports);
     if (hasNewerAuth(auth, data.copy.backend)) await data.copy.replaceAuth(auth);
     history.note(
-      `A full backup was used instead of the disk, because the archive’s log could not continue the disk’s data ` +
+      `A full backup was used instead of the disk, because the disk’s data could not be extended with the log ` +
         `after revision ${disk.committedRevision}.`,
     );
     return { ...data, forkRevision: disk.forkRevision };
   } catch (error) {
     if (!isDataError(error)) throw error;
-    // The backups have overwritten the work file.
+    // The failed restores have overwritten the work file, so salvage the disk again.
     return await withLog('whole-log', history, ports);
   }
 }
 
-/** Takes users and roles from a full backup if they changed while the disk was lagging. */
+/** Takes the users and roles from a full backup if those on the disk are older. */
 async function addNewerAuth(copy: WorkingCopy, history: ArchivedHistory): Promise<void> {
   const newestFirst = history.ancestry.fulls
     .map((full) => ({ full, authRevision: BigInt(full.document.authRevision ?? 0) }))
     .toSorted((left, right) => Number(left.authRevision - right.authRevision))
     .toReversed();
   for (const { full, authRevision } of newestFirst) {
-    // `full.json` does not record whether authentication is enabled.
+    // `full.json` does not record whether authentication is enabled, so assume the newer state: enabled.
     if (!hasNewerAuth({ authRevision, isAuthEnabled: true }, copy.backend)) return;
     const auth = await history.inspect(full, readAuthState, (found) => hasNewerAuth(found, copy.backend));
     if (auth === null) continue;

@@ -11,8 +11,8 @@ const KEYS_MAX = 10;
 const KEY_CHARACTERS_MAX = 120;
 
 /**
- * Salvages an old disk into a snapshot file, and lists the changes after `afterRevision` that compaction has not
- * removed. Rejects with `UnusableSourceError` if the data is damaged.
+ * Salvages an old disk into a snapshot file, and lists the changes after `afterRevision`. Compacted changes cannot be
+ * listed. Rejects with `UnusableSourceError` if the data is damaged.
  */
 export async function examineDisk(
   afterRevision: bigint,
@@ -26,7 +26,7 @@ export async function examineDisk(
       ports.signal.throwIfAborted();
       for (let index = 0; index < leaf.count; index += 1) {
         const key = keyOf(leaf.value(index));
-        // A record without a key only marks a raised revision.
+        // A record without a key is not a change. It was written to raise the revision.
         if (key.length === 0) continue;
         changes += 1;
         if (keys.size < KEYS_MAX) keys.add(keyText(key));

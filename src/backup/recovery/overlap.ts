@@ -4,7 +4,7 @@ import { recordsOf, type StoredRecord } from '../backend/splice.ts';
 import { revisionOf as revisionOfFull } from '../log/full.ts';
 import type { ArchivedHistory } from './archived-history.ts';
 
-/** How many committed revisions to compare. The HashKV comparison covers the earlier ones. */
+/** How many committed revisions to compare. Earlier revisions are checked with HashKV instead. */
 const COMMITTED_REVISIONS_COMPARED = 200n;
 
 export interface Overlap {
@@ -19,14 +19,18 @@ interface ArchivedRevision {
   readonly records: readonly StoredRecord[];
 }
 
-/** Compares a disk's uncommitted and last committed revisions with the archive, record by record (invariant S6). */
+/**
+ * Compares a disk with the archive, record by record (invariant S6). Covers the disk's last committed revisions and its
+ * uncommitted ones.
+ */
 export async function compareOverlap(
   disk: EtcdBackend,
   committedRevision: bigint,
   history: ArchivedHistory,
 ): Promise<Overlap> {
   const start = earlierOf(committedRevision, history.ancestry.head) - COMMITTED_REVISIONS_COMPARED;
-  // The two ranges are read separately, so that a damaged segment in the first does not hide the second.
+  // Read the committed and uncommitted revisions separately. Otherwise, a damaged segment among the committed revisions
+  // would end the whole comparison.
   const before = await compare(disk, committedRevision, logged(history, start, committedRevision));
   if (before.forkRevision !== null) return before;
   const tail = await compare(disk, committedRevision, logged(history, committedRevision, disk.revision));

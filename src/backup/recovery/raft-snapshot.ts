@@ -20,7 +20,10 @@ export const snapFileName = ({ term, index }: RaftPosition): string =>
 export const encodeConfState = (voters: readonly bigint[]): Buffer =>
   encodeFields(voters.map((id) => [1, id] as const));
 
-/** Encodes a `.snap` file. Raft takes its voters from this file, and etcd before 3.6 also takes its members from it. */
+/**
+ * Encodes a `.snap` file. Raft reads the voters from this file. Before version 3.6, etcd also reads the member list
+ * from it.
+ */
 export function encodeSnapFile(
   { term, index }: RaftPosition,
   voters: readonly bigint[],

@@ -7,8 +7,9 @@ import { SalvageError } from './salvage-error.ts';
 import type { SalvagePlan } from './salvage-plan.ts';
 
 /*
- * A salvage has etcd apply the missing entries as the only running member of a cluster with two voters. etcd applies
- * committed entries at startup, but can never become the leader. It therefore expires no lease and accepts no write.
+ * A salvage starts a temporary etcd to apply the missing entries. This etcd belongs to a cluster with two voters, and
+ * the other voter never runs. etcd applies committed entries at startup, but can never become the leader. It therefore
+ * expires no lease and accepts no write.
  */
 
 /** These Unix sockets are relative to etcd's working directory, because a socket path is limited to 107 bytes. */
@@ -49,21 +50,24 @@ export function salvageContent({ backend }: SalvagePlan): DirectoryContent {
   };
 }
 
-/** Yields the plan's requests and an empty one, because etcd never takes a snapshot after only one entry. */
+/**
+ * Yields the plan's requests, then an empty request. The extra request is needed because etcd never takes a snapshot
+ * after only one entry.
+ */
 export async function* salvageRequests(plan: SalvagePlan): AsyncGenerator<Uint8Array, void, undefined> {
   for (const entry of plan.entries) yield await readEntryData(entry);
   yield new Uint8Array();
 }
 
-/** The position of the last of {@link salvageRequests} in the new log. */
+/** Where the new log ends once it holds all {@link salvageRequests}. */
 export const salvageEnd = (plan: SalvagePlan): RaftPosition => ({
   term: START.term,
   index: START.index + plan.entries.length + 1,
 });
 
 /**
- * Runs etcd until it takes a snapshot at the last entry, for which it first commits the database. etcd has exited when
- * the promise settles. Rejects with a {@link SalvageError}.
+ * Runs etcd until it takes a snapshot at the last entry. Taking a snapshot makes etcd commit the database. The promise
+ * settles only after etcd has exited. Rejects with a {@link SalvageError}.
  */
 export async function applyEntries(plan: SalvagePlan, ports: SalvageEtcdPorts): Promise<void> {
   const { clock, signal } = ports;
@@ -125,7 +129,7 @@ function argumentsFor(plan: SalvagePlan, quotaBytes: number): readonly string[] 
     '--pre-vote=true',
     '--logger=zap',
     '--log-outputs=stderr',
-    // Warnings quote users' keys, which could be mistaken for the cause of a crash.
+    // Suppress warnings. They quote users' keys, and a key's text could be mistaken for the cause of a crash.
     '--log-level=error',
   ];
 }

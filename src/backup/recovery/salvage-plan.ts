@@ -36,8 +36,8 @@ export interface SalvagePlan {
 }
 
 /**
- * The fields of an `InternalRaftRequest` that leave the stored data unchanged: v2 requests (2), reads (3), logins and
- * auth queries (1012 to 1202), and changes to the old cluster's version or members (1300 to 1302).
+ * The `InternalRaftRequest` field numbers of requests that leave the stored data unchanged: v2 requests (2), reads (3),
+ * logins and auth queries (1012 to 1202), and changes to the old cluster's version or members (1300 to 1302).
  */
 const IRRELEVANT_REQUESTS = [2, 3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302];
 
@@ -53,7 +53,7 @@ export async function describeLog(files: MemberFiles, signal: AbortSignal): Prom
   };
 }
 
-/** Decides which entries to apply to which database. A damaged log is used up to the damage. */
+/** Decides which entries to apply to which database. If the log is damaged, only the part before the damage is used. */
 export async function planSalvage(
   files: MemberFiles,
   upToIndex: number,
@@ -64,7 +64,7 @@ export async function planSalvage(
   if (last === null || last.index === 0) {
     throw new SalvageError('damaged', wal.damage ?? 'the member never received any data');
   }
-  // A leader's database keeps this name until the member has installed it.
+  // A database received from the leader has this file name until the member installs it.
   const received = `${fileNumber(replacedAtIndex)}.snap.db`;
   const isPending = files.snap.has(received) && ((await appliedIndexOf(files)) ?? 0) < replacedAtIndex;
   const databaseName = isPending ? received : DATABASE_NAME;
@@ -113,8 +113,8 @@ async function openDatabase(files: MemberFiles, name: string): Promise<EtcdBacke
 }
 
 /**
- * Whether the database has applied an entry from a later term than the log's entry at that index. etcd can apply
- * entries before it has logged them, and the log's remaining entries were then about to be overwritten.
+ * Whether the database's last applied entry has a later term than the log's entry at the same index. This can happen
+ * because etcd may apply entries before logging them. It means that etcd was about to overwrite the rest of the log.
  */
 async function isSuperseded({ log }: Wal, backend: EtcdBackend): Promise<boolean> {
   const meta = await backend.database.root.bucket(BUCKETS.meta);

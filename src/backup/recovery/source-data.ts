@@ -1,6 +1,9 @@
 import type { WorkingCopy } from './working-copy.ts';
 
-/** The data that a source has provided, before it is raised and sealed. `DataFile` describes the revisions. */
+/**
+ * The data from a source, before its revision is raised and its hash is appended. The revision fields are explained at
+ * `DataFile`.
+ */
 export interface SourceData {
   readonly copy: WorkingCopy;
   readonly committedRevision: bigint;
@@ -13,7 +16,7 @@ export interface SourceData {
 /** Adds a sentence to the recovery report. */
 export type AddNote = (note: string) => void;
 
-/** Describes data that is committed in full and has not been compared with anything. */
+/** Describes data whose revisions are all committed. The data has not been compared with another source. */
 export function committedData(copy: WorkingCopy): SourceData {
   const committedRevision = copy.backend.revision;
   return {

@@ -8,7 +8,7 @@ const CLUSTER_VERSION = Buffer.from('clusterVersion');
 
 /** Rejects data from a newer etcd minor version than `etcdVersion`, because etcd would refuse to start on it. */
 export async function checkVersion({ database, schema }: EtcdBackend, etcdVersion: string): Promise<void> {
-  // The cluster version is what counts. During an upgrade, older members can still read the newer members' data.
+  // Check the cluster version, because during an upgrade the old etcd can still read an upgraded member's data.
   const stored = await (await database.root.bucket(BUCKETS.cluster))?.get(CLUSTER_VERSION);
   const needed = readEtcdVersion(stored?.toString() ?? `${schema}.0`);
   const own = readEtcdVersion(etcdVersion);

@@ -30,7 +30,7 @@ export interface Branch<E extends Pick<Epoch, 'document'> = Epoch> {
   readonly epoch: E;
   /** The last revision of this epoch that the next epoch inherited. */
   readonly limit: bigint;
-  /** Where this epoch's log ended when the next epoch was restored from it, or `null` if there was no log. */
+  /** Where this epoch's log ended when the next epoch began, or `null` if there was no log. */
   readonly end: LogPosition | null;
 }
 
@@ -66,8 +66,8 @@ export async function findAncestry(
 }
 
 /**
- * Returns the epoch that was running at `atMs`, or `null` if that is the newest epoch. Always using the newest epoch
- * would be wrong, because its history lacks the revisions that an earlier restore discarded.
+ * Returns the epoch that was running at `atMs`, or `null` if that is the newest epoch. An older epoch may be needed,
+ * because revisions that a restore discarded are not in the newest epoch's history.
  */
 export async function epochAtTime(
   archive: Archive,
@@ -147,8 +147,8 @@ export async function revisionAtTime(
   },
 ): Promise<bigint | null> {
   const begin = ancestry.runs[0]?.after ?? 0n;
-  // If a full backup predates the log, the writes that followed it are unknown. Use such a backup only if it finished
-  // exactly at `atMs`.
+  // If a full backup is older than the start of the log, the writes right after the backup are unknown. Use such a
+  // backup only if it finished exactly at `atMs`.
   const isKnown = (full: Full): boolean =>
     full.document.finishedAtMs === atMs || (full.document.finishedAtMs < atMs && revisionOf(full) >= begin);
   // Prefer the log's timestamps, because a full backup may have been taken while the clock was wrong.

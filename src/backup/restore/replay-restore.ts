@@ -88,7 +88,7 @@ async function replayInto(
 ): Promise<RestoredSnapshot> {
   const { archive, plan, acceptsMismatch, signal } = options;
   const fullRevision = BigInt((await etcd.client.status(signal)).revision);
-  // If the database format is unrecognized, only etcd can read the backup's revision, so check the revision here.
+  // If the database format is unknown, only etcd can read the backup's revision. That is why the check is here.
   if (fullRevision > plan.revision) {
     throw new ArchiveError(
       'missing',

@@ -9,7 +9,10 @@ import type { BoltDatabase } from '../bolt/reader.ts';
 import { BoltWriter } from '../bolt/writer.ts';
 import { readEvent } from '../format/events.ts';
 
-/** The lease TTL used while replaying the log into etcd. It is huge because an expiry would add an extra revision. */
+/**
+ * The lease TTL used while replaying the log into etcd. It is huge because an expiring lease would create an extra
+ * revision.
+ */
 const REPLAY_TTL_SECONDS = 1_000_000_000n;
 
 /** Maps lease IDs to TTLs in seconds. */
@@ -73,7 +76,7 @@ export async function writeReplayBase(
  * Replays the log into an etcd that was restored from a full backup, using one transaction per revision. That etcd must
  * accept transactions of any size and must have no other writers. Throws {@link BackendError} (`gap`) if a transaction
  * does not get its original revision number.
- * @param options.times the lease TTLs from the full backup. This function adds the TTLs of replayed leases.
+ * @param options.times the lease TTLs from the full backup. The TTLs of replayed leases are added to this map.
  */
 export async function replay(
   client: ReplayClient,

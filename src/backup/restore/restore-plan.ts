@@ -80,8 +80,8 @@ export async function planRestore(
 }
 
 /**
- * Removes from the plan all full backups that come from a newer etcd minor version than `program`. If no
- * backup remains, throws an {@link EtcdBinaryError} (`refused`) that states the required version.
+ * Removes a full backup from the plan if its etcd minor version is newer than that of `program`. If no backup remains,
+ * throws an {@link EtcdBinaryError} (`refused`) that states the required version.
  */
 export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): RestorePlan {
   const minorOf = ({ document }: Full): number => readEtcdVersion(document.etcdVersion)?.minor ?? 0;
@@ -163,8 +163,8 @@ function fullsFor({ runs, fulls }: Ancestry, revision: bigint): readonly Full[] 
 }
 
 /**
- * Whether the backup started no later than the target time. etcd keeps no history of users and roles, so a later backup
- * could contain changes to them that were made after that time.
+ * Whether the backup started no later than the target time. A later backup could contain users and roles that changed
+ * after the target time. etcd keeps no history of such changes, so they cannot be undone.
  */
 function startedByTarget(full: Full, target: RestoreTarget): boolean {
   return target.kind !== 'time' || usersReadAtMs(full) <= target.atMs;

@@ -27,8 +27,8 @@ export interface Disagreement {
 
 /**
  * Hash checks start this many revisions before the full backup. Older hashes are redundant, because the hash recorded
- * after each full backup covers all earlier revisions. Without this limit, a restore of a cluster that was never
- * compacted would check every hash in the log.
+ * after each full backup covers all earlier revisions. Without this limit, a restore would check every hash in the log
+ * if the cluster was never compacted.
  */
 export const PROOF_LOOKBACK_REVISIONS = 10_000n;
 

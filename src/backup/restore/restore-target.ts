@@ -32,7 +32,7 @@ export function parseTarget(text: string): RestoreTarget {
   });
 }
 
-/** Formats a time so that {@link parseTarget} accepts it. Includes milliseconds, as revisions can be 1 ms apart. */
+/** Formats a time so that {@link parseTarget} accepts it. Shows milliseconds, since revisions can be 1 ms apart. */
 export const timeText = (ms: number): string => new Date(ms).toISOString();
 
 /** Normalizes a time zone to ISO 8601. Also accepts `+0000` and `UTC`, which the `date` command prints. */

@@ -33,7 +33,9 @@ export class ContentReader {
     return filled;
   }
 
-  /** Yields the rest in fixed-size frames. The last frame may be shorter. An empty stream yields one empty frame. */
+  /**
+   * Yields the unread data in fixed-size frames. The last frame may be shorter. An empty stream yields one empty frame.
+   */
   async *frames(frameBytes: number) {
     let bytes = await this.read(frameBytes);
     for (let number = 0; ; number += 1) {

@@ -7,7 +7,8 @@ import { ArchiveStoreError, isKey } from './store-port.ts';
 /*
  * Members have no credentials for the archive, so they read it through a gateway in the scheduler. A response is a
  * series of frames: kind (u8), payload length (u32, little-endian), payload. The last frame reports success or an
- * error, so that a reader can tell a damaged object from a broken connection. Only a damaged object may be skipped.
+ * error, so that a reader can tell a damaged object from a broken connection. The reader may skip an object only if it
+ * is damaged.
  */
 
 export const GATEWAY_PATH = '/v1/recovery-source';
@@ -78,7 +79,7 @@ export async function* unframed(
   body: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let dataBytesLeft = 0;
-  /** The bytes received so far of the next frame header, or of the final success or error frame. */
+  /** Collects a frame header, or the entire last frame, until all of its bytes have arrived. */
   let held = Buffer.alloc(0);
   for await (const chunk of body) {
     for (let rest = chunk; rest.length > 0; ) {

@@ -183,7 +183,7 @@ async function* openGrown(seal: Seal, sealed: ContentReader): AsyncGenerator<Ope
     const restBytes = (mark?.lengthBytes ?? 0) + SEAL_TAG_BYTES + MARK_BYTES;
     const rest = mark === null ? new Uint8Array() : await sealed.read(restBytes);
     const isTorn = begin.byteLength < MARK_BYTES || (mark !== null && rest.byteLength < restBytes);
-    // Ignore an incomplete final frame, unless it is the first frame, which is needed to authenticate the header.
+    // Ignore an incomplete final frame. The first frame must be complete, though, because it authenticates the header.
     if (isTorn && number > 0) return;
     const end = decodeMark(rest.subarray(restBytes - MARK_BYTES));
     const isMarked = mark?.number === number && end !== null && isSame(mark, end);
@@ -210,7 +210,7 @@ async function* cutOut(
   }
 }
 
-/** Sets an entry, and removes the oldest if there are more than `max`. */
+/** Sets an entry. If the map then has more than `max` entries, removes the oldest. */
 function keep<T>(entries: Map<string, T>, name: string, value: T, max: number): void {
   entries.delete(name);
   entries.set(name, value);

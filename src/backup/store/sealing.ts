@@ -16,10 +16,10 @@ import { ArchiveError } from '../errors.ts';
  *     whole:      (up to 1 MiB encrypted · tag 16 bytes)*                 only the last frame may be short
  *     growing:    (mark · up to 1 MiB encrypted · tag 16 bytes · mark)*   mark = length u32 · frame number u32
  *
- * Each object's key and 8-byte nonce prefix are derived from the archive key and the salt. The nonce is the prefix plus
- * the frame number, so no nonce is reused. The tag also covers the header, the object name and a last-frame flag.
- * Modified, dropped or reordered frames and renamed objects therefore fail authentication. Appendable ("growing")
- * objects never set the last-frame flag and rely on the log's hash chain to detect truncation.
+ * Each object's key and 8-byte nonce prefix are derived from the archive key and the salt. The nonce is the prefix
+ * followed by the frame number, so no nonce is reused. The tag also covers the header, the object name and a last-frame
+ * flag. Modified, dropped or reordered frames and renamed objects therefore fail authentication. Appendable ("growing")
+ * objects never set the last-frame flag. If such an object is truncated, the log's hash chain reveals it.
  */
 const MAGIC = Buffer.from('etcd-mesos seal1', 'latin1');
 const SHAPE_AT = 16;

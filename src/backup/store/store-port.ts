@@ -99,7 +99,7 @@ export function assertKey(key: string): void {
   assert(isKey(key), `invalid object key: ${JSON.stringify(key)}`);
 }
 
-/** @throws {@link ArchiveStoreError} `not-found` if the range ends beyond the object */
+/** @throws {@link ArchiveStoreError} `not-found` if the range extends past the end of the object */
 export function assertWithin(key: string, range: ReadOptions['range'], sizeBytes: number): void {
   if (range === undefined) return;
   assert(

@@ -29,7 +29,10 @@ export interface RetentionDecision {
   readonly fulls: ReadonlySet<Full>;
   /** Maps each epoch to the first log revision to keep (0 keeps the entire log). Unlisted epochs are deleted. */
   readonly logs: ReadonlyMap<number, bigint>;
-  /** A full backup that is kept only for rolling back an etcd upgrade, or `null`. The log after it is not kept. */
+  /**
+   * A full backup that is kept only for rolling back an etcd upgrade, or `null`. The log that follows this backup is
+   * not kept.
+   */
   readonly wayBack: Full | null;
 }
 
@@ -87,8 +90,8 @@ export function whatToKeep(
 }
 
 /**
- * For each epoch that ended within the retention period, returns its last backup from before that period. A restore
- * discards the revisions after its target, and keeping these backups allows that restore to be undone.
+ * Takes each epoch that ended within the retention period, and returns its last backup from before that period. A
+ * restore ends an epoch and discards the revisions after the target. With these backups, the restore can be undone.
  */
 function startsOfAbandoned(epochs: readonly EpochHoldings[], sinceMs: number): readonly Full[] {
   return epochs.flatMap(({ fulls }, at) => {

@@ -37,7 +37,10 @@ export interface RemovalPlan {
   readonly fullsKept: number;
   /** The full backup that is kept only to allow rolling back an etcd upgrade, or `null` if none is needed. */
   readonly wayBack: string | null;
-  /** Why deleting backups and segments is suspended, or `null` if it is not. `leftovers` are always deleted. */
+  /**
+   * Why no backup or segment may be deleted at present, or `null` if deletion is allowed. `leftovers` are always
+   * deleted.
+   */
   readonly held: string | null;
 }
 export interface RemovedFull {
@@ -147,7 +150,7 @@ async function segmentsToRemove(
   if (from === undefined) return bounds;
   const holding = await segmentOf(archive, epoch, bounds, from, signal);
   const header = await headerOf(archive, epoch, holding, signal);
-  // Unreadable headers can mislead `segmentOf`. Delete only if its segment is known to start at or before `from`.
+  // Unreadable headers can mislead `segmentOf`. Delete nothing unless the segment it found starts at or before `from`.
   if (header === null || BigInt(header.firstRevision) > from) return null;
   // Keep each segment at which a restored epoch branches off from this epoch's log.
   const forks = epochs.flatMap(({ document: { parent } }) =>
@@ -189,8 +192,8 @@ export async function removePlanned(
 }
 
 /**
- * Returns a clock for {@link retain} that reports a forward jump of the system clock one `wallMs()` call late. This
- * gives operators a chance to fix the clock before backups expire too early.
+ * Returns a clock for {@link retain}. If the system clock jumps forward, the first `wallMs()` call after the jump
+ * ignores it. This gives operators a chance to fix the system clock before backups are deleted by mistake.
  */
 export function cautiousClock(clock: Clock): Clock {
   const read = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });

@@ -22,7 +22,7 @@ export interface StartCheck {
   readonly problems: readonly string[];
 }
 
-/** Restores the latest revision, starts a temporary etcd on it, and verifies the hash and key count from that etcd. */
+/** Restores the latest revision into a temporary etcd, and verifies the hash and key count that etcd reports. */
 export async function startNewest(
   archive: Archive,
   programs: EtcdPrograms,

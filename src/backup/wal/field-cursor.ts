@@ -5,7 +5,7 @@ const DELIMITED = 2;
 
 /**
  * Reads protobuf fields in exactly the order in which etcd writes them, and throws a `WalError` on anything else. The
- * checksum does not cover a record's type. If the type is damaged, only the unexpected fields reveal the damage.
+ * checksum does not cover a record's type. A damaged type can be detected only because the fields do not match it.
  */
 export class FieldCursor {
   readonly bytes: Buffer;

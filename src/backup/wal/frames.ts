@@ -4,7 +4,7 @@ import { FieldCursor } from './field-cursor.ts';
 import { FRAME_HEADER_BYTES, paddingMark, paddingOf, RECORD, WalError, walDamage } from './format.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
-/** Keeps a damaged header from causing a huge allocation. The limit is far above etcd's request size limit. */
+/** This limit prevents a huge allocation if a header is damaged. It is far above etcd's request size limit. */
 const RECORD_BYTES_MAX = 128 * 1024 * 1024;
 /** The maximum size of the fields before a record's data: frame header, type, checksum and data length. */
 const PREFIX_BYTES_MAX = FRAME_HEADER_BYTES + 2 + 6 + 5;
@@ -78,7 +78,7 @@ export async function readFrames(
   }
 }
 
-/** Returns the size of a frame with its header and padding, or 0 at unused space. */
+/** Returns the size of a frame with its header and padding, or 0 if the space at `start` is unused. */
 function frameBytesAt(bytes: Buffer, start: number): number {
   const recordBytes = bytes.readUInt32LE(start);
   if (recordBytes > RECORD_BYTES_MAX || bytes.readUInt32LE(start + 4) !== paddingMark(recordBytes)) {
@@ -98,7 +98,7 @@ function recordAt(bytes: Buffer, start: number): { type: number; storedCrc: numb
 
 /**
  * Whether the frame looks like an interrupted write: part of it was never written, and no data follows it. etcd itself
- * does not check for later data, so it mistakes a zeroed sector between acknowledged entries for the end of the log.
+ * does not check for later data. It treats a zeroed sector as the end of the log, even if acknowledged entries follow.
  */
 async function isTornAt(file: ReadableFile, offset: number): Promise<boolean> {
   const nextSector = offset - (offset % SECTOR_BYTES) + SECTOR_BYTES;

@@ -2,7 +2,7 @@ import { type RaftPosition, walDamage } from './format.ts';
 
 /** Reconstructs the Raft log from a sequence of WAL records. Stores only the first position of each term. */
 export class RaftLog {
-  /** The position of the last entry, or of the snapshot if a snapshot has replaced the log since then. */
+  /** The position of the last entry. If a snapshot then replaced the log, this is the snapshot's position. */
   last: RaftPosition | null = null;
   commitIndex = 0;
   /** The index of the last snapshot that replaced the log, or 0. Earlier entries no longer count. */
@@ -48,7 +48,10 @@ export class RaftLog {
     this.#uncommittedSnapshots = this.#uncommittedSnapshots.filter((snapshot) => snapshot.index > index);
   }
 
-  /** A member's own snapshot matches one of its entries and changes nothing. A leader's snapshot replaces the log. */
+  /**
+   * A snapshot from the leader replaces the log. A snapshot that the member took itself matches a log entry and is
+   * ignored.
+   */
   #install(snapshot: RaftPosition): void {
     if (snapshot.index < (this.#termStarts[0]?.index ?? this.#firstIndex)) return;
     if (this.termAt(snapshot.index) === snapshot.term) return;

@@ -31,7 +31,9 @@ export interface WalEntry extends RaftPosition {
 export interface Wal {
   readonly owner: WalOwner | null;
   readonly log: Pick<Readonly<RaftLog>, 'last' | 'commitIndex' | 'replacedAtIndex' | 'termAt'>;
-  /** The consecutive entries after `afterIndex`. The first ones may be missing because of a snapshot or a WAL purge. */
+  /**
+   * The consecutive entries after `afterIndex`. After a snapshot or a WAL purge, the list may start at a later index.
+   */
   readonly entries: readonly WalEntry[];
   /** The reason why records may be missing, or `null`. An interrupted final write does not count as damage. */
   readonly damage: string | null;

@@ -46,7 +46,9 @@ export class WalEncoder {
   }
 }
 
-/** Encodes a WAL message: integer fields, then an optional bytes field. Like etcd, it also writes zero integers. */
+/**
+ * Encodes a WAL message: integer fields, then an optional bytes field. As in etcd, fields that are 0 are written too.
+ */
 function message(integers: readonly (number | bigint)[], bytes?: Uint8Array): Buffer {
   const parts = integers.map((value, position) =>
     value > 0 ? encodeFields([[position + 1, BigInt(value)]]) : Buffer.of((position + 1) << 3, 0),

@@ -49,7 +49,7 @@ export function register(command: Command): void {
     )
     .option(
       '--epoch <number>',
-      'Epoch to restore from; default: the newest, or the one running at the time in --to',
+      'Epoch to restore from; default: the newest, or if --to is a time, the epoch at that time',
       parseEpoch,
     )
     .addOption(
@@ -100,7 +100,7 @@ export function register(command: Command): void {
     .option('--all-hashes', `Check every recorded hash instead of a sample of ${HASHES_MAX}`)
     .option('--accept-mismatch', 'Keep the restored data even if a hash does not match')
     .optionsGroup(CLUSTER_OPTIONS)
-    .option('--into-cluster', 'Take the cluster back to --to, using the scheduler’s archive');
+    .option('--into-cluster', 'Restore the cluster to the --to target from the scheduler’s archive');
   addApprovalOptions(command)
     .addHelpText(
       'after',
@@ -137,7 +137,7 @@ etcdutl.`,
     });
 }
 
-/** Rejects a mix of offline and `--into-cluster` options, which could restore the wrong archive or service. */
+/** Rejects a mix of offline and `--into-cluster` options. Such a mix could select the wrong archive or service. */
 function checkOptions(command: Command, { intoCluster }: Flags): void {
   const given = command.options.filter(
     (option) => command.getOptionValueSource(option.attributeName()) === 'cli',

@@ -1,8 +1,8 @@
 import { createInterface } from 'node:readline';
 
 /**
- * Asks a question on stderr and reads the answer from stdin, which may be a pipe. Any answer but yes sets the exit code
- * to 1.
+ * Asks a question on stderr and reads the answer from stdin, which may be a pipe. Unless the user agrees, sets the
+ * exit code to 1.
  */
 export async function confirm(question: string, flags: { readonly yes?: true }): Promise<boolean> {
   if (flags.yes === true) return true;

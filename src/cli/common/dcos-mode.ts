@@ -20,12 +20,12 @@ export function dcosMode(): DcosMode | null {
   return current;
 }
 
-/** Rewrites the commands in a message to `dcos etcd …` in DC/OS mode. Do not use it on JSON or other data. */
+/** In DC/OS mode, changes the commands in a message to `dcos etcd …`. Do not use this on JSON or other data. */
 export function withOwnCommands(message: string): string {
   return current?.reword(message) ?? message;
 }
 
-/** Describes the last step of an uninstall on DC/OS. Stopping the scheduler is not enough, as Marathon restarts it. */
+/** Describes the last step of an uninstall on DC/OS. Marathon would restart a scheduler that was only stopped. */
 export function howToRemoveService(service: string): string {
   return `run dcos package uninstall etcd --app-id=${service} unless you already have`;
 }

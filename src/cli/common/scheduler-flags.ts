@@ -8,7 +8,8 @@ export const API_PORT = 23_400;
 
 /**
  * Returns the URL of the scheduler on this machine. Inside the scheduler's Marathon task, uses the port that Marathon
- * assigned. Any task can have PORT_API, so that task is recognized by the package's label or ETCD_MESOS_MASTER.
+ * assigned. The scheduler's task is recognized by the package's label or by ETCD_MESOS_MASTER. PORT_API is not enough,
+ * because any task can have it.
  */
 export function defaultSchedulerUrl(environment: Readonly<Record<string, string | undefined>>): string {
   const isSchedulerTask =

@@ -7,12 +7,15 @@ import { withOwnCommands } from './dcos-mode.ts';
 
 const COLUMNS = 80;
 
-/** Wraps untrusted text so that it fits a standard terminal after `indent` columns. */
+/** Wraps untrusted text so that it fits a standard terminal when indented by `indent` columns. */
 export function paragraph(text: string, indent = 0): readonly string[] {
   return wrap(printable(withOwnCommands(text)), COLUMNS - indent);
 }
 
-/** Puts the labels in one column and wraps the phrases beside them. Only a leading highlight is coloured. */
+/**
+ * Puts the labels in one column and wraps the phrases beside them. A highlight is coloured only if it starts the
+ * phrase.
+ */
 export function labelledLines(lines: readonly StatusLine[], paint: Paint, margin = ''): readonly string[] {
   const width = margin.length + Math.max(0, ...lines.map(({ label }) => label?.length ?? 0)) + 2;
   return lines.flatMap(({ label, phrase }) => {

@@ -41,7 +41,7 @@ export function becomeSubcommand(
     .addOption(new Option('--config-schema').hideHelp())
     .on('option:info', () => answer(SUMMARY))
     .on('option:config-schema', () => answer(prettyJson(CONFIG_SCHEMA)));
-  // `restore` has its own --name for the restored member, so the service's --name must come before it.
+  // `restore` has its own --name for the restored member, so the service's --name must come before `restore`.
   if (typed === 'restore') program.enablePositionalOptions();
   else program.configureHelp({ showGlobalOptions: true });
 
@@ -69,7 +69,7 @@ export function becomeSubcommand(
       return adminRouterRoute(cluster, service ?? DEFAULT_SERVICE);
     },
     reword: (message) => {
-      // Errors in the options of `permissions` point to the help of `scheduler`, which is not offered.
+      // After an invalid option, `permissions` suggests `scheduler --help`. But `dcos etcd` has no `scheduler` command.
       const text = message.replace('etcd-mesos scheduler --help', `${NAME} permissions --help`);
       // Repeat --name in suggested commands. Otherwise, a pasted command would act on another service.
       const service = givenService();
