@@ -26,7 +26,7 @@ const EXIT = {
   noMaster: 3,
   cannotListen: TASK_EXIT.portInUse,
   state: 5,
-  /** The master has rejected or removed the framework, or another scheduler has taken it over. */
+  /** The master has rejected or removed the framework, or another scheduler has taken over the framework. */
   refused: 6,
   etcd: TASK_EXIT.etcdUnusable,
   notFirstStart: 8,

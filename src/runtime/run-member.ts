@@ -96,14 +96,15 @@ export async function runMember(options: {
   }
 }
 
-/** Returns a function that imports the etcd client on first use, so that the import runs while etcd is starting. */
+/** Returns a function that imports the etcd client on first use. This way, the import does not delay etcd's start. */
 function createClientLoader(clock: Clock): () => Promise<{ connect(url: string): EtcdClient }> {
   const load = async () => {
     const [{ createEtcdClient }, { createHttpTransport }] = await Promise.all([
       import('../etcd/client.ts'),
       import('./http/http-transport.ts'),
     ]);
-    // Save the compile cache now. Node.js saves it only on a normal exit, but it is needed most after a crash.
+    // Save the compile cache now. Node.js would save it only on a normal exit, but a fast start matters most after a
+    // crash.
     flushCompileCache();
     const transport = createHttpTransport();
     return { connect: (url: string) => createEtcdClient({ url }, clock, transport) };
@@ -134,7 +135,7 @@ export function readLaunch(text: string | undefined): Launch {
   throw new StartError('launch-unusable', `${LAUNCH_VARIABLE}: ${z.prettifyError(parsed.error)}`, { hint });
 }
 
-/** Starts the HTTP server once the volume has been read. Starting earlier would wrongly report an empty volume. */
+/** Starts the HTTP server once the volume has been read. Before that, the server would report an empty volume. */
 async function serve(
   supervisor: Supervisor,
   running: Promise<void>,

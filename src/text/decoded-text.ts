@@ -15,7 +15,7 @@ export function decodeText(bytes: Uint8Array, name: string): string {
       hint: 'Save the file as UTF-8. Most editors let you choose the encoding.',
     });
   }
-  // Strip byte order marks on every line, because a concatenated file can contain several.
+  // Strip byte order marks on every line, because a file that was joined from several files can contain more than one.
   return decoded.text.replace(/\r\n?/g, '\n').replace(/^\uFEFF/gm, '');
 }
 

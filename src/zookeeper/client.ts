@@ -13,7 +13,7 @@ export interface ZooKeeperOptions {
   readonly log: Logger;
   /** The servers of the ensemble. Must not be empty. */
   readonly servers: readonly ServerAddress[];
-  /** The requested session timeout. ZooKeeper limits it to between 2 and 20 times its `tickTime` setting. */
+  /** The requested session timeout. ZooKeeper grants at least 2 and at most 20 times `tickTime`. */
   readonly sessionTimeoutMs: number;
   readonly credentials?: DigestCredentials | null;
 }

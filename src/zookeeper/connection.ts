@@ -178,7 +178,7 @@ export class Connection {
     return !this.#over.signal.aborted;
   }
 
-  /** The monotonic send time of the latest request that is known to have reached the ZooKeeper leader. */
+  /** When the client last sent a request that is known to have reached the ZooKeeper leader, in monotonic time. */
   provenMs(): number {
     return this.#provenMs;
   }

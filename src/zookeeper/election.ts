@@ -18,8 +18,8 @@ export interface ElectionOptions {
 
 /**
  * The active scheduler steps down when one third of its session timeout remains. This safety margin covers one
- * heartbeat interval, plus the time that a ZooKeeper follower needs to forward the heartbeat to its leader. Forwarding
- * takes at most a quarter of the session timeout (half of ZooKeeper's `tickTime`).
+ * heartbeat interval, plus the time that a ZooKeeper follower needs to forward the heartbeat to the ZooKeeper leader.
+ * Forwarding takes at most a quarter of the session timeout (half of ZooKeeper's `tickTime`).
  */
 const MARGIN_DIVISOR = 3;
 /** Delay between retries while the client reconnects. */
@@ -32,7 +32,7 @@ const candidateSchema = z.object({ url: z.string().max(2_000) });
 /**
  * Elects the active scheduler using ephemeral sequential nodes. The candidate with the lowest sequence number wins. The
  * other candidates each watch the preceding node and the winner's node. Each node name includes the candidate ID, so
- * that a candidate can find its node even if the create response was lost.
+ * that a candidate can find its node even if the response to its create request was lost.
  */
 export function createElection(options: ElectionOptions): Leadership {
   const { zooKeeper, clock, log } = options;
@@ -103,7 +103,10 @@ async function namesInOrder(session: ZooKeeperSession, folder: string): Promise<
   }
 }
 
-/** Finds this scheduler's election node. Deletes nodes left by its earlier sessions, which would delay the election. */
+/**
+ * Finds this scheduler's election node. Also deletes the scheduler's nodes from earlier sessions, because those nodes
+ * would delay the election.
+ */
 async function ownName(
   { id, nodes }: Candidate,
   session: ZooKeeperSession,

@@ -88,7 +88,7 @@ export function createJuteReader(frame: Uint8Array): JuteReader {
   return reader;
 }
 
-/** The maximum response size. It exceeds ZooKeeper's 1 MiB limit on node data because child lists can be larger. */
+/** The maximum response size. ZooKeeper limits node data to 1 MiB, but a list of children can be larger. */
 export const FRAME_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Splits a byte stream into frames. Throws a `ZooKeeperError` (`malformed`) if a frame's length is invalid. */

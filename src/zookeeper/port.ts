@@ -19,8 +19,8 @@ export interface SessionOptions {
 export const SESSION_WAIT_MS = 10_000;
 
 /**
- * A ZooKeeper session. Every call settles within half the session timeout, and all errors are `ZooKeeperError`s. A read
- * sees all writes that completed before the read was issued.
+ * A ZooKeeper session. Every call resolves or rejects within half the session timeout, and all errors are
+ * `ZooKeeperError`s. A read sees all writes that completed before the read was issued.
  */
 export interface ZooKeeperSession {
   /** The session ID in hexadecimal, as in {@link NodeStat.owner}. */
@@ -30,8 +30,8 @@ export interface ZooKeeperSession {
   /** Aborts when the session is closed or a server reports it as expired. All later calls reject. */
   readonly ended: AbortSignal;
   /**
-   * Returns the earliest monotonic time at which the session could expire. The session timeout is counted from the send
-   * time of the last request that reached the ZooKeeper leader.
+   * Returns the earliest monotonic time at which the session could expire. This is one session timeout after the client
+   * last sent a request that reached the ZooKeeper leader.
    */
   certainUntilMs(): number;
   get(path: string): Promise<NodeContent>;
@@ -68,7 +68,7 @@ export interface NodeContent {
 export interface NodeStat {
   /** Starts at 0 and is incremented whenever the node's data changes. */
   readonly version: number;
-  /** The hexadecimal ID of the transaction that created the node. It changes if the node is recreated. */
+  /** The hexadecimal ID of the transaction that created the node. A recreated node has a different ID. */
   readonly created: string;
   /** The session that owns this ephemeral node, or `null` for a persistent node. */
   readonly owner: string | null;

@@ -134,7 +134,10 @@ async function readOn<T>(
   return second.value;
 }
 
-/** Reads a node and sets a watch, or rejects if it cannot. The result's `changed` resolves when the watch fires. */
+/**
+ * Reads a node and sets a watch, and rejects if no watch was set. The returned `changed` promise resolves when the
+ * watch fires.
+ */
 async function watchOn<T>(
   connection: Connection,
   request: Request<T>,

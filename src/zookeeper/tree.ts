@@ -31,7 +31,7 @@ export async function removeTree(session: ZooKeeperSession, path: string): Promi
     try {
       await session.remove(node, null);
     } catch (error) {
-      // Skip a node that is already gone, or to which another client has just added a child.
+      // Skip the node if it is already gone, or if another client has just added a child.
       if (!isCode(error, 'no-node', 'not-empty')) throw error;
     }
   }
@@ -51,9 +51,9 @@ export async function forgetFramework(session: ZooKeeperSession, nodes: Framewor
 }
 
 /**
- * Restricts the framework's nodes to this session's credentials, except that everyone may read `endpoints`. Returns the
- * paths of the nodes that were too open. Rejects with a `ZooKeeperError` (`no-auth`) if the session is not allowed to
- * change an ACL.
+ * Sets ACLs so that only this session's user can access the framework's nodes. Everyone may still read `endpoints`.
+ * Returns the paths of the nodes that were unprotected. Rejects with a `ZooKeeperError` (`no-auth`) if the session is
+ * not allowed to change an ACL.
  */
 export async function restrictTree(
   session: ZooKeeperSession,
@@ -66,7 +66,8 @@ export async function restrictTree(
     const acl = (await session.acl(node)).filter(
       ({ scheme, perms }) => !(isPublic && scheme === PUBLIC_READ.scheme && perms === PUBLIC_READ.perms),
     );
-    // A single digest entry must belong to this session. Otherwise, reading the base node's ACL would have failed.
+    // If the ACL has only one digest entry, that entry is for this session's user. With another user's entry, reading
+    // the base node's ACL would have failed.
     const isRestricted = acl.length === 1 && acl[0]?.scheme === 'digest' && acl[0].perms === ALL_PERMS;
     if (!isRestricted || isPublic) await session.setAcl(node, aclOf(nodes, node));
     if (!isRestricted) open.push(node);

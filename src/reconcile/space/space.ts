@@ -18,10 +18,10 @@ import { handleCorruption, startMajorityUnchecked } from './corruption.ts';
 
 /*
  * Manages space in etcd's database. Members are defragmented one at a time. If the database is full, the scheduler
- * defragments and compacts it. If that frees too little space, the scheduler reports the problem to operators.
+ * defragments and compacts it. If these steps free too little space, the scheduler reports the problem to operators.
  */
 
-/** Database usage above this fraction of the quota triggers a warning, and keeps a NOSPACE alarm armed. */
+/** While usage is above this fraction of the quota, the scheduler warns and does not disarm a NOSPACE alarm. */
 export const QUOTA_WARNING_RATIO = 0.8;
 /** Defragmentation is worthwhile only if at least this fraction of the database file is free. */
 const FRAGMENTED = 0.2;
@@ -31,11 +31,11 @@ const ROUNDS_MAX = 6;
 const STEP_MS_MAX = 120_000;
 /** How long to wait for the archive to catch up. After this time, only the archived revisions are compacted. */
 const ARCHIVE_MS_MAX = 10_000;
-/** The fraction by which database usage must drop before a failed NOSPACE recovery is retried. */
+/** After a failed attempt to clear a NOSPACE alarm, usage must drop by this fraction to trigger another attempt. */
 const FREED = 0.1;
 /** Maximum number of failed defragmentations per round. */
 const FAILURES_MAX = 3;
-/** The requester name that is recorded when the scheduler starts an operation on its own. */
+/** The name recorded as the requester of operations that the scheduler starts automatically. */
 export const BY_SCHEDULER = 'etcd-mesos';
 
 export const NO_SPACE_WORK: SpaceRecord = { round: null, relief: null, hashes: null, disarm: null };
@@ -57,7 +57,7 @@ export function maintainSpace(pass: Pass, membership: Membership | null): void {
   if (Object.values(space).every((part) => part === null)) record.space = null;
 }
 
-/** Creates a defragmentation round, in which the member of each given slot is defragmented once. */
+/** Creates a round that defragments the member in each of the given slots once. */
 export function newRound(
   pass: Pass,
   options: Pick<NonNullable<SpaceRecord['round']>, 'by' | 'reason' | 'forced' | 'slots'>,
@@ -109,7 +109,7 @@ function wasDone(pass: Pass, roundId: string, seat: DraftSeat): boolean {
   return !isOpen && pass.seen.members.get(seat.id)?.status?.space.defragmented === runOf(roundId, seat);
 }
 
-/** Returns the seats in these slots that have a member and are not abandoned. */
+/** Returns the seats of the given slots, except seats that are abandoned or have no member. */
 function seatsWithMember(pass: Pass, slots: readonly string[]): DraftSeat[] {
   return pass.record.seats.filter(
     (seat) => slots.includes(seat.slot) && seat.lost === null && seat.data?.started === true,
@@ -206,7 +206,7 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
       const left = usages.filter((usage) => isLarge(usage) && isFragmented(usage));
       const available = left.filter(({ witness }) => witness.seat.lost === null);
       if (available.length > 0 && relief.rounds < ROUNDS_MAX) beginRound(pass, space, available);
-      // A fragmented database is on an abandoned seat. Keep the alarm active until its member returns or is replaced.
+      // A fragmented database is on an abandoned seat. Keep the alarm active until the member returns or is replaced.
       else if (available.length < left.length) blockNoSpace(pass, usages);
       else disarmAlarms(pass, membership, relief, usages);
       return;
@@ -298,7 +298,7 @@ function stopRelief(relief: Relief, usages: readonly DbUsage[]): void {
   relief.inUseBytes = Math.max(0, ...usages.map(({ inUseBytes }) => inUseBytes));
 }
 
-/** Whether database usage has dropped far enough to retry NOSPACE recovery, for example after keys were deleted. */
+/** Whether usage has dropped enough to try clearing the alarm again, for example because keys were deleted. */
 function wasFreed(relief: Relief, usages: readonly DbUsage[]): boolean {
   return usages.every(
     ({ inUseBytes, quotaBytes }) =>
@@ -306,7 +306,7 @@ function wasFreed(relief: Relief, usages: readonly DbUsage[]): boolean {
   );
 }
 
-/** Whether to retry NOSPACE recovery because the alarm has stayed active even though there is enough free space. */
+/** Whether it is time to try clearing the alarm again. This applies only if there is enough free space. */
 function isDueAgain(relief: Relief, usages: readonly DbUsage[]): boolean {
   const isFree = usages.every(({ inUseBytes, quotaBytes }) => inUseBytes < QUOTA_WARNING_RATIO * quotaBytes);
   return isFree && relief.waitedMs >= STEP_MS_MAX;

@@ -11,7 +11,7 @@ import type { Objection } from '../quorum.ts';
  * version. In a downgrade from 3.5 to 3.4, the cluster version drops as soon as one member runs 3.4.
  */
 
-/** The oldest target minor version (3.5) for which a downgrade must first be enabled through etcd's API. */
+/** A downgrade to this minor version (3.5) or a later one must first be enabled through etcd's API. */
 const OLDEST_PREPARED = 5;
 
 /**
@@ -32,7 +32,7 @@ export function prepareDowngrade(
   if (witnesses.some(({ probe }) => isAbove(probe.clusterVersion, to) && probe.downgradeTo === null)) {
     return orderDowngrade(pass, contact.seat, nameOf(to)) ?? waits;
   }
-  // Wait for the cluster version to change. etcd updates it asynchronously after an upgrade or a downgrade request.
+  // Wait for the cluster version to change. After an upgrade or a downgrade request, etcd changes it with a delay.
   const isRising = witnesses.every(({ probe }) => isAbove(probe.version, to) && probe.downgradeTo === null);
   const isFalling = witnesses.some(
     ({ probe }) => isAbove(probe.clusterVersion, to) || isAbove(probe.storageVersion, to),

@@ -102,7 +102,7 @@ function followOptions(pass: Pass): void {
   if (record.rollout !== null && !isSameTarget(record.rollout.target, target))
     replaceRollout(pass, record.rollout);
   if (record.rollout !== null || spec.updateStrategy !== 'serial') return;
-  // Do not automatically update a cluster whose record was rebuilt, because its members' options are unknown.
+  // Do not automatically update an adopted cluster, because the options of its members are unknown.
   if (record.epoch.source.kind === 'adopted') return;
   if (seatsToUpdate(record, target, 'options').length === 0) return;
   record.rollout = newRollout(pass, {
@@ -114,9 +114,9 @@ function followOptions(pass: Pass): void {
 }
 
 /**
- * Handles a configuration change during a rollout. Switching to a different tarball normally requires another `update
- * start`. To make a failed update easy to undo, no command is needed if a member still runs the requested
- * configuration.
+ * Handles a configuration change during a rollout. Switching to a different tarball normally requires another
+ * `update start`. The command is not needed if some member still runs the requested configuration. This makes a failed
+ * update easy to undo.
  */
 function replaceRollout(pass: Pass, before: Draft<Rollout>): void {
   const { record, spec } = pass;
@@ -210,7 +210,7 @@ function failureOf(
   return `the member did not become healthy within ${Math.round(waitedMs / 1000)} s: ${detail}`;
 }
 
-/** Applies the latest configuration to a member that has not recovered from its previous update. */
+/** Applies the latest configuration to a member that has not become healthy since its last update. */
 function retryStep(pass: Pass, rollout: Draft<Rollout>): void {
   const { disruption } = pass.record;
   // Continue only if a previous rollout left a member's update unfinished. In that case, `rollout.step` is `null`.
@@ -301,8 +301,8 @@ function seatsLeft(pass: Pass, { target, scope }: Draft<Rollout>): DraftSeat[] {
 }
 
 /**
- * Finds a crash-looping member that needs the new tarball, provided that its etcd minor version stays the same. Such a
- * member is updated first, because the rollout would otherwise wait forever for a healthy cluster.
+ * Finds a crash-looping member that needs the new tarball and would keep its etcd minor version. Such a member is
+ * updated first, because the rollout would otherwise wait forever for a healthy cluster.
  */
 function nextUnstartable(
   pass: Pass,
@@ -311,7 +311,7 @@ function nextUnstartable(
 ): DraftSeat | undefined {
   const { intent, disruption } = pass.record;
   const { scope, target } = rollout;
-  // Wait for a pending membership change only if the cluster has the quorum that is needed to finish it.
+  // Let a pending membership change finish first. Without a quorum it cannot finish, so do not wait in that case.
   if (scope !== 'all' || (membership !== null && intent !== null)) return undefined;
   return seatsLeft(pass, rollout).find(
     (seat) =>

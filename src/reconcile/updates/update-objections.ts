@@ -30,7 +30,7 @@ const FIRST_WITH_HASHES = 5;
 /**
  * Blocks an update between etcd 3.4 and 3.5 while authentication is enabled. If a password is changed through a 3.5
  * member, the 3.4 members store an empty password. If the cluster already runs both versions, the update continues,
- * because finishing it removes the risk.
+ * because the risk ends when all members run the same version.
  */
 function objectionToMixing(pass: Pass, etcd: string | null): Objection {
   const hashes = (version: string | null): boolean | null => {

@@ -33,7 +33,7 @@ export function differenceOf(seat: Seat, target: Target): Difference {
   };
 }
 
-/** Compares to three decimal places, as Mesos does. */
+/** Compares amounts with a precision of three decimal places, as Mesos does. */
 function isSameAmount(one: number, other: number): boolean {
   return Math.round(one * 1000) === Math.round(other * 1000);
 }

@@ -23,7 +23,7 @@ export interface Launchable {
   readonly instead: string | null;
 }
 
-/** Returns the version to launch, which is `pinned` or a safe substitute. If neither is available, explains why. */
+/** Returns the version to launch: `pinned` or a safe substitute. If neither is available, returns the reason. */
 export function launchable(
   pass: Pass,
   pinned: Pinned,
@@ -42,7 +42,7 @@ export function launchable(
   } else if (isOnVolume || spec.kept.has(sha256Of(pin) ?? '')) {
     return { run: pinned, instead: null };
   }
-  // Older releases did not record where a tarball came from. Launch the scheduler's own tarball, as they did.
+  // Older releases did not record where a tarball came from. Like those releases, launch the scheduler's own tarball.
   if (pin.source === null) return { run: current, instead: null };
   const missing = `this scheduler does not have ${describeArtifact(pinned.artifact)}, which the member was running`;
   const objection = objectionToCurrent(pass, pinned);
@@ -53,7 +53,7 @@ export function launchable(
   return { objection: `${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}` };
 }
 
-/** Combines the etcd binary of `pin` with the current supervisor. Returns `null` if agents cannot download both. */
+/** Combines the etcd binary of `pin` with the current supervisor. Returns `null` unless agents can download both. */
 export function mixedPin({ spec }: Pass, pin: ArtifactPin): ArtifactPin | null {
   const { id, etcd, source } = pin;
   if (spec.isImageOnly === true || source === null || source.from === 'image') return null;
@@ -110,7 +110,7 @@ export interface Run {
   readonly resources: Seat['resources'];
 }
 
-/** Returns the version and resources for the seat's next task. They change only if a rollout restarts the member. */
+/** Returns the version and resources for the seat's next task. Only a restart by a rollout changes these values. */
 export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
   const { rollout, disruption } = pass.record;
   const same = { pinned: seat.pinned, resources: seat.resources };
@@ -120,7 +120,7 @@ export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
   return updatedRun(pass, rollout, seat);
 }
 
-/** Returns the new version and resources of a member that the rollout is moving, or `null` for any other member. */
+/** If the rollout is moving the slot's member, returns the new version and resources. Otherwise, returns `null`. */
 export function runOfMovedMember(pass: Pass, slot: string): Run | null {
   const { rollout } = pass.record;
   const old = pass.record.seats.find((seat) => seat.slot === slot && seat.lost?.cause === 'moved');

@@ -6,7 +6,10 @@ import type { UpgradeFull } from '../../protocol/record/cluster-record.ts';
  * once every member runs the new version. After that, a downgrade must be enabled before any member is rolled back.
  */
 
-/** The minimum patch release to upgrade from, keyed by target minor version. For example, 3.6 requires 3.5.26. */
+/**
+ * The minimum patch release to upgrade from, keyed by target minor version. For example, an upgrade to 3.6 must start
+ * from 3.5.26 or later.
+ */
 const OLDEST_PATCH_BELOW: Readonly<Record<number, { readonly patch: number; readonly why: string }>> = {
   6: { patch: 26, why: 'removed members may reappear' },
 };
@@ -51,7 +54,7 @@ export function objectionToVersion(step: EtcdStep): string | null {
     return 'the etcd version in the tarball is unknown; specify it with --artifact-etcd-version';
   }
   const refusal = refusalOf(step.to);
-  // Allow a buggy etcd version if the member already runs it, so that etcd-mesos can be updated without etcd.
+  // Allow a buggy etcd version if the member already runs it, so that etcd-mesos itself can still be updated.
   if (refusal !== null && step.to !== step.from) return refusal;
   if (from === null) return null;
   const cluster = readEtcdVersion(step.cluster) ?? from;

@@ -14,7 +14,7 @@ import { hasNeverRun, type Launchable, objectionToCurrent } from './artifacts.ts
 import { changesMinor } from './etcd-upgrades.ts';
 import { hasVolumeCopy } from './volume-copy.ts';
 
-/** The number of characters of Mesos's error message that the cluster record keeps. */
+/** An error message from Mesos is cut to this length before it is stored in the cluster record. */
 const FAILURE_CHARACTERS_MAX = 300;
 
 /**
@@ -43,8 +43,9 @@ export function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned)
 }
 
 /**
- * Chooses what a new seat runs on an agent where the seat `failed` was just abandoned. Some seats cannot switch to the
- * tarball by a relaunch: those with sandbox storage, and those whose image pull exceeds `--launch-timeout`.
+ * Chooses between the image and the tarball for a new seat. `failed` is the seat that was just abandoned on the same
+ * agent. A seat normally switches to the tarball when it is relaunched. That is impossible if the seat has sandbox
+ * storage, or if pulling the image takes longer than `--launch-timeout`.
  */
 export function pinnedAfterFailure(spec: Spec, wanted: Pinned, failed: Seat | undefined): Pinned {
   if (failed === undefined || failed.data !== null || spec.isImageOnly === true) return wanted;
@@ -64,7 +65,10 @@ function mayBeDueToArtifact(end: TaskEnd): boolean {
   return hasFailed && !isDeniedLaunch(end) && !needsDownload(end) && !isPortConflict(end.message);
 }
 
-/** Returns why the seat should run the tarball instead of its image. `null` if it has no image or should try it. */
+/**
+ * Returns why the seat should run the tarball instead of its image. Returns `null` if the seat has no image, or if the
+ * image should be tried.
+ */
 function imageFailureOf(pass: Pass, seat: DraftSeat): string | null {
   const { source, imageFailure } = readPin(seat.pinned.artifact);
   const { taskEnd } = seat;
@@ -81,6 +85,7 @@ function hasFailedToStart(pass: Pass, seat: DraftSeat): boolean {
   const { taskEnd } = seat;
   if (taskEnd === null || !mayBeDueToArtifact(taskEnd)) return false;
   if (viewOf(pass, seat)?.status?.task === seat.task) return false;
-  // A missing status is not proof enough. After a scheduler restart, even a task that ran for months has none.
+  // A missing status does not prove that the task never started. After a scheduler restart, the status is missing even
+  // for a task that ran for months.
   return isFailedDownload(taskEnd) || taskEnd.atMs - seat.launchedAtMs < QUICK_END_MS;
 }

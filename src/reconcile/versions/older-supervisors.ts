@@ -6,7 +6,7 @@ import { etcdVersionOf } from '../members/membership.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass } from '../pass.ts';
 import { mixedPin } from './artifacts.ts';
 
-/** If a task still runs an old supervisor after it was killed, it is killed again once it has run for this long. */
+/** If the relaunched task also has an old supervisor, the task is killed again after running for this long. */
 const RETRY_MS = 600_000;
 
 /**
@@ -38,8 +38,8 @@ export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: Memb
 }
 
 /**
- * Returns an artifact that combines the current supervisor with the member's etcd version, or with a newer patch
- * release of it. A recovery needs the current supervisor, but cannot upgrade etcd because there is no quorum.
+ * Returns an artifact with the current supervisor, which a recovery needs. etcd keeps the member's version or moves to
+ * a newer patch release. The minor version must not change, because an upgrade needs a quorum.
  */
 export function withCurrentSupervisor(
   pass: Pass,
@@ -74,7 +74,7 @@ export function withCurrentSupervisor(
   };
 }
 
-/** Whether the scheduler's configured artifact itself contains the outdated supervisor, so a relaunch cannot help. */
+/** Whether the scheduler's configured artifact also contains the old supervisor. If so, a relaunch cannot help. */
 function hasOutdatedArtifact(pass: Pass, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
   const { id, source, supervisor = id, replacesTask } = readPin(seat.pinned.artifact);

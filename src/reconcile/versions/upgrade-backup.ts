@@ -28,7 +28,7 @@ export function fullBackupTimeOf({ record, seen }: Pass, rollout: Pick<Rollout, 
   return full?.rollout === rollout.id ? full.finishedAtMs : null;
 }
 
-/** Records the full backup as the rollback point if the member's etcd minor version is about to change. */
+/** If the member's etcd minor version is about to change, records the full backup as the rollback point. */
 export function recordFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   const atMs = fullBackupTimeOf(pass, rollout);
   const etcd = etcdVersionOf(pass, seat);
@@ -88,7 +88,7 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
       `etcd-mesos update start, then etcd-mesos plan force-complete update etcd ${FULL_STEP}`
     );
   }
-  // Record the backup for rollback only before the first member is upgraded. Later backups may come from the new etcd.
+  // Record the rollback point only while no member has been upgraded. Later backups may come from the new etcd.
   const isFirst = record.seats.every((seat) => !isMinorUpgrade(from, etcdVersionOf(pass, seat)));
   if (from !== null && isFirst && record.upgradeFull?.atMs !== atMs) {
     record.upgradeFull = { rollout: rollout?.id ?? `substitute-${seen.freshId}`, etcd: from, atMs };

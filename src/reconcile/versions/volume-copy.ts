@@ -7,7 +7,7 @@ import { isFailedDownload, needsDownload } from '../members/failing-launches.ts'
 
 /* A tarball is unpacked once, onto the member's volume. Later tasks run that copy and download nothing. */
 
-/** Returns the hash of the unpacked tarball that the volume holds when the seat runs `pinned`, or `null` if none. */
+/** Returns the hash of the files that `pinned` unpacks onto the volume, or `null` if it puts no files there. */
 export function volumeCopyOf({ storage, resources, wal }: Seat, pinned: Pinned): string | null {
   const { source, imageFailure, filesSha256 = null } = readPin(pinned.artifact);
   if (storage === 'sandbox' || (source?.from === 'image' && imageFailure === undefined)) return null;
@@ -15,7 +15,10 @@ export function volumeCopyOf({ storage, resources, wal }: Seat, pinned: Pinned):
   return hasRoomForProgram(disks, pinned.etcd.quotaBytes) ? filesSha256 : null;
 }
 
-/** Whether the volume may already hold the files of `next`. If it does not, the task exits at once and is retried. */
+/**
+ * Whether the volume is likely to hold the files of `next` already. If the files turn out to be missing, the task exits
+ * at once and is launched again.
+ */
 export function hasVolumeCopy(seat: Seat, next: Pinned): boolean {
   const { data, taskEnd } = seat;
   const wanted = volumeCopyOf(seat, next);

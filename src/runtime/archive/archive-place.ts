@@ -119,7 +119,7 @@ export async function verifyWithin(
   );
 }
 
-/** Builds a new full backup by applying the log to the latest one. Temporary files go in `options.within`. */
+/** Builds a new full backup by applying the log to the latest full backup. Temporary files go in `options.within`. */
 export async function synthesizeWithin(
   archive: Archive,
   options: Pick<SynthesisOptions, 'epoch' | 'onProgress' | 'signal'> & { readonly within: string | null },

@@ -23,8 +23,8 @@ const VARIABLES = [
 let problems: readonly string[] = [];
 
 /**
- * Loads and caches the AWS region and credentials, replacing the S3 client's built-in loader. That loader cannot parse
- * UTF-16 files, hangs on pipes, and keeps trailing newlines in access keys.
+ * Loads and caches the AWS region and credentials, replacing the S3 client's built-in loader. The built-in loader
+ * cannot parse UTF-16 files, hangs on pipes, and keeps trailing newlines in access keys.
  */
 export async function readAwsSettings(): Promise<void> {
   for (const name of VARIABLES) {

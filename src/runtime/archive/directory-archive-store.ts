@@ -27,7 +27,8 @@ const DIRECTORY_MODE = 0o700;
 /**
  * Opens an archive in a directory, either on a local disk or on a mount that all schedulers share. Each object is
  * written to a temporary file, synced and moved into place, and then the directory is synced. A crash therefore never
- * leaves a partial object. Exclusive creation uses hard links, because `link` is atomic even over NFS.
+ * leaves a partial object. A write that must not overwrite an object uses a hard link, because `link` is atomic even
+ * over NFS.
  *
  * Rejects with an {@link ArchiveStoreError} if the directory cannot be created or written, or lacks hard link support.
  * @param options.readOnly if true, the directory must already exist, and only read access is needed
@@ -178,7 +179,7 @@ class ObjectDirectory {
     await syncDirectory(directory);
   }
 
-  /** Creates the parent directories. Existing parents are synced too, in case their creator did not sync them. */
+  /** Creates the parent directories. Also syncs existing ones, because another process may not have done so. */
   async #makeParentOf(file: string): Promise<void> {
     const directory = path.dirname(file);
     if (this.#synced.has(directory)) return;

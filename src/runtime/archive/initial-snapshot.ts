@@ -25,7 +25,7 @@ const REDIRECTS_MAX = 5;
 const KEY_OPTION = '--initial-snapshot-key-file';
 const KEY_CODES: ReadonlySet<ArchiveError['code']> = new Set(['encrypted', 'not-encrypted', 'wrong-key']);
 
-/** Does not read the snapshot yet, because `--initial-snapshot` may stay set long after its files were deleted. */
+/** Does not read the snapshot yet, because `--initial-snapshot` may stay set long after the snapshot is deleted. */
 export function initialSnapshotOf(
   options: SchedulerOptions,
   { transport, clock }: { readonly transport: HttpTransport; readonly clock: Clock },

@@ -102,7 +102,10 @@ function hintFor(error: unknown): string | null {
   return codeOf(error) === 'unavailable' && statusOf(error) === null ? NOT_REACHED : null;
 }
 
-/** Errors that suggest expired or rotated credentials. A failed HEAD has no body, so its error is `Unknown`. */
+/**
+ * Errors that suggest expired or rotated credentials. The list includes `Unknown`, because the response to a failed
+ * HEAD request has no body that could name the error.
+ */
 const CREDENTIALS_ERRORS: ReadonlySet<string> = new Set([
   'ExpiredToken',
   'InvalidToken',

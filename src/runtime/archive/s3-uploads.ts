@@ -36,7 +36,7 @@ export class S3Uploads {
   /** Returns the size of the object in bytes. */
   async put(key: string, content: ObjectContent, options: PutOptions): Promise<number> {
     throwIfAborted(options.signal);
-    // Always send buffers in a single request, because some servers lack `If-None-Match` for multipart uploads.
+    // Send a buffer in one request, because some servers do not support `If-None-Match` for multipart uploads.
     if (content instanceof Uint8Array) return await this.#putWhole(key, content, options);
     const reader = new ContentReader(content);
     try {
@@ -138,8 +138,8 @@ export class S3Uploads {
   }
 
   /**
-   * Aborts full backup uploads that a crash left unfinished, because the uploaded parts incur storage costs. Checks
-   * only the first page of ListMultipartUploads results, and does nothing if that request fails.
+   * Aborts unfinished uploads of full backups. A crash can leave such uploads behind, and their parts cost money to
+   * store. Checks only the first page of ListMultipartUploads results, and does nothing if that request fails.
    */
   async abortOld(signal: AbortSignal): Promise<void> {
     const { client, bucket: Bucket, prefix } = this.#bucket;

@@ -128,7 +128,10 @@ export function placeOf(archive: string, options: SchedulerOptions): ArchiveLoca
   };
 }
 
-/** Caps the default at half the quota. In a recovery, a volume must hold the last full backup and the log after it. */
+/**
+ * Returns how many bytes of log trigger a full backup. The default is capped at half the quota, because a recovery must
+ * fit the last full backup and all later log segments on a member's volume.
+ */
 function logBytesPerFullOf({ archiveFullAfterBytes: bytes, quotaBytes }: SchedulerOptions): number {
   // Compare with the default value, because the DC/OS package sets this option even if the user did not.
   const isDefault = bytes === ARCHIVE_OPTIONS.archiveFullAfterBytes.initial;

@@ -11,7 +11,7 @@ import { makeDirectory } from '../machine/make-directory.ts';
 export interface CachedTarball {
   /** An absolute path. */
   readonly path: string;
-  /** The hash in lower-case hex. Agents verify it before they run anything from the tarball. */
+  /** The hash in lower-case hex. Agents verify the hash before they run anything from the tarball. */
   readonly sha256: string;
   readonly sizeBytes: number;
 }
@@ -19,7 +19,7 @@ export interface CachedTarball {
 /** The maximum number of cached tarballs to serve. The newest tarballs take priority. */
 const SERVED_MAX = 64;
 
-/** Lists the cached tarballs, newest first. Skips any tarball whose size does not match its index file. */
+/** Lists the cached tarballs, newest first. Skips a tarball if its size differs from the size in the index file. */
 export async function listTarballs(cacheDirectory: string): Promise<readonly CachedTarball[]> {
   const names = await readdir(cacheDirectory).catch(() => []);
   const found: (CachedTarball & { readonly modifiedMs: number })[] = [];

@@ -41,12 +41,12 @@ export interface ArtifactParts {
 /** The files that go into a tarball. Packing the same files always produces the same bytes. */
 export interface ArtifactContents {
   readonly versions: Omit<ArtifactManifest, 'files'>;
-  /** Sorted by path. Reading a file throws if it has changed since it was found. */
+  /** Sorted by path. If a file has changed since this list was built, reading the file throws. */
   readonly files: readonly TarFile[];
 }
 
 const PROGRAM_TIMEOUT_MS = 20_000;
-/** The build files to pack. Source maps are omitted, and so is the compile cache, which is machine-specific. */
+/** The files to pack from the build directory. This omits source maps and the machine-specific compile cache. */
 const CODE_FILES = ['etcd-mesos.js', 'package.json', 'chunks/*.js', '**/*.LEGAL.txt'];
 
 /**
@@ -156,7 +156,7 @@ async function checkEtcd(etcd: string): Promise<string> {
 
 async function run(program: string, args: readonly string[]): Promise<string> {
   try {
-    // Use an empty environment, because the program must also work on an agent, which lacks the local variables.
+    // Use an empty environment, because this machine's environment variables are not set on the agents.
     const options = { env: {}, timeout: PROGRAM_TIMEOUT_MS, maxBuffer: 64 * 1024 };
     return (await promisify(execFile)(program, args, options)).stdout;
   } catch (cause) {

@@ -31,13 +31,16 @@ export interface BuiltArtifact {
 export interface ArtifactOptions extends ArtifactParts {
   /** The directory for built tarballs, created if missing. Old tarballs are kept because members may still use them. */
   readonly cacheDirectory: string;
-  /** Compresses the tarball to a third of its size. This costs seconds here and on every agent. Default: false. */
+  /**
+   * Whether to compress the tarball. It shrinks to a third of its size, but packing and unpacking take seconds longer.
+   * Default: false.
+   */
   readonly isCompressed?: boolean;
   /** Aborts the build and removes its temporary files. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The age at which a temporary directory is assumed to belong to a killed process. */
+/** A temporary directory older than this is assumed to be left over from a killed process. */
 const LEFTOVER_MS = 20 * 60_000;
 /** The name prefix of temporary directories. */
 const STAGING = 'staging-';
@@ -50,7 +53,8 @@ const STAGING = 'staging-';
  *     etcd-mesos/lib/             etcd-mesos.js and its chunks
  *
  * The build is reproducible, because files are sorted and their timestamps and owners are cleared. A cached tarball is
- * reused if its contents and hash match. Rejects with an {@link ArtifactError} or an `EtcdBinaryError`.
+ * reused if it contains the same files and its hash is still correct. Rejects with an {@link ArtifactError} or an
+ * `EtcdBinaryError`.
  */
 export async function buildArtifact(options: ArtifactOptions): Promise<BuiltArtifact> {
   const { signal, isCompressed = false } = options;

@@ -8,7 +8,7 @@ export interface EtcdProgram {
   /** An absolute path with symlinks resolved. */
   readonly path: string;
   readonly version: string;
-  /** Why new clusters and updates may not use this etcd version, or `null` if they may. */
+  /** Why this etcd version is not allowed for new clusters and updates, or `null` if it is allowed. */
   readonly refusal: string | null;
   readonly warnings: readonly string[];
 }

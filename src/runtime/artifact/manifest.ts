@@ -14,7 +14,10 @@ export interface ArtifactManifest {
   readonly node: string;
   /** The etcd version, for example `3.6.12`. */
   readonly etcd: string;
-  /** Absent in earlier releases, whose supervisors reject a new volume that already contains the program. */
+  /**
+   * Whether the tarball may be unpacked onto the member's volume. Earlier releases omit this field. Their supervisors
+   * reject a new volume that contains the unpacked files.
+   */
   readonly runsFromVolume?: true;
   /** All files except the manifest itself, sorted by their path below the tarball's top-level directory. */
   readonly files: readonly (Fingerprint & { readonly path: string })[];

@@ -20,7 +20,7 @@ export interface MemberArtifact {
   readonly artifact: Artifact;
   /** The string that identifies this software in the cluster record (a serialized `ArtifactPin`). */
   readonly name: string;
-  /** The current and older tarballs that the scheduler serves. With `--artifact-uri`, it serves only older ones. */
+  /** The tarballs that the scheduler serves: older ones, and the current one unless `--artifact-uri` is set. */
   readonly served: readonly ServedArtifact[];
   /** Maps the SHA-256 of each served tarball to its URI. */
   readonly kept: ReadonlyMap<string, string>;
@@ -33,7 +33,7 @@ export async function findEtcdFor(options: SchedulerOptions): Promise<EtcdProgra
   return await findEtcdProgram(options.etcdBinary ?? 'etcd');
 }
 
-/** Whether the image has its own version of etcd, so that a tarball of the local etcd cannot replace it. */
+/** Whether the image has its own etcd version. If so, members cannot fall back to a tarball with the local etcd. */
 function isImageOnly({ artifactEtcdVersion, artifactUri, artifactFile }: SchedulerOptions): boolean {
   return artifactEtcdVersion !== null && artifactUri === null && artifactFile === null;
 }
@@ -147,7 +147,7 @@ function checkoutArtifact(etcd: EtcdProgram | null): Pick<MemberArtifact, 'artif
   return { artifact: { kind: 'checkout', ...programs }, name };
 }
 
-/** Returns the path of the etcd-mesos entry script, whether this process runs from source or from a build. */
+/** Returns the path of the etcd-mesos entry script. Works both in the source tree and in a build. */
 export function programEntry(): string {
   const source = path.join(import.meta.dirname, '../../cli/main.ts');
   if (import.meta.filename.endsWith('.ts') && existsSync(source)) return source;

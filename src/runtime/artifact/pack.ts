@@ -72,11 +72,11 @@ async function* whileHashing(file: TarFile, hashed: HashedFiles): Chunks {
 }
 
 async function* compressed(chunks: Chunks): Chunks {
-  // zlib reads ahead, but the chunks share a buffer.
+  // Copy each chunk, because the chunks share one buffer and zlib reads ahead.
   async function* copies(): Chunks {
     for await (const chunk of chunks) yield Buffer.from(chunk);
   }
-  // The iteration throws any error, so the callback has nothing to do.
+  // The callback can ignore errors, because `yield*` throws them.
   yield* pipeline(copies(), createGzip({ level: GZIP_LEVEL }), () => undefined);
 }
 
@@ -87,7 +87,7 @@ async function writeTarball(
 ): Promise<Fingerprint> {
   const file = await open(target, 'w');
   try {
-    // No fsync is needed. After a power loss, the hash no longer matches and the tarball is packed again.
+    // No fsync is needed. If a power loss damages the tarball, the hash check fails and the tarball is packed again.
     return await fingerprint(whileWriting(chunks, file, signal));
   } finally {
     await file.close();
@@ -104,7 +104,7 @@ async function* whileWriting(chunks: Chunks, file: FileHandle, signal: AbortSign
   const startWriting = async (): Promise<void> => {
     await writing;
     writing = writeAll(file, batch.subarray(0, filled));
-    // The next call throws the error.
+    // If this write fails, the next `await writing` throws the error.
     writing.catch(() => undefined);
     [batch, spare, filled] = [spare, batch, 0];
   };

@@ -7,12 +7,15 @@ import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { fileChunks, fingerprint } from '../machine/file-hash.ts';
 import type { ArtifactManifest } from './manifest.ts';
 
-/* The supervisor's checks and cleanup for the program on its volume. The task's script unpacks the program. */
+/* The task's script unpacks the tarball onto the member's volume. The supervisor verifies or removes these files. */
 
-/** The first start of etcd relies on the script's verification if the supervisor is younger than this. */
+/**
+ * The script verifies the etcd binary just before the supervisor starts. If etcd's first start follows within this
+ * time, the binary is not verified again.
+ */
 const VERIFIED_FOR_S = 10;
 
-/** Whether `etcdBinary` belongs to the program on the volume. */
+/** Whether `etcdBinary` is the binary that was unpacked onto the volume. */
 export function runsFromVolume(etcdBinary: string, volumePath: string): boolean {
   const onVolume = path.join(volumePath, TARBALL_LAYOUT.onVolume, TARBALL_LAYOUT.etcd);
   try {
@@ -22,7 +25,7 @@ export function runsFromVolume(etcdBinary: string, volumePath: string): boolean 
   }
 }
 
-/** Frees the space of a program that the member no longer uses, for example after an update to an image. */
+/** Deletes the unpacked tarball once it is unused, for example because the member has switched to an image. */
 export async function removeProgram(volumePath: string): Promise<void> {
   await rm(path.join(volumePath, TARBALL_LAYOUT.onVolume), { recursive: true, force: true });
 }

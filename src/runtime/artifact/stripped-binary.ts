@@ -11,8 +11,9 @@ const AT = { phoff: 32, shoff: 40, phentsize: 54, phnum: 56, shentsize: 58, shnu
 const SEGMENT_AT = { offset: 8, filesz: 32, end: 56 };
 
 /**
- * Describes an executable without the symbol tables and debug information at its end, which the kernel never loads.
- * They make up 18 MB of Node.js. Returns `null` for a file with any other layout.
+ * Returns the size and content of an executable after stripping. Stripping cuts off the symbol tables and debug
+ * information at the end of the file. The kernel never loads these parts, and they make up 18 MB of Node.js. Returns
+ * `null` if the file has an unexpected layout.
  */
 export async function strippedBinary(file: string): Promise<Pick<TarFile, 'sizeBytes' | 'read'> | null> {
   const { size } = await stat(file);
@@ -39,7 +40,7 @@ function loadedBytes(head: Buffer, sizeBytes: number): number | null {
   if (head.byteLength < HEADER_BYTES || !head.subarray(0, MAGIC.byteLength).equals(MAGIC)) return null;
   const long = (at: number): number => Number(head.readBigUInt64LE(at));
   const short = (at: number): number => head.readUInt16LE(at);
-  // A program may read data that was appended after the section table.
+  // Do not cut a file that has data after the section table, because the program may read that data.
   if (long(AT.shoff) + short(AT.shnum) * short(AT.shentsize) !== sizeBytes) return null;
   const segments = Array.from(
     { length: short(AT.phnum) },

@@ -13,11 +13,11 @@ import { findMembers, type MemberAddress, type SourceResult } from './find-membe
 /** The output of `etcd-mesos status --direct --json`. */
 export interface DirectStatus {
   readonly name: string;
-  /** `unknown` if no supervisor responds. `unconfirmed` if none of those that respond can reach a quorum. */
+  /** `unknown` if no supervisor responds. `unconfirmed` if some respond, but none reports a quorum. */
   readonly quorum: 'confirmed' | 'unconfirmed' | 'unknown';
   readonly sources: readonly SourceResult[];
   readonly members: readonly DirectMember[];
-  /** `null` if the options name no archive. */
+  /** `null` if no archive is configured. */
   readonly archive: ArchiveSurvey | { readonly problem: string } | null;
 }
 
@@ -32,10 +32,10 @@ const MEMBER_TIMEOUT_MS = 3_000;
 const ARCHIVE_TIMEOUT_MS = 30_000;
 
 /**
- * Reads the state of a cluster without a scheduler. It writes nothing and takes no lock. A source that fails is
- * reported in the result, because some of them are usually down when this is needed.
+ * Reads the cluster's state without asking a scheduler. Writes nothing and takes no lock. This function is mostly
+ * needed when some sources of information are down, so it reports their failures in the result.
  * @param inputs the scheduler's options
- * @param supervisors the URLs of supervisors to ask in addition to those that are found
+ * @param supervisors the URLs of extra supervisors to ask, besides the ones that are discovered automatically
  */
 export async function readDirectStatus(
   inputs: Omit<OptionInputs, 'file'>,
@@ -52,7 +52,7 @@ export async function readDirectStatus(
   return { name: options.frameworkName, quorum, sources, members, archive };
 }
 
-/** Resolves the scheduler's options. `masterUrls` is empty if they name no master. */
+/** Resolves the scheduler's options. `masterUrls` is empty if no master is configured. */
 function withOptionalMaster(inputs: OptionInputs): SchedulerOptions {
   try {
     return resolveOptions(inputs).options;

@@ -34,7 +34,7 @@ interface Found {
 
 const MASTER_TIMEOUT_MS = 15_000;
 
-/** Combines the members in the stored cluster record, those that Mesos knows, and the given supervisor URLs. */
+/** Collects members from three sources: the stored cluster record, Mesos, and the given supervisor URLs. */
 export async function findMembers(
   options: SchedulerOptions,
   supervisors: readonly string[],

@@ -32,7 +32,7 @@ export async function configuredCluster(environment: Environment): Promise<DcosC
       hint: 'Run dcos cluster setup <url>, and check that dcos is in PATH.',
     });
   }
-  // Require the scheme, because guessing http:// would send the login unencrypted.
+  // Require the scheme, because guessing http:// would send the user's token unencrypted.
   const url = address.includes('://') ? parseHttpAddress(address, HTTP_PORT) : null;
   if (url === null) {
     throw new DcosSettingError(

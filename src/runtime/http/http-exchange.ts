@@ -17,7 +17,7 @@ export function exchange(
   signal: AbortSignal,
 ): Promise<{ readonly head: IncomingMessage; readonly body: Readable }> {
   return new Promise((resolve, reject) => {
-    // Buffer the response, so that a short one releases the connection even if the caller never reads the body.
+    // Buffer the response, so that a short body frees the connection even if the caller never reads it.
     const received = new PassThrough();
     let head: IncomingMessage | null = null;
     const fail = (error: Error): void => {

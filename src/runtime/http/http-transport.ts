@@ -88,7 +88,10 @@ export function createHttpTransport({
   };
 }
 
-/** Sets Content-Length or Transfer-Encoding. Node.js omits them for some methods, and a relayed length may be wrong. */
+/**
+ * Sets Content-Length or Transfer-Encoding. Node.js omits these headers for some HTTP methods, and the Content-Length
+ * of a forwarded request may be wrong.
+ */
 function withLength(headers: SentRequest['headers'], body: RequestBody): SentRequest['headers'] {
   const { 'content-length': _relayed, ...others } = headers;
   if (body === null) return others;
@@ -118,7 +121,7 @@ function joinRepeated(headers: NodeJS.Dict<string[]>): Record<string, string> {
   return joined;
 }
 
-/** The error codes of a failed connection attempt. They guarantee that the server never received the request. */
+/** The error codes of a failed connection attempt. With these errors, the server cannot have received the request. */
 const CONNECT_CODES: ReadonlySet<string> = new Set([
   'ECONNREFUSED',
   'EHOSTUNREACH',
@@ -154,13 +157,13 @@ function transportErrorOf(request: SentRequest, error: unknown, hasResponse = fa
   return new HttpTransportError('connect-failed', `${name}: cannot connect (${reason})`, options);
 }
 
-/** Describes why a request failed. Unwraps the `AggregateError` thrown when every address of a host fails. */
+/** Describes why a request failed. If all addresses of a host failed, looks inside the `AggregateError`. */
 export function reasonOf(error: unknown): string {
   const mistake = protocolMistakeOf(error);
   if (mistake !== null) return mistake;
   if (error instanceof AggregateError) return error.errors.map(describeError).join(', ');
   if (error instanceof Error && error.message === 'socket hang up') return 'the server closed the connection';
-  // Drop Node's advice to trust the system's CAs, because they are already trusted.
+  // Node.js suggests trusting the system's CAs. Remove this advice, because they are already trusted.
   return describeError(error).replace(/; if the root CA is installed locally.*/, '');
 }
 

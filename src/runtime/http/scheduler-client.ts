@@ -44,7 +44,7 @@ const RESPONSE_TIMEOUT_MS = 10_000;
 /** Before it responds to a restore request, the scheduler searches the archive for up to 25 seconds. */
 const RESTORE_TIMEOUT_MS = 35_000;
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
-/** The number of connection retries. Together they take two seconds, while a scheduler restarts within one second. */
+/** The number of connection retries. They span two seconds, which is enough for a scheduler to restart. */
 const RESTART_RETRIES = 8;
 const RETRY_DELAY_MS = 250;
 const VIEW_PATH = '/v1/view';
@@ -56,7 +56,10 @@ export interface SchedulerRoute {
   readonly tls?: HttpTransportOptions;
   /** Returns the headers that authenticate a request, given the API token. */
   readonly headers: (token: string | null) => Readonly<Record<string, string>>;
-  /** Advice for the user if a request fails. A hint keyed by an HTTP status replaces the scheduler's own hint. */
+  /**
+   * Advice for the user if a request fails. If there is a hint for the response's HTTP status, it replaces the hint
+   * that the scheduler sent.
+   */
   readonly hints: {
     readonly unreachable: string;
     readonly untrusted?: string;
@@ -249,7 +252,8 @@ function errorIn(
     if (typeof error === 'string') {
       const advice = route.hints[status] ?? hint;
       const options = typeof advice === 'string' ? { hint: advice } : {};
-      // Report `not-ready` only for the view. On other paths, these statuses can also mean that an operation failed.
+      // Report `not-ready` only for `/v1/view`. On other paths, a status of 502 or higher can also mean that an
+      // operation failed.
       if (request.path === VIEW_PATH && status >= 502)
         return new SchedulerClientError('not-ready', error, options);
       return new SchedulerClientError('refused', error, options);

@@ -26,7 +26,7 @@ export function trustedContext(ca: string | null): SecureContext {
   return createSecureContext(ca === null ? {} : { ca: [...getCACertificates('default'), ca] });
 }
 
-/** Whether the error reports a certificate that is for another host, has expired, or has an untrusted issuer. */
+/** Whether the error is about a bad certificate: wrong host, expired, or untrusted issuer. */
 export function isUntrusted(error: unknown): boolean {
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   return (

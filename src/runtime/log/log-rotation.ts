@@ -35,7 +35,7 @@ export interface LogRotation {
   readonly bytesMax?: number;
 }
 
-/** Rotates the logs until `signal` aborts. Failures are retried, but reported only once per log. */
+/** Rotates the logs until `signal` aborts. Retries a failed rotation, but reports only the first failure per log. */
 export async function rotateLogs(rotation: LogRotation, signal: AbortSignal): Promise<void> {
   const { clock, log, directory, logs = OWN_LOGS, bytesMax = LOG_BYTES_MAX } = rotation;
   const reported = new Set<string>();
@@ -65,7 +65,8 @@ function appends(descriptor: number): boolean {
 
 /**
  * Copies the log file and then truncates it. Renaming would not work, because the executor and the agent also have the
- * file open. This process loses no log lines, because it truncates synchronously once the copy is complete.
+ * file open. No line that this process logs is lost, because the file is truncated synchronously as soon as the copy is
+ * complete.
  */
 async function rotate({ name, descriptor }: OpenLog, directory: string): Promise<void> {
   const target = path.join(directory, `${name}.1`);

@@ -8,7 +8,7 @@ const LOOPBACK_OF_WILDCARD: Readonly<Record<string, string>> = { '0.0.0.0': '127
 /** Returns an HTTP URL for each TCP socket on which the process listens. The process must belong to this user. */
 export async function listeningUrls(pid: number): Promise<readonly string[]> {
   const descriptors = await readdir(`/proc/${pid}/fd`);
-  // A descriptor can be closed at any moment, and there is no tcp6 table if IPv6 is disabled.
+  // Ignore read errors. The process may close a descriptor at any moment, and the tcp6 table is missing without IPv6.
   const open = await Promise.all(descriptors.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')));
   const tables = await Promise.all(
     ['tcp', 'tcp6'].map((name) => readFile(`/proc/${pid}/net/${name}`, 'latin1').catch(() => '')),

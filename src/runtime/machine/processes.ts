@@ -36,7 +36,7 @@ export function createProcesses(): Processes {
 }
 
 function runningProcess(child: ChildProcess, spec: ProcessSpec): RunningProcess {
-  // Signalling a child that has just exited emits `error`, which would crash this process if unhandled.
+  // A signal to a child that has just exited causes an `error` event. Without a handler, this process would crash.
   child.on('error', () => {});
   forwardLines(child.stdout, (line) => spec.onLine?.(line, 'stdout'));
   forwardLines(child.stderr, (line) => spec.onLine?.(line, 'stderr'));

@@ -26,7 +26,7 @@ export async function readTextFile(path: string, signal?: AbortSignal): Promise<
 
 /** Reads a file as raw bytes. Rejects with a {@link TextFileError} or a system error. */
 export async function readSmallFile(path: string, signal?: AbortSignal): Promise<Uint8Array> {
-  // `path` may be a named pipe. Without O_NONBLOCK, `open` would wait for a writer and keep this process from exiting.
+  // `path` may be a named pipe. Without O_NONBLOCK, `open` would wait for a writer, and this process could not exit.
   const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stat = await handle.stat();

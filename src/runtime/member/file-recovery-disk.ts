@@ -15,7 +15,10 @@ import { writeDataDirectory } from '../recovery/write-data-directory.ts';
 export interface FileRecoveryDiskOptions {
   readonly volume: FileVolume;
   readonly slot: string;
-  /** Must have the environment of the member's own etcd, which is how a later supervisor recognizes an orphan. */
+  /**
+   * The etcd that a salvage runs. It must get the same environment variables as the member's etcd, because a later
+   * supervisor uses them to recognize an orphaned process.
+   */
   readonly etcd: SalvageOptions['etcd'];
   readonly etcdMinor: number;
   readonly processes: Processes;

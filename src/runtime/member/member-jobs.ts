@@ -8,13 +8,15 @@ import { createMembersHttp } from '../http/members-http.ts';
 import { keepNewSpaceSmall } from '../machine/new-space.ts';
 import { createFileRecoveryDisk } from './file-recovery-disk.ts';
 
-/** Connects a supervisor's recovery jobs to the machine. This module is imported when the first job runs. */
+/**
+ * Sets up disk and network access for a supervisor's recovery jobs. This module is imported when the first job runs.
+ */
 export function createMemberJobs(options: SupervisorOptions, volume: FileVolume): JobWork {
-  // Jobs stream the whole database, and the task's memory limit also has to cover etcd.
+  // Save memory, because jobs stream the whole database and share the task's memory limit with etcd.
   keepNewSpaceSmall();
   const { launch, clock, processes, etcdVersion, workDirectory, environment } = options;
   const { etcdBinary, slot } = launch;
-  // The salvage runs etcd in another working directory.
+  // Make the path absolute, because a salvage runs etcd in another working directory.
   const program = etcdBinary.includes('/') ? path.resolve(workDirectory, etcdBinary) : etcdBinary;
   const etcd = { program, env: environment, quotaBytes: launch.etcd.quotaBytes };
   const disk = createFileRecoveryDisk({ volume, slot, etcd, etcdMinor: etcdVersion.minor, processes, clock });

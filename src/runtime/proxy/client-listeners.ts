@@ -5,7 +5,7 @@ import { SOCKET_OPTIONS } from '../../proxy/gateway/link.ts';
 import { listen } from '../machine/listen.ts';
 
 export interface ClientListeners {
-  /** The addresses with the ports that were actually bound. */
+  /** The listening addresses. Each has the port that was actually bound. */
   readonly bound: readonly Endpoint[];
   /** Stops accepting connections. Open connections are not affected. */
   close(): void;

@@ -79,14 +79,14 @@ async function serveStatus(
   };
   if (statusAddress !== null) return await start(statusAddress);
   const host = '127.0.0.1';
-  // Clients matter more than a status port that nobody has asked for.
+  // If the default status port is taken, use any free port, so that the proxy can still serve clients.
   return await start({ host, port: defaultStatusPort(listen[0]?.port ?? 0) }).catch((error: unknown) => {
     log.warn('using a free port for the status', { reason: describeError(error) });
     return start({ host, port: 0 });
   });
 }
 
-/** The file name depends on the sources, so that proxies of different clusters can share a directory. */
+/** The file name includes a hash of the discovery options, so proxies of different clusters can share a directory. */
 function savedViewPathOf({
   dataDir,
   frameworkName,

@@ -15,7 +15,7 @@ import { connectZooKeeper, createEnsembles, mastersOf } from '../state/ensembles
 import { createDns } from './dns.ts';
 
 export interface SourceOptions extends AccessOptions {
-  /** `null` accepts any framework. It is never `null` if `masterUrls` has entries. */
+  /** If `null`, any framework is accepted. A name is required if `masterUrls` has entries. */
   readonly frameworkName: string | null;
   readonly masterUrls: readonly string[];
   readonly schedulers: readonly string[];
@@ -26,7 +26,7 @@ export interface SourceOptions extends AccessOptions {
   readonly sandbox: string | undefined;
 }
 
-/** A session with a frozen ZooKeeper server ends after this time, and the proxy then polls the scheduler instead. */
+/** If ZooKeeper hangs, the session ends after this time, and the proxy polls the scheduler instead. */
 const ZK_SESSION_TIMEOUT_MS = 6_000;
 
 /** Rejects like `openMasterAccess` if a credential file is unusable. */

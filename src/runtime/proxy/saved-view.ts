@@ -9,13 +9,13 @@ import { makeDirectory } from '../machine/make-directory.ts';
 import { readSmallFile } from '../machine/text-file.ts';
 import { decodeStateFile, encodeStateFile } from '../state/state-header.ts';
 
-/** The file in which a proxy keeps its last view. The proxy works without it, so no method rejects. */
+/** The file in which a proxy keeps its last view. The file is optional, so no method rejects. */
 export interface SavedView {
   /** `null` if the file is missing or damaged. */
   readonly initial: SavedMembers | null;
   /** Writes the file in the background, if the content has changed. */
   save(known: SavedMembers): void;
-  /** Why the latest content is not in the file, or `null`. */
+  /** Returns why the last save failed, or `null` if there was no failure. */
   problem(): string | null;
   /** Resolves when no write is in progress. */
   close(): Promise<void>;

@@ -33,7 +33,10 @@ export async function readDiskLog(disk: DiskPaths, signal: AbortSignal): Promise
   }
 }
 
-/** Opens a member's log segments and databases read-only while `use` runs. A missing directory counts as empty. */
+/**
+ * Opens a member's WAL files and databases read-only, and passes them to `use`. Closes the files afterwards. A missing
+ * directory counts as empty.
+ */
 export async function withMemberFiles<T>(
   disk: DiskPaths,
   use: (files: MemberFiles) => Promise<T>,

@@ -19,9 +19,12 @@ import { type DiskPaths, databaseOf, snapDirectoryOf, withMemberFiles } from './
 import { completeDirectory, resetDirectories } from './write-data-directory.ts';
 
 export interface SalvageOptions {
-  /** The data of a stopped member. It is only read. */
+  /** The data of a stopped member. The salvage does not modify it. */
   readonly disk: DiskPaths;
-  /** The path of the resulting database, which has no trailing hash. An existing file is deleted first. */
+  /**
+   * Where to write the resulting database. Unlike a snapshot file, it has no hash at the end. An existing file is
+   * deleted first.
+   */
   readonly output: string;
   /** A path on the same volume as `output`. The salvage creates and removes this directory. */
   readonly scratchDirectory: string;
@@ -41,9 +44,9 @@ export interface SalvageOptions {
 
 export interface SalvageResult {
   readonly revision: bigint;
-  /** The old cluster had committed at least this revision. */
+  /** All revisions up to this one are known to have been committed by the old cluster. */
   readonly committedRevision: bigint;
-  /** The last log index that the result covers. */
+  /** The index of the last log entry that is included in the resulting database. */
   readonly index: bigint;
   /** Pass this as `upToIndex` to leave out the entries that the member did not know to be committed. */
   readonly committedIndex: bigint;
@@ -113,7 +116,7 @@ async function writeOutput(plan: SalvagePlan, options: SalvageOptions): Promise<
   return revision;
 }
 
-/** Checks that the database ends exactly at the last entry, and returns its revision. */
+/** Checks that the database has applied exactly the planned log entries. Returns the database's revision. */
 async function syncAndVerify(database: string, plan: SalvagePlan): Promise<bigint> {
   const file = await openLocalFile(database);
   try {

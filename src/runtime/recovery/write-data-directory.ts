@@ -17,7 +17,7 @@ import { type DiskPaths, databaseOf, snapDirectoryOf, walDirectoryOf } from './m
 
 /**
  * Writes and syncs the data directory of a founding member, replacing anything at `target`. The `database` file is
- * moved there before it is modified, so a crash never leaves a half-edited file under the old name.
+ * first moved into `target` and only then edited, so a crash never leaves a half-edited file at the original path.
  */
 export async function writeDataDirectory(
   options: Founder & { readonly database: string; readonly target: DiskPaths },
@@ -31,7 +31,7 @@ export async function writeDataDirectory(
   return { clusterId: content.clusterId.toString(16), memberId: content.memberId.toString(16) };
 }
 
-/** Replaces anything at `target` with the empty directories of a member. */
+/** Replaces anything at `target` with the empty directory structure that a member needs. */
 export async function resetDirectories(target: DiskPaths): Promise<void> {
   await rm(target.dataDirectory, { recursive: true, force: true });
   await rm(walDirectoryOf(target), { recursive: true, force: true });

@@ -12,10 +12,10 @@ export interface ClaimedDirectory {
   close(): Promise<void>;
 }
 
-/** The name of the heartbeat file, which the process that owns the directory updates periodically. */
+/** The name of the heartbeat file. The process that owns the directory updates this file periodically. */
 const HEARTBEAT = 'in-use';
 const BEAT_MS = 500;
-/** How long the heartbeat file may stay unchanged before the process that owns the directory is considered dead. */
+/** If the heartbeat file stays unchanged for this long, the process that owns the directory is considered dead. */
 const SILENCE_MS_MAX = 5_000;
 
 /**

@@ -17,7 +17,7 @@ export interface OpenOutput {
   readonly work: WorkDirectory;
   /** The temporary path where etcdutl creates the data directory, on the same disk as the destination. */
   readonly newDataDirectory: string;
-  /** The directories that need free space for the restored data and for temporary files. */
+  /** The directories that need free space: `result` for the restored data, and `work` for temporary files. */
   readonly written: { readonly result: string; readonly work: string };
   /** Notes for the user about who owns the restored files. */
   readonly notes: readonly string[];
@@ -33,7 +33,7 @@ const TEMPORARY_NAME = '.etcd-mesos-restore';
 
 /**
  * Prepares the destination of a restore. No data appears there until `keepSnapshot` or `keepDataDirectory` is called. A
- * killed process leaves only temporary files, which the next restore to that path removes. Rejects with a
+ * killed process leaves only temporary files, and the next restore to the same path removes them. Rejects with a
  * `RestoreError`.
  * @param options.workDirectory the directory for temporary files, by default next to the restored data
  */

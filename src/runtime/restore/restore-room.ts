@@ -38,7 +38,9 @@ export async function assertFreeSpace(
   }
 }
 
-/** Estimates the space needed in each directory. Each restore step keeps both its input and its output on disk. */
+/**
+ * Estimates the space needed in each directory. The input and output of a restore step are on disk at the same time.
+ */
 function needsOf(
   { fulls }: RestorePlan,
   kind: 'snapshot' | 'data-directory',

@@ -22,7 +22,7 @@ export interface ActiveSchedulerOptions {
   readonly config: SchedulerConfig;
   readonly ports: Omit<SchedulerPorts, 'store' | 'orderKey'>;
   readonly state: Pick<SchedulerState, 'store' | 'orderKey' | 'rememberOrderKey' | 'findOldNodes'>;
-  /** The ZooKeeper node that lists the cluster's endpoints. If `null`, they are available only through the API. */
+  /** The ZooKeeper node that lists the cluster's endpoints. If `null`, only the API lists them. */
   readonly endpointsNode: EndpointsNode | null;
   readonly wrapPorts: (ports: SchedulerPorts) => SchedulerPorts;
 }
@@ -32,7 +32,7 @@ export interface ActiveSchedulerOptions {
  * exits and is restarted.
  */
 const SETTLE_MS = 60_000;
-/** The timeout for reading the cluster record to check whether another scheduler has taken over. */
+/** A scheduler reads the cluster record to see if another one has taken over. This is the timeout for that read. */
 const READ_MS = 10_000;
 
 const never = new AbortController().signal;

@@ -8,7 +8,10 @@ import { isLoopback } from '../../framework/api/api-access.ts';
 const LOOKUP_TIMEOUT_MS = 5_000;
 /** The wildcard addresses. They are never advertised, because clients cannot connect to them. */
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
-/** Addresses for finding the default route. They are reserved for documentation, so no other route matches them. */
+/**
+ * Addresses for finding the default route. These addresses are reserved for use in documentation, so only the default
+ * route matches them.
+ */
 const OTHER_MACHINES = ['198.51.100.1', '2001:db8::1'] as const;
 
 /** Returns the local address that this machine uses to reach a host, or `null` if there is no route. */
@@ -43,7 +46,10 @@ export async function advertisedHost(
   return hostname();
 }
 
-/** Returns the hosts in a master URL. For zk://, these are ZooKeeper servers, usually on the masters' network. */
+/**
+ * Returns the hosts in a master URL. A zk:// URL lists ZooKeeper servers, which are usually on the same network as the
+ * masters.
+ */
 function hostsOf(masterUrl: string): readonly string[] {
   const zooKeeper = parseZooKeeperUrl(masterUrl);
   if (zooKeeper !== null) return zooKeeper.servers.map(({ host }) => host);

@@ -16,7 +16,7 @@ import { publishedViewOf } from '../../framework/view/published-view.ts';
 import type { ActiveScheduler } from './active-scheduler.ts';
 import { withGateway } from './gateway-route.ts';
 
-/** Serves API requests. While this process is a standby, it forwards them to the active scheduler. */
+/** Serves API requests. While this process is a standby, requests are forwarded to the active scheduler. */
 export interface ApiFront {
   /** Returns the API that should handle the next request. */
   readonly app: () => Hono<ApiEnvironment>;

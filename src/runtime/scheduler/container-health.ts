@@ -14,8 +14,8 @@ export interface ContainerHealth {
 
 /**
  * Checks /v1/liveness of the scheduler in this container. Asks the kernel for the scheduler's address, because the
- * options are no help if the port is 0 or the options file has changed. A container without a scheduler counts as
- * healthy, because Mesos checks the members and other commands need no check.
+ * configured port may be 0, or the options file may have changed since the start. A container without a scheduler
+ * counts as healthy. It runs either a member, which Mesos checks, or a command that needs no check.
  */
 export async function checkContainerHealth(): Promise<ContainerHealth> {
   const pid = await findScheduler();
@@ -42,7 +42,8 @@ async function findScheduler(): Promise<number | null> {
   for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     const commandLine = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
     if (!/^[^\0]*node\0.*etcd-mesos(\.js)?\0scheduler\0/.test(commandLine)) continue;
-    // Compare mount namespaces, because with the host's PID namespace, other containers' schedulers are visible too.
+    // A container that shares the host's PID namespace also sees the schedulers of other containers. Compare mount
+    // namespaces to skip those schedulers.
     if ((await readlink(`/proc/${pid}/ns/mnt`).catch(() => null)) === ownMounts) return Number(pid);
   }
   return null;

@@ -37,7 +37,8 @@ async function run(
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<string | null> {
-  // Use a new process group, so that a kill also stops the command's children. They could switch off the host later.
+  // Use a new process group, so that a kill also stops the command's children. A surviving child could switch off the
+  // host later.
   const child = spawn(program, args, { detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
   const { promise, resolve } = Promise.withResolvers<string | null>();
   const streams = [child.stdout, child.stderr];

@@ -3,7 +3,10 @@ import { GATEWAY_PATH } from '../../backup/store/gateway-wire.ts';
 import { type ApiEnvironment, NOT_READY, problem } from '../../framework/api/api-routes.ts';
 import type { Gateway } from '../../framework/recovery/gateway.ts';
 
-/** Adds the gateway through which members read the archive. It bypasses the API's routes because it checks tickets. */
+/**
+ * Adds the gateway through which members read the archive. Requests to the gateway bypass the API's routes, because
+ * they are authenticated with tickets.
+ */
 export function withGateway(api: Hono<ApiEnvironment>, gateway: () => Gateway | null): Hono<ApiEnvironment> {
   return new Hono<ApiEnvironment>()
     .get(GATEWAY_PATH, async (context) => {

@@ -74,7 +74,10 @@ async function readServiceAccount(given: string, sandbox: string | undefined): P
   return parseServiceAccount(await readSecretText('--service-account-file', file), file);
 }
 
-/** Returns the service account's name as the principal. Throws if `--principal` differs, as Mesos would reject it. */
+/**
+ * Returns the service account's name as the principal. Throws if `--principal` differs, because Mesos would reject the
+ * mismatch.
+ */
 function principalOf({ uid }: ServiceAccount, principal: string | null): string {
   if (principal === null || principal === uid) return uid;
   throw new OptionsError([

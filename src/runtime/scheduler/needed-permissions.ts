@@ -25,7 +25,9 @@ export interface NeededPermissions {
 
 interface Assumptions {
   readonly user: string;
-  /** Explains the values that were assumed because no option sets them. They may differ on the scheduler's machine. */
+  /**
+   * Explains which values were guessed because no option sets them. A guess may be wrong on the scheduler's machine.
+   */
   readonly notes: readonly string[];
 }
 
@@ -33,7 +35,7 @@ const PACKAGE_USER = 'nobody';
 /** A placeholder, because the scheduler's options are invalid without a master. This address is never contacted. */
 const ANY_MASTER = { MESOS_MASTER: '', ETCD_MESOS_MASTER: 'zk://master.invalid:2181/mesos' };
 
-/** Works out the permissions of a scheduler with these options. Rejects if the options are invalid. */
+/** Returns the permissions that a scheduler with these options needs. Rejects if the options are invalid. */
 export async function neededPermissions(inputs: Omit<OptionInputs, 'file'>): Promise<NeededPermissions> {
   const { argv, environment } = inputs;
   const file = await readConfigFile(inputs);
@@ -43,7 +45,7 @@ export async function neededPermissions(inputs: Omit<OptionInputs, 'file'>): Pro
     environment: { ...environment, ...ANY_MASTER },
     file: ofPackage ?? file,
   });
-  // Read the credentials only if `--principal` is not set, because they may not exist on this machine.
+  // The credential files may not exist on this machine, so read them only if `--principal` is not set.
   const principal = options.principal ?? (await accountName(options, environment['MESOS_SANDBOX']));
   const dcos = packageAssumptions(options);
   const mesos = ofPackage === null ? plainAssumptions(options) : dcos;

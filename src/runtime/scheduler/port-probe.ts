@@ -9,7 +9,8 @@ export async function probePort(url: string, signal: AbortSignal): Promise<PortA
   const { promise, resolve } = Promise.withResolvers<PortAnswer>();
   const request = (url.startsWith('https:') ? httpsRequest : httpRequest)(url, { agent: false, signal });
   const giveUp = (): void => resolve({ kind: request.socket?.connecting === false ? 'silent' : 'unknown' });
-  // If this process was busy, a response may be waiting unread. `setImmediate` lets Node.js read it before giving up.
+  // If this process was busy, a response may be waiting unread. `setImmediate` lets Node.js read the response before
+  // `giveUp` runs.
   const timer = setTimeout(() => setImmediate(giveUp), PROBE_MS);
   request.on('error', (error) => resolve({ kind: kindOf(error) }));
   request.on('response', ({ statusCode, headersDistinct }) => {

@@ -105,7 +105,7 @@ async function runWith(
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
   try {
     if (etcd !== null) await assertFitForNewCluster(options, etcd, state);
-    // Load the order signing key early to fail fast if it is invalid. With an election, the key is loaded later.
+    // Load the key that signs orders now, to detect an invalid key early. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
     await serve({ options, log, wrapPorts, token, access, archive, fence, state, clock }, etcd, signal);
   } finally {
@@ -139,7 +139,7 @@ interface Parts {
   readonly clock: Clock;
 }
 
-/** Runs the API server and the scheduler. The API port is bound first, so that a port conflict fails early. */
+/** Runs the API server and the scheduler. The API port is bound first, to detect a port conflict early. */
 async function serve(
   parts: Parts,
   etcd: Parameters<typeof prepareMemberArtifact>[1],

@@ -12,7 +12,10 @@ export interface DiskReserve {
   remove(): Promise<void>;
 }
 
-/** How much of the reserve file is freed at a time. Small steps keep other processes from taking all the space. */
+/**
+ * How much of the reserve file is freed at a time. The steps are small, because other processes may take the freed
+ * space.
+ */
 const PART_BYTES = 64 * 1024;
 
 /** @param path the reserve file, which is created after the first successful write */

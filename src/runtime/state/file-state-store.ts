@@ -35,7 +35,10 @@ export interface FileStateStore extends StateStore {
 
 /** A log may exceed {@link LOG_ENTRIES_MAX} by this many entries before its oldest entries are removed. */
 const LOG_SLACK_ENTRIES = 50;
-/** The disk space set aside for saving the record on a full disk. It includes a margin for competing processes. */
+/**
+ * The disk space set aside for saving the record on a full disk. The amount has a margin, because other processes may
+ * take some of the freed space.
+ */
 const RESERVE_BYTES = 4 * RECORD_BYTES_MAX;
 
 /**
@@ -49,7 +52,7 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
     return await reserve.spend(() => takeStateLock(join(directory, 'lock')));
   });
   const recordPath = join(directory, 'record');
-  /** Serializes operations, so that checking the version and saving the record is atomic. */
+  /** Serializes operations, so that the version check and the save form one atomic step. */
   const queue = createWorkQueue();
   let isClosed = false;
   const inOrder = <T>(work: () => Promise<T>): Promise<T> =>

@@ -5,7 +5,7 @@ import { parseProcStat } from '../../base/proc-stat.ts';
 
 /** The scheduler process that is recorded in a lock file. */
 export interface FormerHolder {
-  /** The PID within the process's own PID namespace. */
+  /** The PID as the process itself sees it, inside its PID namespace. */
   readonly pid: number;
   /** The process start time, in clock ticks since boot. */
   readonly started: string;
@@ -18,9 +18,9 @@ const WATCH_MS = 15_000;
 const POLL_MS = 250;
 
 /**
- * Whether a scheduler from the first etcd-mesos release is still running. That release takes no kernel lock, so its
- * lock file may be stale. This function looks for the old scheduler in /proc. If /proc cannot show that process, the
- * function watches the cluster record for writes instead.
+ * Whether a scheduler from the first etcd-mesos release is still running. That release does not use flock, so its lock
+ * file may be left over from a crash. This function looks for the old scheduler in /proc. If the old scheduler could be
+ * running where /proc cannot see it, the function watches the cluster record for writes instead.
  *
  * An idle scheduler may go undetected, but this is safe because the new scheduler increments the record's generation.
  * Members then reject the old scheduler's orders, and the old scheduler exits when its next write fails.

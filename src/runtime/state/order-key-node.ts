@@ -21,8 +21,8 @@ import { StartError } from '../start-error.ts';
 export interface OrderKeyNode {
   /**
    * Returns the key that signs orders. If a cluster record exists, the key in ZooKeeper takes precedence. Otherwise the
-   * local copy takes precedence, because running members may still trust that key. If there is neither a record nor a
-   * key, a new key is generated. Call {@link store} to save the returned key.
+   * local copy takes precedence, because running members may still trust it. If there is neither a record nor a key, a
+   * new key is generated. Call {@link store} to save the returned key.
    */
   open(hasRecord: boolean): Promise<OrderKey>;
   /** Writes the key returned by `open` to ZooKeeper. Call this before saving the first cluster record. */

@@ -23,7 +23,7 @@ import { createOrderKeyNode } from './order-key-node.ts';
 import { readZooKeeperCredentials } from './zookeeper-credentials.ts';
 import { openZooKeeperStateStore } from './zookeeper-state-store.ts';
 
-/** Provides master discovery and the scheduler's persistent state, which is stored in files or in ZooKeeper. */
+/** Finds the Mesos masters, and stores the scheduler's persistent state in files or in ZooKeeper. */
 export interface SchedulerState {
   readonly store: StateStore;
   /**
@@ -39,14 +39,20 @@ export interface SchedulerState {
    */
   connected(signal: AbortSignal): Promise<void>;
   readonly masters: MasterSource;
-  /** Finds nodes left by an older revision of the DC/OS package, in this scheduler's and the masters' ZooKeeper. */
+  /**
+   * Finds ZooKeeper nodes left by an older revision of the DC/OS package. Searches both this scheduler's ensemble and
+   * the masters' ensemble.
+   */
   readonly findOldNodes: () => Promise<readonly OldNode[]>;
   /**
    * Returns the key that signs orders. Only the active scheduler may call this method, because the call can create the
    * key if no cluster record exists. On failure, rejects with a `StartError` or an `OrderKeyError`.
    */
   orderKey(): Promise<OrderKey>;
-  /** Saves a standby's own copy of the signing key, in case ZooKeeper loses it. Can fail like {@link orderKey}. */
+  /**
+   * Lets a standby save a local copy of the signing key, in case ZooKeeper loses the key. Rejects with the same errors
+   * as {@link orderKey}.
+   */
   rememberOrderKey(): Promise<void>;
   /** Removes the remaining ZooKeeper nodes after `store.clear()`: the key, election and base nodes. Idempotent. */
   removeRest(): Promise<void>;
@@ -94,7 +100,7 @@ export async function openSchedulerState(options: SchedulerOptions, log: Logger)
 export interface StateReader {
   /** `null` if no cluster record is stored. */
   recordBytes(): Promise<Uint8Array | null>;
-  /** `null` if the options name no master. */
+  /** `null` if no master is configured. */
   readonly masters: MasterSource | null;
   close(): Promise<void>;
 }
@@ -110,7 +116,7 @@ export async function openStateToRead(options: SchedulerOptions, log: Logger): P
       const url = validZooKeeperUrl(zkState);
       const store = await openZooKeeperStateStore({
         zooKeeper: ensembles.at(url),
-        // Pass `false`, because opening the nodes as protected would rewrite their ACLs.
+        // Pass `false` for `isProtected`. Otherwise, opening the store would rewrite the nodes' ACLs.
         nodes: frameworkNodes(url.path, flattenFrameworkName(frameworkName), false),
         clock: createSystemClock(),
         ids: createSystemIds(),
@@ -164,7 +170,7 @@ async function openStateInZooKeeper(
     store: {
       ...store,
       save: async (bytes, expectedVersion) => {
-        // Store the key that signs orders before the first cluster record. Members cannot be managed without this key.
+        // Store the signing key before saving the first cluster record. Members cannot be managed without this key.
         if (expectedVersion === null && !fromFile) await keyNode.store();
         return await store.save(bytes, expectedVersion);
       },

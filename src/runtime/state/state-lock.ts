@@ -18,8 +18,8 @@ import { bootId, type FormerHolder, isFormerHolderAlive, startOf } from './forme
  * Uses flock(2) to ensure that only one scheduler uses a state directory. The kernel releases the lock when the process
  * exits or crashes. The lock works across containers that share the directory. Child processes do not inherit the lock.
  *
- * The lock file identifies the process that holds the lock, so that error messages can show it. The first etcd-mesos
- * release does not use flock and relies on the file's content instead.
+ * The lock file identifies the process that holds the lock, so that error messages can name that process. The first
+ * etcd-mesos release does not use flock and relies on the file's content instead.
  */
 export interface StateLock {
   release(): Promise<void>;
@@ -136,7 +136,7 @@ function parseHolder(text: string): LockHolder | null {
 }
 
 async function release(path: string, file: number): Promise<void> {
-  // Remove the lock file, because the first etcd-mesos release would mistake a leftover file for a held lock.
+  // Remove the lock file, because the first etcd-mesos release treats the directory as locked if the file remains.
   if (isStillAt(path, file)) await unlink(path).catch(() => undefined);
   closeSync(file);
 }

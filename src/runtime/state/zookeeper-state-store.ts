@@ -36,7 +36,7 @@ const RETRIES_MAX = 5;
 /** The delay before the first retry. The delay doubles with each retry. */
 const RETRY_FIRST_MS = 50;
 const RETRY_MAX_MS = 10_000;
-/** The name prefix of the record node's only child. Its UUID suffix reveals whether the record was recreated. */
+/** The record node has one child, named with this prefix and a UUID. A new UUID shows that the record was recreated. */
 const LIFE_PREFIX = 'life-';
 
 /**
@@ -49,8 +49,8 @@ const LIFE_PREFIX = 'life-';
  * A record version combines the marker's name with the record node's ZooKeeper version. Each save checks both in one
  * transaction, so the save fails if the record was deleted and recreated in the meantime.
  *
- * If credentials are configured, any open ACLs on existing nodes are restricted. Rejects with a
- * {@link StateStoreError}.
+ * If credentials are configured, this function also restricts access to any existing nodes that are unprotected.
+ * Rejects with a {@link StateStoreError}.
  */
 export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOptions): Promise<StateStore> {
   const { nodes, log } = options;

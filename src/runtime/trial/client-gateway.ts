@@ -13,11 +13,17 @@ export interface GatewayAddress {
   readonly port: number;
 }
 
-/** A proxy that gives a trial cluster one fixed address. Member ports are random and change on replacement. */
+/**
+ * A proxy that gives a trial cluster one fixed address. The members' own ports are random, and change when a member is
+ * replaced.
+ */
 export interface ClientGateway {
   /** The URL for clients on this machine. */
   readonly url: string;
-  /** Starts forwarding clients to this scheduler's cluster. Until then, connections are closed. Call this only once. */
+  /**
+   * Starts forwarding clients to the given scheduler's cluster. Before this call, the gateway closes every incoming
+   * connection. Call this only once.
+   */
   follow(schedulerUrl: string): void;
   /** Stops listening and closes all connections. */
   close(): Promise<void>;

@@ -70,7 +70,7 @@ async function listMembers(
   throw failure;
 }
 
-/** Polls the member list, recording every learner and the highest voter count seen. */
+/** Polls the member list, and records all learners and the highest number of voters. */
 export function watchMembership(source: ClusterSource, signal: AbortSignal) {
   const ended = new AbortController();
   const learners = new Set<string>();

@@ -26,7 +26,8 @@ export interface LocalElectionOptions {
 
 /**
  * Elects a master the way Mesos does. Each master creates a sequential ephemeral node that holds its MasterInfo. The
- * master with the lowest sequence number is the leader. It steps down if its ZooKeeper session may have expired.
+ * master with the lowest sequence number is the leader. The leader steps down if its ZooKeeper session may have
+ * expired.
  */
 export function createLocalElection(options: LocalElectionOptions): MasterElection {
   const closed = new AbortController();
@@ -95,7 +96,7 @@ async function followLeader(options: LocalElectionOptions, follower: Follower): 
     } finally {
       iteration.abort();
     }
-    // Report the leader as unknown, because the session may have expired and triggered a new election.
+    // Report the leader as unknown, because the session may have expired and another master may have been elected.
     if (last !== null && isUncertain(last, clock)) report(null);
   }
 }

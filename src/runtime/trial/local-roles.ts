@@ -33,14 +33,14 @@ export interface LocalMasterOptions {
   readonly several: {
     readonly zookeeper: ZooKeeperUrl;
     readonly sessionTimeoutMs: number;
-    /** The directory in which all masters share the state that must survive a failover. */
+    /** A directory that all masters share. It holds the state that must survive a failover. */
     readonly registryDirectory: string;
   } | null;
   readonly access: LocalMasterAccess;
   readonly logLevel: LogLevel;
 }
 
-/** The authentication and authorization settings. A file path is `null` if it is not configured. */
+/** The authentication and authorization settings. Each file path is optional and may be `null`. */
 export interface LocalMasterAccess {
   readonly credentialsFile: string | null;
   readonly tokensFile: string | null;

@@ -31,8 +31,8 @@ export interface LocalTrial {
   /** `http://127.0.0.1:<port>` */
   readonly apiUrl: string;
   /**
-   * Polls the cluster status and passes it to `onView`, until `onView` returns true or `signal` aborts. Restarts the
-   * scheduler if it is killed. Rejects with a `LocalTrialError` if the scheduler exits on its own.
+   * Polls the cluster status and passes it to `onView`, until `onView` returns true or `signal` aborts. If the
+   * scheduler is killed, restarts it. Rejects with a `LocalTrialError` if the scheduler exits on its own.
    */
   follow(onView: (view: PublishedView) => boolean, signal: AbortSignal): Promise<void>;
   /** Stops all processes and waits for them to exit. */
@@ -60,7 +60,8 @@ export async function startLocalTrial(
     hostname: `agent-${index + 1}`,
     ...AGENT,
   }));
-  // Hold the API port while new agents choose their ports. Skip this on a restart, as agents need their old ranges.
+  // Reserve the API port so that new agents do not choose it. Skip this on a restart, because the agents must get their
+  // previous port ranges back.
   const apiPort = options.port ?? DEFAULT_PORT;
   const held = apiPort === 0 || existsSync(directory.configFile) ? null : await claimPorts(apiPort, apiPort);
   const cluster = await startMesos({ directory: path.join(directory.path, 'mesos'), agents }).finally(() =>

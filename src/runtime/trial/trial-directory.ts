@@ -95,7 +95,7 @@ async function assertRoomFor(members: number, directory: string): Promise<void> 
   );
 }
 
-/** Removes a directory, with retries because processes that are shutting down may still write logs to it. */
+/** Removes a directory. Retries on failure, because exiting processes may still be writing logs there. */
 async function removeTree(directory: string): Promise<void> {
   await rm(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
 }

@@ -14,7 +14,10 @@ const LISTEN_MS_MAX = 60_000;
 const ERROR_LINES_MAX = 20;
 
 export interface TrialScheduler {
-  /** Resolves with the API port once it is open. Rejects with a `LocalTrialError` if the scheduler exits first. */
+  /**
+   * Resolves with the API port once the scheduler listens. Rejects with a `LocalTrialError` if the scheduler exits
+   * first.
+   */
   port(signal: AbortSignal): Promise<number>;
   /** Returns how the scheduler exited, or `null` while it is running. */
   end(): SchedulerEnd | null;
