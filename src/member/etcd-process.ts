@@ -104,7 +104,7 @@ export class EtcdProcess {
     return starting.signal.aborted || this.#options.clock.monotonicMs() - startedAtMs >= PEERS_MS_MAX;
   }
 
-  /** Resolves when etcd has opened its ports or has exited. Waits at most {@link LISTEN_MS_MAX}. */
+  /** Resolves when etcd logs that it serves its peers, or exits. Waits at most {@link LISTEN_MS_MAX}. */
   async whenListening(): Promise<void> {
     if (this.#state.kind !== 'running') return;
     await this.#options.clock.sleep(LISTEN_MS_MAX, this.#state.run.starting.signal);

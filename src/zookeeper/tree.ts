@@ -66,7 +66,7 @@ export async function restrictTree(
     const acl = (await session.acl(node)).filter(
       ({ scheme, perms }) => !(isPublic && scheme === PUBLIC_READ.scheme && perms === PUBLIC_READ.perms),
     );
-    // If the ACL has only one digest entry, that entry is for this session's user. With another user's entry, reading
+    // If the ACL's only entry is a digest entry, it must belong to this session's user. Otherwise, reading
     // the base node's ACL would have failed.
     const isRestricted = acl.length === 1 && acl[0]?.scheme === 'digest' && acl[0].perms === ALL_PERMS;
     if (!isRestricted || isPublic) await session.setAcl(node, aclOf(nodes, node));

@@ -183,7 +183,7 @@ export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: Abor
       'other-owner',
       `epoch ${epoch} in ${archive.store.place} belongs to cluster ${found.document.clusterId}, not ${clusterId}`,
       {
-        hint: 'Use a separate archive, or restore the new cluster from this one.',
+        hint: 'Use a separate archive, or restore the new cluster from this archive.',
       },
     );
   }

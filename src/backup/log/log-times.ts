@@ -120,7 +120,7 @@ function samplesAround(centre: number, { first, last }: LogBounds): readonly num
 const inOrder = (sequences: readonly number[]): readonly number[] =>
   [...new Set(sequences)].toSorted((left, right) => left - right);
 
-/** Yields each revision in a segment with its timestamp. Also yields the first batch after the segment. */
+/** Yields each revision in a segment with its timestamp. Continues with the first batch of the next segment. */
 async function* momentsIn(
   archive: Archive,
   epoch: Epoch,

@@ -111,7 +111,7 @@ async function preferLaterBackup(
     return { ...data, forkRevision: disk.forkRevision };
   } catch (error) {
     if (!isDataError(error)) throw error;
-    // The failed restores have overwritten the work file, so salvage the disk again.
+    // Trying the backups has overwritten the salvaged copy of the disk, so create that copy again.
     return await withLog('whole-log', history, ports);
   }
 }

@@ -8,7 +8,7 @@ export interface RaftMember {
   readonly peerUrl: string;
 }
 
-/** A directory of etcd's v2 store. A string is the value of a key. */
+/** A directory of etcd's v2 store. Each entry is a subdirectory or the value of a key. */
 interface StoreTree {
   readonly [name: string]: StoreTree | string;
 }

@@ -12,7 +12,7 @@ import type { SalvagePlan } from './salvage-plan.ts';
  * expires no lease and accepts no write.
  */
 
-/** These Unix sockets are relative to etcd's working directory, because a socket path is limited to 107 bytes. */
+/** These URLs name sockets in etcd's working directory. An absolute path could exceed the limit of 107 bytes. */
 const PEER_URL = 'unix://peer:0';
 const CLIENT_URL = 'unix://client:0';
 const MEMBER = { id: 1n, name: 'salvage', peerUrl: PEER_URL } as const;

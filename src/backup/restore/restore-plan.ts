@@ -191,7 +191,7 @@ function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
     'bad-target',
     `${timeText(atMs)} is ambiguous because the scheduler's clock jumped at about that time`,
     {
-      hint: `Specify a revision instead of a time. That time could mean any of these revisions, or one between them: ${shown}.`,
+      hint: `Specify a revision instead of a time. The time could mean any of these revisions, or a revision between them: ${shown}.`,
     },
   );
 }

@@ -5,7 +5,7 @@ const DELIMITED = 2;
 
 /**
  * Reads protobuf fields in exactly the order in which etcd writes them, and throws a `WalError` on anything else. The
- * checksum does not cover a record's type. A damaged type can be detected only because the fields do not match it.
+ * checksum does not cover a record's type. To detect damage there, the reader checks that the fields fit the type.
  */
 export class FieldCursor {
   readonly bytes: Buffer;

@@ -38,8 +38,8 @@ Exit code: 0 if all selected members were defragmented, 1 if not.`,
 }
 
 /**
- * Returns a function that reports whether defragmentation has finished. The function confirms each member's success in
- * the scheduler's activity log. This check is skipped after a scheduler failover, which loses log entries.
+ * Returns a function that reports whether defragmentation has finished. It reads the scheduler's activity log to check
+ * that each member succeeded. This check is skipped after a scheduler failover, which loses log entries.
  */
 function resultSince(
   before: PublishedView,

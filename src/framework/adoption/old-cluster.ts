@@ -78,7 +78,7 @@ function otherFrameworks(facts: MasterFacts, { name }: Identity): readonly strin
 }
 
 function oldVolumes({ agents }: MasterFacts, { name, role }: Identity): readonly string[] {
-  // Also check the role that revision 2 derives from the framework name. That role may differ from this scheduler's.
+  // Revision 2 of the old DC/OS package uses the role `<name>-role`, which may differ from ours. Check both.
   const roles = [role, `${flattenFrameworkName(name)}-role`];
   return agents.agents.flatMap(({ agent_info: { hostname }, total_resources: resources }) =>
     resources

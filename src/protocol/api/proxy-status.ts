@@ -38,7 +38,7 @@ export const proxyStatusSchema = z.object({
   /** Whether at least one member is usable. */
   ready: z.boolean(),
   listen: z.array(z.string()),
-  /** The cluster that the proxy follows. `cluster` and `epoch` are `null` if no supervisor is known. */
+  /** The cluster that the proxy follows. `cluster` and `epoch` are `null` until the proxy has found a supervisor. */
   following: z
     .object({ cluster: z.string().nullable(), epoch: count.nullable(), clusterId: z.string().nullable() })
     .nullable(),

@@ -88,7 +88,7 @@ export const restoreQuerySchema = z.strictObject({
 });
 export type RestoreQuery = z.infer<typeof restoreQuerySchema>;
 
-/** The body of `POST /v1/restore`. `replaces` names the current epoch, which prevents a retry from restoring twice. */
+/** The body of `POST /v1/restore`. `replaces` must be the current epoch, so a retry cannot restore a second time. */
 export const restoreRequestSchema = restoreQuerySchema.extend({
   replaces: archivePointSchema.shape.epoch,
   ...approval,

@@ -163,7 +163,7 @@ export const ARCHIVE_OPTIONS = {
     initial: GIB,
     about:
       'Take a full backup whenever the revision log has grown by this size, to keep restores fast. ' +
-      'The default value is lowered to half of the database quota if that is less.',
+      'The default is capped at half of the database quota.',
     changes: 'restart',
   }),
   archiveProofIntervalMs: option({

@@ -24,8 +24,8 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
   warnings.push(...zooKeeperWarnings(options), ...placementWarnings(options), ...loopbackWarnings(options));
   if (storage === 'sandbox') {
     warnings.push(
-      '--storage=sandbox: a member loses its data when its task exits. If a majority of the tasks exit, all data is ' +
-        'lost. Use this mode only for tests, or if you are not allowed to reserve resources',
+      '--storage=sandbox: a member loses its data when its task exits. If a majority of the tasks exit, the cluster ' +
+        'needs a recovery and may lose data. Use this mode only for tests, or if you are not allowed to reserve resources',
     );
   }
   if (size === 1) warnings.push('--cluster-size is 1: the cluster is unavailable if its only member fails');

@@ -26,7 +26,7 @@ export const RECOVERY_OPTIONS = {
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 240 * SECOND_MS,
     about:
-      'How long to wait for members that do not respond after the quorum is lost. After this time, frozen ' +
+      'Once the quorum is lost, how long to wait for members that do not respond. After this time, frozen ' +
       'members are killed, and --fence-command is run for unreachable hosts.',
     changes: 'restart',
     aliases: [variable('RESEED_TIMEOUT', 'seconds'), key('etcd.reseed-timeout', 'seconds')],
@@ -50,7 +50,7 @@ export const RECOVERY_OPTIONS = {
     kind: durationKind(0, 365 * DAY_MS),
     initial: 10 * SECOND_MS,
     about:
-      'The longest period of acknowledged writes that an automatic recovery may lose. If more could be lost, ' +
+      'An automatic recovery may lose the acknowledged writes of at most this period. If more could be lost, ' +
       'the scheduler waits for `etcd-mesos recover`.',
     changes: 'restart',
   }),
@@ -98,7 +98,7 @@ export const RECOVERY_OPTIONS = {
     initial: null,
     mayBeAbsent: true,
     otherwise: 'that archive is not encrypted',
-    about: 'File with the key of the archive at --initial-snapshot.',
+    about: 'File with the encryption key for the archive that --initial-snapshot names.',
     changes: 'restart',
   }),
 } as const;

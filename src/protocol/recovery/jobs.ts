@@ -34,7 +34,7 @@ export const jobSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('read-log') }),
   /**
    * Build the data file for a new epoch. If `raiseAbove` is set, take the higher of that value and the data's revision,
-   * and add {@link REVISION_BUMP}. The result becomes the file's revision and is marked as compacted.
+   * and add {@link REVISION_BUMP}. This sum becomes the file's revision, and all earlier ones are compacted.
    */
   z.object({ kind: z.literal('build'), source: sourceSchema, raiseAbove: uint64Text.nullable() }),
   /** Download the data file from the supervisor at `from`. */

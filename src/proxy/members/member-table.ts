@@ -40,7 +40,7 @@ export const CLUSTER_GONE_MS = 10_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /**
- * Combines what the sources and the members report. The newest endpoint view names the members. Addresses from DNS,
+ * Combines what the sources and the members report. The member list is from the newest view. Addresses from DNS,
  * from the master or from an older view never replace that view. The proxy still checks them, in case all members in
  * the view are gone.
  */

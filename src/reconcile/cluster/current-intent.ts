@@ -138,7 +138,7 @@ function bringUpLearner(
   order(pass, membership.contact.seat, { kind: 'member-promote', args }, reason);
 }
 
-/** Whether etcd failed to start because the member list in the join order was out of date. */
+/** Whether etcd failed to join because the scheduler sent it an outdated member list. */
 function hasOutdatedList({ phase, etcd, floor }: MemberStatus): boolean {
   const line = etcd?.lastExit?.line ?? '';
   return phase === 'backing-off' && floor === null && line.includes('error validating peerURLs');

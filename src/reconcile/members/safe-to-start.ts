@@ -146,7 +146,7 @@ function isAhead(one: DraftSeat, other: DraftSeat): boolean {
 }
 
 /**
- * Whether the members that may have been removed are numerous enough to form a quorum of their own. One member is never
+ * Some members may not know that they were removed. Returns whether they could form their own quorum. One is never
  * enough, because even a single-member cluster grows to two voters before its old member is removed.
  */
 function isTooMany(pass: Pass): boolean {

@@ -34,7 +34,7 @@ export function fenceHosts(pass: Pass, due: readonly MemberFate[]): string {
 const SILENT_MS_MAX = 10_000;
 const STARTING_MS_MAX = 60_000;
 
-/** Kills the tasks of unresponsive supervisors. Call this only if their members cannot be part of a quorum. */
+/** Kills the tasks of unresponsive supervisors. Call this only if there can be no quorum even with their members. */
 export function killSilent(pass: Pass, fates: readonly MemberFate[]): void {
   for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) killIfSilent(pass, seat);
 }

@@ -56,10 +56,7 @@ export function rankedDisks(members: readonly MemberEvidence[]): readonly ReadDi
     .toSorted((left, right) => compareLogs(right.last, left.last));
 }
 
-/**
- * Returns the seat's disk and all disks that are level with it or behind it. Their logs have no additional committed
- * entries.
- */
+/** Returns the seat's disk, and every disk whose log is not ahead of it and so has no further committed entries. */
 export function disksCoveredBy(members: readonly MemberEvidence[], seat: string | null): readonly ReadDisk[] {
   const disks = rankedDisks(members);
   const source = disks.find((disk) => disk.seat === seat);

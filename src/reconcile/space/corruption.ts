@@ -82,8 +82,8 @@ export function handleCorruption(pass: Pass, membership: Membership, space: Spac
 }
 
 /**
- * Recovers the quorum if a majority of the members fail etcd's startup corruption check. A majority is unlikely to be
- * corrupt, so those members are restarted with the check disabled. Their hashes are compared afterwards. Does nothing
+ * Regains the quorum if most members fail etcd's startup corruption check. In that case the check is probably
+ * wrong, so those members are restarted with the check disabled. Their hashes are compared afterwards. Does nothing
  * if only a minority fails the check.
  */
 export function startMajorityUnchecked(pass: Pass, space: Space): void {

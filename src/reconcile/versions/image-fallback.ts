@@ -33,7 +33,7 @@ export function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned)
   if (isOutdated && (spec.kept.has(pin.fallbackSha256 ?? '') || hasVolumeCopy(seat, next))) {
     return { run: { ...next, artifact: withImageFailure(seat.pinned.artifact, failure) }, instead: null };
   }
-  // A registry outage must not change the minor version of etcd, because that is hard to undo.
+  // Do not fall back to a tarball with another minor version of etcd, because that change is hard to undo.
   if (pin.imageFailure === undefined && changesMinor(pin.etcd, readPin(spec.artifact).etcd)) return null;
   if (objectionToCurrent(pass, next) !== null) return null;
   return {

@@ -43,7 +43,7 @@ export async function openSavedView(path: string, clock: Clock, log: Logger): Pr
     problem: () => {
       const failure = writer.failure();
       if (failure === null) return null;
-      return `cannot save the view, so a restart needs a source; check --data-dir: ${describeError(failure.error)}`;
+      return `cannot save the view, so the proxy must find the members again after a restart; check --data-dir: ${describeError(failure.error)}`;
     },
     close: writer.stop,
   };

@@ -27,7 +27,7 @@ export function createDiskReserve(path: string, sizeBytes: number): DiskReserve 
     isFilled = false;
     const found = await sizeOf(path);
     if (found === null) return false;
-    // In the last step, delete the file so that its inode is freed too.
+    // If only one part is left, delete the file, which also frees its inode.
     if (found > PART_BYTES) await truncate(path, found - PART_BYTES);
     else await rm(path, { force: true });
     return true;
