@@ -81,6 +81,11 @@ export const PROVEN = {
   differs: 'its data differs from that of',
 } as const;
 
+/** Whether a majority of the voters has shown that the member's data is wrong. */
+export function isCorrupt({ lost }: Pick<Seat, 'lost'>): boolean {
+  return lost?.cause === 'data' && lost.message.startsWith(PROVEN.differs);
+}
+
 export function consequencesOf({ lost }: Pick<Seat, 'lost'>): Consequences | null {
   if (lost === null) return null;
   const isProven =

@@ -53,6 +53,12 @@ describe('recover', () => {
     await expect(result.stdout + result.stderr).toMatchFileSnapshot('golden/recover.txt');
   });
 
+  test('warns that the archive may lack the authentication that the cluster had', async () => {
+    const view = viewWith({ outlook: { ...OUTLOOK, authentication: true } });
+    const { stdout, stderr } = await run('recover --host-off agent-1 --source archive', '\n', view);
+    expect(stdout + stderr).toContain('--allow-no-authentication');
+  });
+
   test('approves the outage and the source that it has shown', async () => {
     const result = await run('recover --host-off agent-1 --json', 'yes\n', outage);
     expect(result).toMatchObject({

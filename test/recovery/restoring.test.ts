@@ -1,5 +1,8 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
@@ -8,8 +11,9 @@ import { withRestored } from '../archive/checks.ts';
 import { startLoneEtcd } from '../archive/lone-etcd.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { releaseOf } from '../operations/releases.ts';
-import { expectSameMembers } from '../production/trial.ts';
+import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
+import { until } from '../wait.ts';
 import { keysOf, resultOf, TRIAL_NAME, withClient } from './clients.ts';
 import { loseMajority, outputOf, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
 
@@ -61,6 +65,33 @@ test('restore --into-cluster goes back to a revision, and the archive keeps ever
   expect(JSON.parse(listed)).toMatchObject({ reports: [{ id: report.id }, { id: second.id }] });
 });
 
+test('a restore to a time can be undone', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive);
+  await trial.settled('three members');
+  const put = async (name: string): Promise<void> => {
+    const [leader] = await trial.members();
+    const { revision } = await withClient(leader, (client, signal) =>
+      client.put(`${TRIAL_NAME}/${name}`, name, signal),
+    );
+    await trial.awaitArchived(BigInt(revision));
+  };
+  const values = async (): Promise<string[]> => [...(await keysOf((await trial.members())[0])).values()];
+  await trial.awaitArchived(1n);
+  await put('early');
+  // The target is given in whole seconds, and must lie between the two writes.
+  const targetMs = Math.ceil(Date.now() / 1000) * 1000;
+  await until('the target to pass', PHASE_MS_MAX, () => Date.now() > targetMs + 1000);
+  await put('late');
+
+  await trial.command('restore', '--into-cluster', `--to=${new Date(targetMs).toISOString()}`, '--yes');
+  await trial.recovered(2);
+  expect(await values()).toEqual(['early']);
+  await trial.command('restore', '--into-cluster', '--epoch=1', '--to=head', '--yes');
+  await trial.recovered(3);
+  expect(await values()).toEqual(['early', 'late']);
+});
+
 test('the members start again as they were if their data cannot be archived before a restore', async (context) => {
   const trial = await startRecoveryTrial(context);
   trial.start('--archive', trial.archive);
@@ -82,7 +113,7 @@ test('the members start again as they were if their data cannot be archived befo
 });
 
 test.for([4, 5, 6])(
-  '--initial-snapshot loads a file of etcd 3.%i, but only at the first start',
+  '--initial-snapshot loads a file or URL of etcd 3.%i, but only at the first start',
   async (minor, context) => {
     const binary = releaseOf(context, minor);
     const trial = await startRecoveryTrial(context);
@@ -100,7 +131,11 @@ test.for([4, 5, 6])(
     } finally {
       await source.stop();
     }
-    const args = ['--etcd-binary', binary.path, '--initial-snapshot', file];
+    const server = createServer((_, response) => response.end(readFileSync(file))).listen(0, '127.0.0.1');
+    context.onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/snapshot.db`;
+    const args = ['--etcd-binary', binary.path, '--initial-snapshot', minor === 5 ? url : file];
     trial.start(...args);
     expect((await trial.recovered(1)).kind).toBe('initial-snapshot');
     const before = await trial.settled('three members');
@@ -112,6 +147,9 @@ test.for([4, 5, 6])(
     trial.start(...args);
     await trial.members();
     expectSameMembers(before, await trial.settled('the same members'));
+    expect(readFileSync(join(trial.directory, 'scheduler.log'), 'utf8')).toContain(
+      'ignoring --initial-snapshot',
+    );
     expect(await clients.lostWrites()).toEqual([]);
   },
 );

@@ -1,7 +1,8 @@
-import { rmSync } from 'node:fs';
+import { globSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
+import type { Seat } from '../../src/protocol/record/seat.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { disableAuthentication, enableAuthentication, reenableAuthentication } from '../real-etcd/users.ts';
@@ -56,6 +57,37 @@ test('with --wal-disk, two logs prove that nothing was lost, although one of the
   expect([loss.kind, file.headRevision]).toEqual(['complete', file.revision]);
   await clients.expectReportedLoss(report, held);
   await loseMajority(trial, clients);
+});
+
+test('with --wal-disk, the only member is recovered from its database after its log is lost', async (context) => {
+  const trial = await startRecoveryTrial(context, { agents: 1 });
+  trial.start('--cluster-size=1', '--wal-disk=512', '--volume-timeout=15s');
+  const [seat] = (await trial.settled('one member')).record.seats as [Seat];
+  const key = `${TRIAL_NAME}/in-the-database`;
+  await withClient(seat, (client, signal) => client.put(key, 'kept', signal));
+  const database = join(trial.volumeOf(seat), 'epoch-1/data/member/snap/db');
+  await until('etcd to commit its database', PHASE_MS_MAX, () => readFileSync(database).includes(key));
+  await trial.hosts.powerOff(seat);
+  const segments = globSync(
+    join(trial.volumeOf({ ...seat, volumeId: seat.wal?.volumeId ?? '' }), '**/*.wal'),
+  );
+  expect(segments).not.toEqual([]);
+  for (const segment of segments) rmSync(segment);
+  await trial.hosts.powerOn(seat);
+
+  await trial.awaitOutlook('asking');
+  await trial.command('recover', '--yes');
+  expect((await trial.recovered(2)).result).toMatchObject({
+    sourceSeat: seat.id,
+    loss: { kind: 'possible' },
+  });
+  expect((await keysOf(seat)).get(key)).toBe('kept');
+});
+
+test('with --storage=sandbox, the survivor’s sandbox is the source', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start('--storage=sandbox');
+  await loseMajority(trial, await trial.startClients());
 });
 
 test.for([4, 6])(

@@ -44,7 +44,11 @@ const IRRELEVANT_REQUESTS = [2, 3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 130
 /** Finds the end of a member's log, checking the same segments that a salvage would use. */
 export async function describeLog(files: MemberFiles, signal: AbortSignal): Promise<DiskLog> {
   const { log, owner, damage } = await readUnappliedLog(files, signal);
-  const { term, index } = log.last ?? { term: 0, index: 0 };
+  const logged = log.last ?? { term: 0, index: 0 };
+  // The database may already have applied the entries that a damaged log has lost.
+  const applied = damage === null ? null : await appliedPositionOf(files);
+  const isAhead = applied !== null && applied.index > logged.index;
+  const { term, index } = isAhead ? { term: applied.term ?? logged.term, index: applied.index } : logged;
   return {
     reading: { last: index === 0 ? null : { term: String(term), index: String(index) }, damage },
     commitIndex: BigInt(log.commitIndex),
@@ -61,18 +65,20 @@ export async function planSalvage(
 ): Promise<SalvagePlan> {
   const wal = await readUnappliedLog(files, signal);
   const { last, commitIndex, replacedAtIndex } = wal.log;
-  if (last === null || last.index === 0) {
+  const lastIndex = last?.index ?? 0;
+  const appliedBefore = (await appliedPositionOf(files))?.index ?? 0;
+  if (lastIndex === 0 && (wal.damage === null || appliedBefore === 0)) {
     throw new SalvageError('damaged', wal.damage ?? 'the member never received any data');
   }
   // A database received from the leader has this file name until the member installs it.
   const received = `${fileNumber(replacedAtIndex)}.snap.db`;
-  const isPending = files.snap.has(received) && ((await appliedIndexOf(files)) ?? 0) < replacedAtIndex;
+  const isPending = files.snap.has(received) && appliedBefore < replacedAtIndex;
   const databaseName = isPending ? received : DATABASE_NAME;
   const backend = await openDatabase(files, databaseName);
   const applied = Number(backend.consistentIndex);
   const index = (await isSuperseded(wal, backend))
     ? applied
-    : Math.max(applied, Math.min(last.index, upToIndex));
+    : Math.max(applied, Math.min(lastIndex, upToIndex));
   const missing = wal.entries.filter((entry) => entry.index > applied && entry.index <= index);
   if (missing.length !== index - applied) {
     throw new SalvageError(
@@ -93,17 +99,30 @@ export const isDamagedContent = (error: unknown): error is Error =>
   error instanceof BoltError || error instanceof BackendError || error instanceof WalError;
 
 async function readUnappliedLog(files: MemberFiles, signal: AbortSignal): Promise<Wal> {
-  return await readWal(files.wal, (await appliedIndexOf(files)) ?? Number.POSITIVE_INFINITY, signal);
+  return await readWal(
+    files.wal,
+    (await appliedPositionOf(files))?.index ?? Number.POSITIVE_INFINITY,
+    signal,
+  );
 }
 
 /** Returns `null` if the database is unusable. The log then still shows how much the member had stored. */
-async function appliedIndexOf(files: MemberFiles): Promise<number | null> {
+async function appliedPositionOf(
+  files: MemberFiles,
+): Promise<{ readonly term: number | null; readonly index: number } | null> {
   try {
-    return Number((await openDatabase(files, DATABASE_NAME)).consistentIndex);
+    const backend = await openDatabase(files, DATABASE_NAME);
+    return { term: await appliedTermOf(backend), index: Number(backend.consistentIndex) };
   } catch (error) {
     if (error instanceof SalvageError || isDamagedContent(error)) return null;
     throw error;
   }
+}
+
+/** Returns `null` for etcd 3.4, which does not store the term. */
+async function appliedTermOf({ database }: EtcdBackend): Promise<number | null> {
+  const term = await (await database.root.bucket(BUCKETS.meta))?.get(META.term);
+  return term?.length === 8 ? Number(term.readBigUInt64BE()) : null;
 }
 
 async function openDatabase(files: MemberFiles, name: string): Promise<EtcdBackend> {
@@ -117,12 +136,11 @@ async function openDatabase(files: MemberFiles, name: string): Promise<EtcdBacke
  * because etcd may apply entries before logging them. It means that etcd was about to overwrite the rest of the log.
  */
 async function isSuperseded({ log }: Wal, backend: EtcdBackend): Promise<boolean> {
-  const meta = await backend.database.root.bucket(BUCKETS.meta);
-  const appliedTerm = await meta?.get(META.term);
+  const appliedTerm = await appliedTermOf(backend);
   const applied = Number(backend.consistentIndex);
   const loggedTerm = log.termAt(applied);
-  if (applied <= log.commitIndex || loggedTerm === null || appliedTerm?.length !== 8) return false;
-  return appliedTerm.readBigUInt64BE() > loggedTerm;
+  if (applied <= log.commitIndex || loggedTerm === null || appliedTerm === null) return false;
+  return appliedTerm > loggedTerm;
 }
 
 async function changesData(entry: WalEntry): Promise<boolean> {

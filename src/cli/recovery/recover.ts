@@ -29,6 +29,9 @@ Nothing changes unless you answer yes. Details: docs/recovery.md
 Exit code: 0 if the cluster is serving again, 1 if you decline, if there is
 nothing to recover, or if the recovery fails.`;
 
+const AUTHENTICATION =
+  'etcd authentication was enabled, but the archive may be older than that. In that case, the recovery needs ' +
+  '--allow-no-authentication, which opens the cluster to everyone.';
 const ASSUMPTION =
   'This bound assumes that the lost hosts accepted no writes after they stopped responding. If they kept serving ' +
   'clients behind a broken network, those writes are lost too.';
@@ -64,6 +67,7 @@ async function recover(flags: Flags): Promise<void> {
   printConsequences(flags, [
     `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(loss)}.`,
     ...(hasBound && hasLostHosts ? [ASSUMPTION] : []),
+    ...(outlook.authentication && source === 'archive' ? [AUTHENTICATION] : []),
   ]);
   if (!(await confirm('Recover now?', flags))) return;
   assertUnchanged(choice, outlookIn(await client.view()));

@@ -57,7 +57,7 @@ export const jobSchema = z.discriminatedUnion('kind', [
 export type Job = z.infer<typeof jobSchema>;
 
 export const logReadingSchema = z.object({
-  /** The last intact entry, or `null` if the log is missing or unusable. */
+  /** The last entry in the intact part of the log or in the database, or `null` if neither is usable. */
   last: logPosition.nullable(),
   /** Describes any damage that may have destroyed log entries. A torn final write does not count as damage. */
   damage: z.string().nullable(),

@@ -4,6 +4,7 @@ import type { Intent } from '../../protocol/record/open-changes.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { block, type Draft, type DraftSeat, isSurplus, type Pass, seatsOf, slotsOf } from '../pass.ts';
 import { isReplacementPaused } from '../paused-plans.ts';
+import { mayHaveForgottenVoters } from '../recovery/forgotten-voters.ts';
 import { isPrepared } from './formation.ts';
 import { removalOfSurplusVoter, surplusVoters } from './scaling.ts';
 
@@ -183,9 +184,9 @@ export function deadVoters(pass: Pass, membership: Membership): LostVoter[] {
   return lostVoters(pass, membership).filter(({ member }) => !membership.set.healthy.has(member.id));
 }
 
-/** Returns the members whose seats were already gone when the scheduler adopted the cluster. */
+/** Returns the voters whose seats were never found after an adoption, or were released by a cancelled recovery. */
 export function membersWithoutSeat(pass: Pass, membership: Membership): EtcdMember[] {
-  if (pass.record.epoch.source.kind !== 'adopted') return [];
+  if (!mayHaveForgottenVoters(pass.record)) return [];
   const slots = slotsOf(pass.record.size);
   return membership.members.filter(
     (member) =>

@@ -1,6 +1,6 @@
 import type { Outage } from '../../protocol/record/recovery.ts';
 import { abandonSeat } from '../losses.ts';
-import { type DraftSeat, evidenceOf, type Pass, viewOf } from '../pass.ts';
+import { block, type DraftSeat, evidenceOf, type Pass, viewOf } from '../pass.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 
 /* Stops unresponsive members, so that the scheduler can be sure that they are not running. */
@@ -36,7 +36,18 @@ const STARTING_MS_MAX = 60_000;
 
 /** Kills the tasks of unresponsive supervisors. Call this only if there can be no quorum even with their members. */
 export function killSilent(pass: Pass, fates: readonly MemberFate[]): void {
-  for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) killIfSilent(pass, seat);
+  for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) {
+    if (mayRestart(pass, seat)) killIfSilent(pass, seat);
+  }
+}
+
+/** Killing a task destroys the data in its sandbox. That is allowed only if an operator has chosen the archive. */
+function mayRestart(pass: Pass, seat: DraftSeat): boolean {
+  const { recovery } = pass.record;
+  if (seat.storage !== 'sandbox' || (recovery?.choice === 'archive' && recovery.by !== null)) return true;
+  const message = 'the member does not respond, but restarting it would destroy the data in its sandbox';
+  block(pass, 'restart-loses-data', seat.slot, message);
+  return false;
 }
 
 export function killIfSilent(pass: Pass, seat: DraftSeat): void {
@@ -56,7 +67,7 @@ export function killFrozen(pass: Pass, outage: Outage, fates: readonly MemberFat
     // Restart a member only once, because etcd also ignores connections while it loads a large database.
     if (seat.launchedAtMs >= outage.openedAtMs) continue;
     const frozenMs = Math.min(outage.waitedMs, Math.max(view.failingMs, view.notServingMs));
-    if (frozenMs >= Math.max(FROZEN_MS_MIN, pass.spec.recovery.reseedTimeoutMs))
+    if (frozenMs >= Math.max(FROZEN_MS_MIN, pass.spec.recovery.reseedTimeoutMs) && mayRestart(pass, seat))
       killTask(pass, seat, 'etcd accepts connections but does not respond');
   }
 }

@@ -7,6 +7,7 @@ import {
 import { tokenOf } from '../cluster/formation.ts';
 import type { Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
+import { reportOfForgottenVoter } from './forgotten-voters.ts';
 import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { newRecovery } from './new-recovery.ts';
 
@@ -86,7 +87,10 @@ export function closeRecovery(
   const { number, clusterId } = record.epoch;
   if (record.recoveries.length >= REPORTS_MAX) {
     // Drop a cancelled recovery first. The other reports are needed to examine disks that return.
-    const cancelled = record.recoveries.findIndex(({ state }) => state === 'cancelled');
+    const needed = reportOfForgottenVoter(record);
+    const cancelled = record.recoveries.findIndex(
+      (report) => report.state === 'cancelled' && report !== needed,
+    );
     record.recoveries.splice(Math.max(0, cancelled), 1);
   }
   record.recoveries.push({

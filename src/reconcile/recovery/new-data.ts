@@ -3,7 +3,7 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { BuildSource, DataFile } from '../../protocol/recovery/jobs.ts';
-import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
+import { type DraftSeat, isSurplus, nameOf, type Pass, seatById } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 import { runJob } from './jobs.ts';
@@ -11,13 +11,20 @@ import { countStall, enterStep, jobIdOf, nextEpochOf, startNextAttempt } from '.
 import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
 import { candidatesOf, mayFound } from './new-seats.ts';
 import { cancelled, recovering, type StepResult } from './situation.ts';
-import { archiveEndOf, compareLogs, isRejected, rankedDisks } from './sources.ts';
+import {
+  archiveEndOf,
+  compareLogs,
+  isRejected,
+  type ReadDisk,
+  rankedDisks,
+  withoutCorrupt,
+} from './sources.ts';
 import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The later steps of a recovery: one member builds the data file, the others fetch it, and all write their drafts. */
 
 export function buildFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
-  const disk = bestDiskOf(recovery);
+  const disk = usableDisksOf(pass, recovery)[0]?.seat;
   const addArchive = recovery.choice === 'all' && pass.seen.archive !== null;
   const source = disk === undefined ? otherSourceOf(pass, recovery) : ({ kind: 'disk', addArchive } as const);
   if (source === null) {
@@ -51,7 +58,7 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
   else {
     const message = `building the data file on ${outcome.problem}`;
     if (!countStall(pass, recovery)) return recovering(message);
-    if (disk !== undefined && mayUseNextDisk(recovery))
+    if (disk !== undefined && mayUseNextDisk(pass, recovery))
       recovery.rejected.push({ source: disk, problem: outcome.problem });
     else if (disk !== undefined || recovery.kind === 'restore') return { state: 'asking', message };
   }
@@ -59,17 +66,21 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
   return 'next';
 }
 
-function bestDiskOf(recovery: Recovery): string | undefined {
-  if (recovery.kind !== 'quorum-loss' || recovery.choice === 'archive') return undefined;
-  return rankedDisks(recovery.members).find(({ seat }) => !isRejected(recovery, seat))?.seat;
+/** Returns the disks that the file may be built from, best first. A corrupt disk is an operator's last resort. */
+function usableDisksOf(pass: Pass, recovery: Recovery): readonly ReadDisk[] {
+  if (recovery.kind !== 'quorum-loss' || recovery.choice === 'archive') return [];
+  const disks = rankedDisks(recovery.members);
+  const sound = withoutCorrupt(pass, disks);
+  const isLastResort = sound.length === 0 && recovery.choice === 'disks' && recovery.by !== null;
+  return (isLastResort ? disks : sound).filter(({ seat }) => !isRejected(recovery, seat));
 }
 
 /**
  * Whether to fall back to the second-best disk. If that disk's log is shorter, the recovery must have an operator's
  * approval.
  */
-function mayUseNextDisk(recovery: Recovery): boolean {
-  const [best, next] = rankedDisks(recovery.members).filter(({ seat }) => !isRejected(recovery, seat));
+function mayUseNextDisk(pass: Pass, recovery: Recovery): boolean {
+  const [best, next] = usableDisksOf(pass, recovery);
   if (best === undefined || next === undefined) return false;
   return recovery.by !== null || compareLogs(next.last, best.last) === 0;
 }
@@ -130,7 +141,7 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   }
   const { size } = pass.record;
   const message = `${ready.length} of ${size} members have the data file`;
-  if (ready.length === 0 && !isDownloading) return stalled(pass, recovery, message);
+  if (ready.length === 0 && !isDownloading) return awaitFounder(pass, recovery, builder, message);
   if (pass.seen.mesos.subscribed || recovery.kind === 'restore') recovery.waitedMs += pass.seen.elapsedMs;
   const isWorthWaiting = isDownloading || recovery.waitedMs < pass.spec.recovery.prepareTimeoutMs;
   if (ready.length < size && isWorthWaiting) return recovering(message);
@@ -138,6 +149,15 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   recovery.founders = (reliable.length > 0 ? reliable : ready).map(({ id }) => id);
   enterStep(pass, recovery, 'write-drafts');
   return 'next';
+}
+
+/** If only members that a scale-down was about to remove are left, undoes the scale-down so that they can be founders. */
+function awaitFounder(pass: Pass, recovery: Recovery, builder: DraftSeat, message: string): StepResult {
+  const { scaling } = pass.record;
+  if (scaling === null || recovery.kind !== 'quorum-loss' || !isSurplus(pass, builder.slot))
+    return stalled(pass, recovery, message);
+  if (countStall(pass, recovery)) pass.record.size = scaling.from;
+  return recovering(message);
 }
 
 /** Returns why an operator must approve the finished data file, or `null` if no approval is needed. */

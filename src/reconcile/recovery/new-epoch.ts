@@ -9,8 +9,9 @@ import type { Objection } from '../quorum.ts';
 import { isAboutToReturn, liveStatus, type MemberFate } from './fates.ts';
 import { closeRecovery, nextEpochOf } from './lifecycle.ts';
 import { whoMayStillRun } from './lost-quorum.ts';
+import { isTooOldToJoin } from './new-seats.ts';
 import { describeChoice } from './report-text.ts';
-import { archiveEndOf, disksCoveredBy, sourceSeatOf } from './sources.ts';
+import { archiveEndOf, disksCoveredBy, rankedDisks, sourceSeatOf, withoutCorrupt } from './sources.ts';
 import { knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The commit point of a recovery. One write to the cluster record replaces the old epoch (invariant S5). */
@@ -69,15 +70,14 @@ export function startEpoch(
   keepUnusedData(pass, recovery, founders);
   closeRecovery(pass, recovery, { reason: describeChoice(pass, recovery), result });
   record.epoch = epoch;
+  for (const { seat, draft } of founders) {
+    seat.data = { epoch: number, attempt, started: true, memberId: draft.memberId, floor: null };
+    seat.absentMs = 0;
+    // A move that was planned before the recovery stays planned.
+    if (consequencesOf(seat)?.mayServe === false) reinstateSeat(seat);
+  }
   for (const seat of [...record.seats]) {
-    const memberId = founders.find((founder) => founder.seat === seat)?.draft.memberId;
-    if (memberId === undefined) leaveOut(pass, recovery, seat);
-    else {
-      seat.data = { epoch: number, attempt, started: true, memberId, floor: null };
-      seat.absentMs = 0;
-      // A move that was planned before the recovery stays planned.
-      if (consequencesOf(seat)?.mayServe === false) reinstateSeat(seat);
-    }
+    if (founders.every((founder) => founder.seat !== seat)) leaveOut(pass, recovery, seat);
     seat.paused = null;
   }
   if (recovery.by === null) record.automaticAtMs = [...record.automaticAtMs.slice(-1), wallMs];
@@ -108,7 +108,8 @@ function leaveOut(pass: Pass, recovery: Recovery, seat: DraftSeat): void {
   const hasNoData = seat.data?.started !== true || seat.lost?.cause === 'volume-gone' || isBlank;
   const isVacant =
     !isSurplus(pass, seat.slot) && pass.record.epoch.members.every(({ slot }) => slot !== seat.slot);
-  if (seat.lost === null && isVacant && (hasNoData || (isCovered && seat.id !== source))) seat.data = null;
+  const mayJoin = seat.lost === null && isVacant && !isTooOldToJoin(pass, seat);
+  if (mayJoin && (hasNoData || (isCovered && seat.id !== source))) seat.data = null;
   else if (hasNoData || (seat.storage === 'sandbox' && seat.id !== source)) {
     retire(pass, seat, seat.lost?.message ?? 'the seat is not part of the new epoch');
   } else
@@ -121,7 +122,10 @@ function leaveOut(pass: Pass, recovery: Recovery, seat: DraftSeat): void {
 /** Keeps the old data on reachable disks if the new epoch does not contain that data (invariant S8). */
 function keepUnusedData(pass: Pass, recovery: Recovery, founders: readonly Founder[]): void {
   const { record } = pass;
-  if (recovery.kind !== 'quorum-loss') return;
+  // A restore has archived the members' data, unless no disk could be read.
+  const isArchived =
+    recovery.kind === 'restore' && withoutCorrupt(pass, rankedDisks(recovery.members)).length > 0;
+  if (recovery.kind === 'initial-snapshot' || isArchived) return;
   const covered = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).map(({ seat }) => seat);
   // If an earlier recovery never finished, keep its source disk, which may still hold the best copy.
   const earlierSources = record.recoveries.flatMap(({ state, result }) =>

@@ -1,7 +1,9 @@
+import { readPin } from '../../protocol/artifact-pin.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import { abandonSeat, consequencesOf } from '../losses.ts';
 import { type DraftSeat, type Pass, retire, seatsOf, slotsOf } from '../pass.ts';
+import { isMinorUpgrade } from '../versions/etcd-upgrades.ts';
 import { isAboutToReturn, keepsFailing, liveStatus, type MemberFate } from './fates.ts';
 
 /* Chooses the seats for the members of the new epoch. */
@@ -40,6 +42,18 @@ export function candidatesOf(pass: Pass): readonly DraftSeat[] {
 /** Whether the seat may hold a founder of the new epoch. Only permanently abandoned seats are excluded. */
 export function mayFound(seat: DraftSeat): boolean {
   return consequencesOf(seat)?.takenBackOn !== null;
+}
+
+/**
+ * Whether the seat's etcd is a minor version behind all members of the current epoch, which would not let it join. This
+ * happens if only upgraded members survive during an upgrade.
+ */
+export function isTooOldToJoin({ record }: Pass, seat: DraftSeat): boolean {
+  const versionOf = ({ pinned }: DraftSeat): string | null => readPin(pinned.artifact).etcd;
+  const members = record.seats.filter(
+    ({ data }) => data?.started === true && data.epoch === record.epoch.number,
+  );
+  return members.length > 0 && members.every((member) => isMinorUpgrade(versionOf(seat), versionOf(member)));
 }
 
 function hasUsableVolume({ dataProblem }: MemberStatus): boolean {

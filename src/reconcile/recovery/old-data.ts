@@ -6,11 +6,11 @@ import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate } from './fates.ts';
 import { killSilent, killTask } from './fencing.ts';
+import { votersAtMost } from './forgotten-voters.ts';
 import { PROBLEM_LENGTH_MAX, runJob } from './jobs.ts';
 import { countStall, enterStep, jobIdOf } from './lifecycle.ts';
-import { votersAtMost } from './outage.ts';
 import { cancelled, recovering, type StepResult } from './situation.ts';
-import { type ReadDisk, rankedDisks } from './sources.ts';
+import { type ReadDisk, rankedDisks, withoutCorrupt } from './sources.ts';
 
 /* The first steps of a recovery: stop the old members, read their logs and, for a restore, archive their data. */
 
@@ -92,12 +92,12 @@ export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
  * That log has every acknowledged write. All its entries also survive if the restore is cancelled.
  */
 function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
-  const disks = rankedDisks(members);
+  const disks = withoutCorrupt(pass, rankedDisks(members));
   const voters = disks.filter(({ seat: id, log }) => {
     const seat = seatById(pass, id);
     return log?.damage === null && seat !== undefined && isCertainVoter(pass, seat);
   });
-  return voters.length === votersAtMost(pass, members.length)
+  return voters.length === votersAtMost(pass.record, members.length)
     ? voters[quorumOf(voters.length) - 1]
     : disks[0];
 }

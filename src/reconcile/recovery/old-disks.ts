@@ -20,6 +20,7 @@ import { launchable } from '../versions/artifacts.ts';
 import { liveStatus } from './fates.ts';
 import { killIfSilent, killTask } from './fencing.ts';
 import { runJob } from './jobs.ts';
+import { isTooOldToJoin } from './new-seats.ts';
 import { compareLogs, rankedDisks } from './sources.ts';
 
 /*
@@ -70,6 +71,7 @@ function reuseSeat(pass: Pass, disk: Draft<OldDisk>): void {
   const isTaken = record.seats.some(({ slot, agentId }) => slot === seat.slot || agentId === seat.agentId);
   if (isTaken || isSurplus(pass, seat.slot) || seat.taskEnd !== null || liveStatus(pass, seat) === null)
     return;
+  if (isTooOldToJoin(pass, seat)) return;
   record.oldDisks = record.oldDisks.filter((other) => other !== disk);
   reinstateSeat(seat);
   seat.data = null;

@@ -5,6 +5,7 @@ import type { Membership } from '../members/membership.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { fatesOf, isCertainVoter, liveStatus, type MemberFate } from './fates.ts';
+import { votersAtMost } from './forgotten-voters.ts';
 
 /*
  * Keeps `record.outage` up to date. The evidence is stored as soon as the quorum disappears, because a scheduler that
@@ -52,7 +53,7 @@ function isMajorityDown(pass: Pass, fates: readonly MemberFate[]): boolean {
     return !wasAsked && seat.taskEnd === null;
   };
   const up = fates.filter((member) => mayBeUp(member) && isCertainVoter(pass, member.seat));
-  return up.length < quorumOf(votersAtMost(pass, fates.length));
+  return up.length < quorumOf(votersAtMost(pass.record, fates.length));
 }
 
 const ELECTIONS_MAX = 10;
@@ -62,11 +63,6 @@ const ELECTION_LIMIT_MS_MIN = 10_000;
 export function electionLimitMs({ record }: Pass): number {
   const timeoutsMs = record.seats.map(({ pinned }) => ELECTIONS_MAX * pinned.etcd.electionTimeoutMs);
   return Math.max(ELECTION_LIMIT_MS_MIN, ...timeoutsMs);
-}
-
-/** The expected number of voters. An adopted cluster may have voters whose seats were never found. */
-export function votersAtMost({ record }: Pass, seats: number): number {
-  return record.epoch.source.kind === 'adopted' ? Math.max(seats, record.size) : seats;
 }
 
 export function newOutage({ record, seen }: Pass): Outage {
@@ -124,6 +120,9 @@ export function vouchFor({ record }: Pass, outage: Outage, { task }: DraftSeat, 
   outage.vouched = [...current, { task, by }];
 }
 
+/** Mesos reports a dead host within this time. A task that it still reports as running was alive that long ago. */
+const NOTICED_BY_MESOS_MS = 600_000;
+
 /**
  * Advances `servedUntilMs` after any period in which the cluster could have served clients unnoticed. If Mesos also
  * loses contact with a host, the scheduler assumes that the host failed at the moment it stopped responding. The
@@ -157,6 +156,9 @@ function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[], is
   const hasServed =
     outage.quorum === 'serving' && (!isServing || seen.wallMs - outage.servedUntilMs >= JITTER_MS);
   if (wasUnwatched || wasUnseen || hasServed) outage.servedUntilMs = seen.wallMs;
+  const aliveAtMs = seen.wallMs - NOTICED_BY_MESOS_MS;
+  if (quorum === 'unseen' && seen.mesos.subscribed && aliveAtMs - outage.servedUntilMs >= JITTER_MS)
+    outage.servedUntilMs = aliveAtMs;
   outage.quorum = isServing ? 'serving' : quorum;
   outage.generation = record.generation;
 }

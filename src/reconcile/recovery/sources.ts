@@ -1,6 +1,7 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { LogPosition } from '../../protocol/member-status.ts';
 import type { MemberEvidence, Recovery } from '../../protocol/record/recovery.ts';
+import { isCorrupt } from '../losses.ts';
 import type { Pass } from '../pass.ts';
 import type { ArchiveEnd } from './requests.ts';
 
@@ -56,11 +57,22 @@ export function rankedDisks(members: readonly MemberEvidence[]): readonly ReadDi
     .toSorted((left, right) => compareLogs(right.last, left.last));
 }
 
-/** Returns the seat's disk, and every disk whose log is not ahead of it and so has no further committed entries. */
+/** Leaves out the disks whose data is known to be wrong, however far their logs reach. */
+export function withoutCorrupt({ record }: Pass, disks: readonly ReadDisk[]): readonly ReadDisk[] {
+  return disks.filter((disk) => !record.seats.some((seat) => seat.id === disk.seat && isCorrupt(seat)));
+}
+
+/**
+ * Returns the seat's disk, and every disk whose log is not ahead of it and so has no further committed entries. Other
+ * disks with a damaged log are left out, because they may hold more entries after the damage.
+ */
 export function disksCoveredBy(members: readonly MemberEvidence[], seat: string | null): readonly ReadDisk[] {
   const disks = rankedDisks(members);
   const source = disks.find((disk) => disk.seat === seat);
-  return source === undefined ? [] : disks.filter(({ last }) => compareLogs(last, source.last) <= 0);
+  if (source === undefined) return [];
+  return disks.filter(
+    (disk) => disk === source || (disk.log?.damage === null && compareLogs(disk.last, source.last) <= 0),
+  );
 }
 
 export function isRejected(recovery: Recovery | null, source: string): boolean {

@@ -2,9 +2,11 @@ import { formatAge } from '../../base/duration.ts';
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { Recovery, WriteLoss } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
+import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { logsNeededOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate } from './fates.ts';
+import { votersAtMost } from './forgotten-voters.ts';
 import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
 
 /* Calculates which acknowledged writes a recovery may lose (invariant S7). */
@@ -15,7 +17,7 @@ import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf, unstoredRevisio
  */
 function lossOf(pass: Pass, disks: readonly DraftSeat[], revision: string | null): WriteLoss {
   const { outage, epoch, seats } = pass.record;
-  const voters = seats.filter(({ data }) => data?.started === true).length;
+  const voters = votersAtMost(pass.record, seats.filter(({ data }) => data?.started === true).length);
   const logs = disks.filter((seat) => isCertainVoter(pass, seat)).length;
   // An adopted cluster may have more voters than the record knows of.
   if (epoch.source.kind !== 'adopted' && logs > 0 && logs >= logsNeededOf(voters))
@@ -66,11 +68,10 @@ export function lossOfRecovery(pass: Pass, recovery: Recovery): WriteLoss {
 export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryChoice[] {
   const { recovery } = pass.record;
   const logOf = ({ seat }: MemberFate) => recovery?.members.find((member) => member.seat === seat.id)?.log;
-  const usable = fates
-    .filter(
-      ({ hasDisk, fate, status }) => (hasDisk && status?.dataProblem !== 'data-missing') || fate === 'silent',
-    )
+  const readable = fates
+    .filter(mayHoldData)
     .filter((member) => logOf(member)?.last !== null && !isRejected(recovery, member.seat.id));
+  const usable = readable.filter(({ seat }) => !isCorrupt(seat));
   const intact = usable.filter(
     (member) => member.status?.dataProblem === null && logOf(member)?.damage == null,
   );
@@ -92,10 +93,12 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   // Also offer the rejected disk without the archive. If the two disagree, the archive may be the one that is wrong.
   const hasRejectedDisk =
     recovery?.choice === 'all' && fates.some(({ seat }) => isRejected(recovery, seat.id));
-  if (usable.length === 0 && hasRejectedDisk) {
+  if (usable.length === 0 && (hasRejectedDisk || readable.length > 0)) {
     choices.push({
       source: 'disks',
-      keeps: 'the data on a rejected disk, tried again without the archive',
+      keeps: hasRejectedDisk
+        ? 'the data on a rejected disk, tried again without the archive'
+        : 'the data on a disk that is known to be corrupt',
       loss: { kind: 'possible', boundMs: null },
     });
   }
@@ -104,6 +107,11 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
       ? { ...choice, loss: lossOfRecovery(pass, recovery) }
       : choice,
   );
+}
+
+/** If only a separate WAL volume has lost its content, the database on the data volume is still usable. */
+function mayHoldData({ seat, hasDisk, fate, status }: MemberFate): boolean {
+  return fate === 'silent' || (hasDisk && (status?.dataProblem !== 'data-missing' || seat.wal !== null));
 }
 
 /** Describes the loss if it exceeds `maxLossMs`. Returns `null` if the loss is acceptable. */

@@ -70,5 +70,11 @@ it('describes a log without a database, and a database without a log', async () 
     memberId: 'a',
   });
   const { reading } = await describeLog({ ...files, wal: new Map() }, NEVER);
-  expect(reading).toEqual({ last: null, damage: 'the write-ahead log is missing' });
+  expect(reading).toEqual({ last: { term: '1', index: '1' }, damage: 'the write-ahead log is missing' });
+  expect(await planSalvage({ ...files, wal: new Map() }, 99, NEVER)).toMatchObject({ entries: [], index: 1 });
+});
+
+it('ranks a damaged log by its database if the database is further ahead', async () => {
+  const { reading } = await describeLog(await disk('e1.1 e1.2 e1.4', { db: '2.7' }), NEVER);
+  expect(reading).toEqual({ last: { term: '2', index: '7' }, damage: expect.any(String) });
 });

@@ -901,6 +901,7 @@ describe('rules between options', () => {
       '--auto-reseed=true',
     ]);
     expect(warnings).toHaveLength(3);
+    expect(warnings).toContainEqual(expect.stringContaining('--auto-reseed=true acts as "terminal"'));
   });
 });
 

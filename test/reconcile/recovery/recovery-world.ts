@@ -24,6 +24,8 @@ export class RecoveryWorld extends SmallWorld {
   readonly addresses = new Map<string, AddressState>();
   /** The term of each slot's last log entry. The default is 2. */
   readonly terms = new Map<string, string>();
+  /** What is wrong with each slot's log. The default is nothing. */
+  readonly logDamage = new Map<string, string>();
   /** Jobs that do not succeed, keyed by `<kind> <slot>`. */
   readonly faults = new Map<string, 'failed' | 'unusable' | 'wrong-hash'>();
   /** The agents in `agentsGone` that have returned with a new ID instead of being marked gone. */
@@ -161,7 +163,7 @@ export class RecoveryWorld extends SmallWorld {
       case 'read-log': {
         member.phase = 'stopped';
         const last = { term: this.terms.get(member.seat.slot) ?? '2', index: revision };
-        return { kind: job.kind, log: { last, damage: null } };
+        return { kind: job.kind, log: { last, damage: this.logDamage.get(member.seat.slot) ?? null } };
       }
       case 'build':
         return { kind: job.kind, file: { ...this.#fileOf(revision, job), sha256 } };

@@ -1,0 +1,173 @@
+import { describe, expect, test } from 'vitest';
+import { tarballId, writePin } from '../../../src/protocol/artifact-pin.ts';
+import type { Seat } from '../../../src/protocol/record/seat.ts';
+import { PROVEN } from '../../../src/reconcile/losses.ts';
+import { RecoveryWorld } from './recovery-world.ts';
+
+function changeSeats(world: RecoveryWorld, change: (seat: Seat) => Partial<Seat>): void {
+  world.record = { ...world.record, seats: world.record.seats.map((seat) => ({ ...seat, ...change(seat) })) };
+}
+const kills = (world: RecoveryWorld): string[] => world.story.filter((line) => line.startsWith('kill'));
+const codes = (world: RecoveryWorld): string[] => world.last?.blocked.map(({ code }) => code) ?? [];
+
+describe('with sandbox storage', () => {
+  function sandboxWorld(): RecoveryWorld {
+    const world = new RecoveryWorld({ hasArchive: true, reseedTimeoutMs: 20_000 });
+    changeSeats(world, () => ({ storage: 'sandbox' }));
+    world.silentMs = 100_000;
+    return world;
+  }
+
+  test('a silent survivor is not killed, and its data is used once it responds', () => {
+    const world = sandboxWorld();
+    world.member('etcd-0').up = false;
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.run(40_000);
+    expect(kills(world)).toEqual([]);
+    expect(codes(world)).toContain('restart-loses-data');
+    world.member('etcd-0').up = true;
+    world.untilEpoch(2);
+    expect(world.report?.result?.sourceSeat).toBe('seat-1');
+  });
+
+  test('a silent survivor is killed if an operator chooses the archive', () => {
+    const world = sandboxWorld();
+    world.member('etcd-0').up = false;
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.run(3_000);
+    expect(world.approve({ source: 'archive' }).outcome).toBe('done');
+    world.untilEpoch(2);
+    expect(world.report?.result?.sourceSeat).toBeNull();
+  });
+
+  test('a frozen majority is not restarted', () => {
+    const world = sandboxWorld();
+    for (const slot of ['etcd-1', 'etcd-2']) world.member(slot).up = false;
+    world.addresses.set('host-2', 'frozen').set('host-3', 'frozen');
+    world.run(60_000);
+    expect(kills(world)).toEqual([]);
+    expect(codes(world)).toContain('restart-loses-data');
+  });
+});
+
+describe('after a cancelled recovery has released a voter’s seat', () => {
+  function worldWithoutFirstSeat(): { world: RecoveryWorld; reconnect: (() => void)[] } {
+    const world = new RecoveryWorld({ hasArchive: true });
+    const reconnect = [world.cutOff('etcd-1'), world.cutOff('etcd-2')];
+    world.offersFit = false;
+    world.end('etcd-0', 'ended');
+    world.offered.set('seat-1', { volume: false, complete: false });
+    world.run(3_000);
+    expect(world.approve({ hostsOff: ['host-2', 'host-3'] }).outcome).toBe('done');
+    world.until(() => world.record.seats.every(({ id }) => id !== 'seat-1'));
+    world.offersFit = true;
+    return { world, reconnect };
+  }
+
+  test('one log of three still does not prove that nothing was lost', () => {
+    const { world, reconnect } = worldWithoutFirstSeat();
+    reconnect[1]?.();
+    world.run(15_000);
+    world.untilEpoch(2);
+    expect(world.record.recoveries).toMatchObject([
+      { state: 'cancelled' },
+      { result: { sourceSeat: 'seat-3', loss: { kind: 'possible' }, file: { headRevision: '1000000100' } } },
+    ]);
+  });
+
+  test('that voter is replaced if the quorum returns', () => {
+    const { world, reconnect } = worldWithoutFirstSeat();
+    for (const one of reconnect) one();
+    world.until(() => world.isWhole(), 200, 1_000);
+    expect(world.record.epoch.number).toBe(1);
+  });
+});
+
+test('a disk with a damaged log is kept, even if its intact part is behind the source', () => {
+  const world = new RecoveryWorld({ size: 5 });
+  world.member('etcd-0').applied = 90n;
+  world.logDamage.set('etcd-0', 'damaged at byte 4096');
+  world.loseAgents('etcd-2', 'etcd-3', 'etcd-4');
+  world.untilEpoch(2);
+  expect([world.report?.result?.sourceSeat, world.record.keptOldData]).toEqual(['seat-2', ['seat-1']]);
+});
+
+describe('a disk that is known to be corrupt', () => {
+  function worldWithCorruptSeat(size: number, ...lostSlots: readonly string[]): RecoveryWorld {
+    const world = new RecoveryWorld({ size });
+    const lost = { cause: 'data', message: `${PROVEN.differs} 2 of 3 voters at revision 100` } as const;
+    changeSeats(world, ({ id }) => (id === 'seat-1' ? { lost } : {}));
+    world.loseAgents(...lostSlots);
+    return world;
+  }
+
+  test('loses to a sound disk with an equal log', () => {
+    const world = worldWithCorruptSeat(5, 'etcd-2', 'etcd-3', 'etcd-4');
+    world.untilEpoch(2);
+    expect(world.report?.result?.sourceSeat).toBe('seat-2');
+  });
+
+  test('is used as a last resort, but only with approval', () => {
+    const world = worldWithCorruptSeat(3, 'etcd-1', 'etcd-2');
+    world.run(60_000);
+    expect(world.last?.outlook).toMatchObject({
+      state: 'asking',
+      choices: [{ source: 'disks', keeps: expect.stringContaining('corrupt') }],
+    });
+    world.approve();
+    world.untilEpoch(2);
+    expect(world.report?.result?.sourceSeat).toBe('seat-1');
+  });
+});
+
+test('if only an upgraded member survives, the members that join later get its version', () => {
+  const pinOf = (etcd: string): string =>
+    writePin({
+      id: tarballId(etcd.replaceAll('.', '').padEnd(64, '0')),
+      etcd,
+      source: { from: 'uri', uri: 'http://a/b' },
+    });
+  const world = new RecoveryWorld();
+  changeSeats(world, ({ id, pinned }) => ({
+    pinned: { ...pinned, artifact: pinOf(id === 'seat-1' ? '3.6.18' : '3.5.37') },
+  }));
+  world.faults.set('fetch etcd-1', 'failed').set('fetch etcd-2', 'failed');
+  world.loseAgents('etcd-1', 'etcd-2');
+  world.until(() => world.record.epoch.number === 2 && world.isWhole(), 120, 1_000);
+  expect(world.record.seats.map(({ pinned }) => pinned.artifact)).toEqual(Array(3).fill(pinOf('3.6.18')));
+});
+
+test('a scale-down is undone if only surplus members survive and no agent has room', () => {
+  const world = new RecoveryWorld({ size: 5 });
+  world.tell({ kind: 'scale', size: 3, by: 'an operator' });
+  world.offersFit = false;
+  world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
+  world.until(() => world.record.epoch.number === 2 && world.last?.listed != null, 200, 1_000);
+  expect([world.record.size, world.report?.result?.founders]).toEqual([5, ['etcd-3', 'etcd-4']]);
+});
+
+test('the loss bound includes a long time in which only Mesos could reach the members', () => {
+  const world = new RecoveryWorld({ hasArchive: true });
+  for (const member of world.members.values()) member.up = false;
+  for (let minute = 0; minute < 60; minute += 1) world.step(60_000);
+  world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
+  world.run(5_000);
+  expect(world.last?.outlook).toMatchObject({ state: 'asking', message: expect.stringMatching(/up to 50m/) });
+});
+
+test('a restore keeps the old data if no disk could be read and archived', () => {
+  const world = new RecoveryWorld({ hasArchive: true });
+  for (const slot of ['etcd-0', 'etcd-1', 'etcd-2']) world.faults.set(`read-log ${slot}`, 'unusable');
+  for (const member of world.members.values()) member.phase = 'stopped';
+  const point = { epoch: 1, target: '60' };
+  world.tell({
+    kind: 'restore',
+    point,
+    replaces: 1,
+    by: 'an operator',
+    hostsOff: [],
+    mayDropAuthentication: false,
+  });
+  world.untilEpoch(2);
+  expect(world.record.keptOldData).toEqual(['seat-1', 'seat-2', 'seat-3']);
+});
