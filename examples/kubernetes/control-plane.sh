@@ -87,6 +87,10 @@ trap 'exit 0' TERM INT
 start_proxy "$name" "$etcd_port" "$status_port"
 optional_args=()
 if [ -n "$events_name" ]; then
+  # The other sources name the main cluster.
+  [ -n "${ETCD_MESOS_MASTER:-}" ] || [ -z "${ETCD_MESOS_SCHEDULER:-}${ETCD_MESOS_DISCOVERY_SRV:-}" ] ||
+    fail 'KUBE_EVENTS_FRAMEWORK_NAME needs ETCD_MESOS_MASTER, because the master finds that framework by its name'
+  unset ETCD_MESOS_SCHEDULER ETCD_MESOS_DISCOVERY_SRV
   start_proxy "$events_name" "$events_port" "$events_status_port"
   optional_args+=("--etcd-servers-overrides=/events#http://127.0.0.1:$events_port")
 fi

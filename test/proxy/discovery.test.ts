@@ -11,7 +11,7 @@ import { supervisorStatus } from './fake-member.ts';
 import { viewMember, viewOf } from './samples.ts';
 
 /** A proxy in virtual time. All supervisors are healthy, and `schedulers` holds the APIs that respond. */
-function world(savedView: EndpointView | null = null) {
+function world(savedView: EndpointView | null = null, changes: Partial<Sources> = {}) {
   const clock = createVirtualClock({ settleTurns: 3 });
   const schedulers = new Map<string, EndpointView | null>();
   const outside = { label: 'http://first', members: ['m'], areSupervisorsUp: true, apiDelayMs: 0 };
@@ -43,6 +43,7 @@ function world(savedView: EndpointView | null = null) {
     },
     findInDns: counted('dns', () => [viewMember('d')]),
     openZooKeeper: () => expect.unreachable('no view names a node'),
+    ...changes,
   };
   const proxy = createProxy(
     {
@@ -81,6 +82,23 @@ test('a scheduler that has moved is found again, even if another framework has i
   schedulers.set('http://first', viewOf(['x'], { framework: 'events', cluster: 'theirs' }));
   schedulers.set('http://second', viewOf(['b'], { generation: 2 }));
   outside.label = 'http://second';
+  await clock.advance(2_000);
+  expect(usable()).toEqual(['b']);
+});
+
+test('without a framework name, the proxy stays with the first framework that it finds', async () => {
+  const given = {
+    frameworkName: null,
+    master: null,
+    findInDns: null,
+    schedulers: ['http://first', 'http://second'],
+  };
+  const { clock, schedulers, usable, start } = world(null, given);
+  schedulers.set('http://first', viewOf(['a']));
+  start();
+  await clock.advance(1_000);
+  schedulers.set('http://first', viewOf(['x'], { framework: 'events', cluster: 'theirs' }));
+  schedulers.set('http://second', viewOf(['b'], { generation: 2 }));
   await clock.advance(2_000);
   expect(usable()).toEqual(['b']);
 });

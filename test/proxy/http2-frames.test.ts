@@ -33,6 +33,14 @@ test('finds the next place for a frame, however the stream is cut', () => {
   );
 });
 
+test('notices the server’s own GOAWAY', () => {
+  const tracker = new FrameTracker();
+  tracker.consume(Buffer.concat([frame(4, 0, 6), frame(0, 0, 7)]));
+  expect(tracker.hasGoAway).toBe(false);
+  tracker.consume(Buffer.concat([frame(7, 0, 8), frame(0, 0, 3)]));
+  expect(tracker.hasGoAway).toBe(true);
+});
+
 test.for([
   ['HTTP/1.1', Buffer.from('HTTP/1.1 200 OK\r\n\r\n')],
   ['a TLS handshake of 1,030 bytes', Buffer.from('16030304060200000000000000', 'hex')],

@@ -241,6 +241,16 @@ describe('a saved view', () => {
     expect(connect(3)).toBe('ccc');
   });
 
+  test('remembers a later epoch that only a supervisor has reported', () => {
+    const before = healthy();
+    before.check(['c'], { epoch: 2 });
+    const { table, check, connect } = world({ saved: before.table.known });
+    table.noteSourcesTried();
+    check(['a', 'b']);
+    check(['c'], null);
+    expect(connect(1)).toBe('-');
+  });
+
   test('gives way to a reinstalled cluster as soon as its own members prove to be gone', () => {
     const { offer, check, connect } = world(savedWith(viewOf(ABC, { epoch: 5 })));
     offer(viewOf(['d'], { cluster: 'new' }));

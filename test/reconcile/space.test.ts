@@ -53,8 +53,18 @@ describe('a defragment command', () => {
   it('defragments all members of the largest cluster', () => {
     const world = wholeWorld(7);
     tell(world, defragment());
-    world.until(isIdle(world));
+    world.until(isIdle(world), 200);
     expect(actionLog(world).filter((action) => action.startsWith('defragment'))).toHaveLength(7);
+  });
+
+  it('gives proxies a second to move their clients away', () => {
+    const world = wholeWorld();
+    tell(world, defragment());
+    world.until(() => world.record.disruption !== null);
+    world.step(900);
+    expect(actionLog(world)).toEqual([]);
+    world.step(100);
+    expect(actionLog(world)).toEqual(['defragment etcd-1']);
   });
 
   it('defragments only the specified member', () => {

@@ -72,11 +72,8 @@ export async function pollScheduler(discovery: Discovery, signal: AbortSignal): 
 
 const NO_LOOKUP = { count: 0, dueAtMs: Number.NEGATIVE_INFINITY, url: null, problems: [] };
 
-async function readView(
-  { clock, transport, table, board, frameworkName }: Discovery,
-  base: string,
-  signal: AbortSignal,
-): Promise<void> {
+async function readView(discovery: Discovery, base: string, signal: AbortSignal): Promise<void> {
+  const { clock, transport, table, board } = discovery;
   const endpoints = await withDeadline(clock, REQUEST_MS_MAX, signal, (within) =>
     readJson(
       transport,
@@ -84,6 +81,6 @@ async function readView(
       endpointsSchema,
     ),
   );
-  table.offerView(viewIn(endpoints, base, frameworkName), 'scheduler');
+  table.offerView(viewIn(endpoints, base, discovery), 'scheduler');
   board.noteOk('scheduler', base);
 }

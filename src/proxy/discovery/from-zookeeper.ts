@@ -18,7 +18,7 @@ export async function watchZooKeeper(discovery: Discovery, signal: AbortSignal):
 
 /** Resolves when the view names another node. */
 async function watchNode(discovery: Discovery, signal: AbortSignal): Promise<void> {
-  const { clock, table, board, frameworkName } = discovery;
+  const { clock, table, board } = discovery;
   const address = table.known.view?.zookeeper ?? '';
   const url = parseZooKeeperUrl(address);
   if (url === null) return board.noteUnused('zookeeper');
@@ -32,7 +32,7 @@ async function watchNode(discovery: Discovery, signal: AbortSignal): Promise<voi
       );
       const endpoints = endpointsSchema.safeParse(jsonOf(Buffer.from(data).toString('utf8')));
       if (!endpoints.success) throw new ProxyError('bad-response', `${address} holds no valid endpoints`);
-      table.offerView(viewIn(endpoints.data, address, frameworkName), 'zookeeper');
+      table.offerView(viewIn(endpoints.data, address, discovery), 'zookeeper');
       board.noteOk('zookeeper', address);
       await untilChanged(discovery, changed, isCurrent, signal);
     } catch (error) {

@@ -36,12 +36,16 @@ export interface Discovery extends Sources {
 /** The content of the ZooKeeper node and of `/v1/endpoints/client`. Earlier releases publish no view. */
 export const endpointsSchema = z.object({ view: endpointViewSchema.nullish() });
 
-/** Returns the view, or throws a {@link ProxyError} if it is missing or describes another framework. */
+/**
+ * Returns the view, or throws a {@link ProxyError} if it is missing or describes another framework. Without a configured
+ * name, the proxy stays with the first framework that it has found.
+ */
 export function viewIn(
   { view }: z.infer<typeof endpointsSchema>,
   place: string,
-  frameworkName: string | null,
+  discovery: Pick<Discovery, 'frameworkName' | 'table'>,
 ): EndpointView {
+  const frameworkName = discovery.frameworkName ?? discovery.table.known.view?.framework ?? null;
   if (view == null)
     throw new ProxyError('not-found', `${place} has no endpoint view; upgrade the scheduler to this release`);
   if (frameworkName === null || view.framework === frameworkName) return view;

@@ -13,6 +13,8 @@ export const GO_AWAY = Uint8Array.of(0, 0, 8, TYPE.goAway, 0, 0, 0, 0, 0, 0x7f, 
 export class FrameTracker {
   /** `other` means TLS or HTTP/1. */
   protocol: 'unknown' | 'http2' | 'other' = 'unknown';
+  /** Whether the server has sent its own GOAWAY. A later one must not name a higher stream ID, as ours would. */
+  hasGoAway = false;
   /** How much of the current frame's header has been seen. */
   #headerBytes = 0;
   #length = 0;
@@ -52,6 +54,7 @@ export class FrameTracker {
     this.#headerBytes = (at + 1) % HEADER_BYTES;
     if (this.#headerBytes > 0) return;
     this.#payloadLeft = this.#length;
+    this.hasGoAway ||= this.#type === TYPE.goAway;
     if (this.protocol === 'unknown') this.protocol = 'http2';
   }
 }

@@ -110,7 +110,7 @@ export class Link {
   #sendGoAway(): void {
     if (!this.#wantsGoAway || !this.#frames.isAtBoundary) return;
     this.#wantsGoAway = false;
-    this.#send(this.#client, GO_AWAY);
+    if (!this.#frames.hasGoAway) this.#send(this.#client, GO_AWAY);
   }
 
   /** Copies only the bytes that the socket cannot take at once. Returns `false` if the socket's queue is full. */

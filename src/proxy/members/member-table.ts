@@ -18,6 +18,10 @@ export const savedMembersSchema = z.object({
   view: endpointViewSchema.nullable(),
   master: addresses,
   dns: addresses,
+  /** Supervisors may have reported a later epoch than the view has. */
+  followed: z
+    .object({ cluster: z.string(), epoch: z.number().int(), clusterId: z.string().nullable() })
+    .optional(),
 });
 export type SavedMembers = z.infer<typeof savedMembersSchema>;
 
@@ -65,7 +69,9 @@ export class MemberTable {
     this.#options = options;
     if (options.saved === null) return;
     this.#known = options.saved;
-    if (options.saved.view !== null) this.#followed = withView(null, options.saved.view);
+    const { view, followed } = options.saved;
+    if (followed !== undefined) this.#followed = { ...followed, revision: 0n };
+    if (view !== null) this.#followed = withView(this.#followed, view);
     this.#listMembers();
   }
 
@@ -128,7 +134,7 @@ export class MemberTable {
       this.#older = [];
       this.#viewFrom = from;
     } else if (this.#viewFrom === 'saved') this.#viewFrom = from;
-    this.#known = { view, master: [], dns: [] };
+    this.#known = { ...this.#known, view, master: [], dns: [] };
     this.#ignored = null;
     this.#isOpen = true;
     this.#follow(withView(this.#followed, view));
@@ -155,6 +161,8 @@ export class MemberTable {
     this.#followed = next;
     if (next === null || (next.clusterId === before?.clusterId && next.epoch === before.epoch)) return;
     const { cluster, epoch, clusterId } = next;
+    if (cluster !== null && epoch !== null)
+      this.#known = { ...this.#known, followed: { cluster, epoch, clusterId } };
     if (cluster !== before?.cluster) this.#heardAtMs = this.#options.clock.monotonicMs();
     if (before?.cluster != null && cluster !== before.cluster)
       this.#options.log.warn('following another cluster, because the previous one is gone', { cluster });

@@ -172,6 +172,7 @@ function stopMember(
     return;
   }
   if (!disruption.begun && waitsForHandover(pass, membership, disruption, seat)) return;
+  if (!disruption.begun && waitsForDrain(pass, disruption)) return;
   disruption.begun = true;
   const { by, reason } = disruption;
   if (disruption.kind === 'pause') {
@@ -186,6 +187,17 @@ function stopMember(
     const why = `${what}: ${reason}`;
     pass.actions.push({ kind: 'kill', task: seat.task, agentId: seat.agentId, graceMs, reason: why });
   }
+}
+
+/** Proxies learn within half a second that a member is about to be disrupted, and then move their clients away. */
+const DRAIN_MS = 1_000;
+
+/** Only a defragmentation waits for the proxies. An etcd that is stopped asks its clients to leave by itself. */
+function waitsForDrain(pass: Pass, { kind, openedAtMs }: Draft<Disruption>): boolean {
+  const waitedMs = pass.seen.wallMs - openedAtMs;
+  if (kind !== 'defragment' || pass.record.size === 1 || waitedMs < 0 || waitedMs >= DRAIN_MS) return false;
+  wakeWithin(pass, DRAIN_MS - waitedMs);
+  return true;
 }
 
 /** Transfers leadership, and clears the disruption when the leader changes or the transfer times out. */
