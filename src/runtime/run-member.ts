@@ -70,7 +70,7 @@ export async function runMember(options: {
     processes: isOnVolume ? withEtcdVerified(processes, volumePath, (error) => stop.abort(error)) : processes,
     volume,
     loadJobs: async () =>
-      (jobs ??= (await import('./member/member-jobs.ts')).createMemberJobs(parts, volume)),
+      (jobs ??= (await importJobs(isOnVolume ? stop : null)).createMemberJobs(parts, volume)),
     orphans: createOrphans(launch, volumePath, clock),
     etcd: async (url) => (await loadEtcdClient()).connect(url),
     log,
@@ -93,6 +93,16 @@ export async function runMember(options: {
   } finally {
     stop.abort();
     await running;
+  }
+}
+
+/** @param stop ends the task if the code cannot be loaded. The next task verifies the program and downloads it again. */
+async function importJobs(stop: AbortController | null): Promise<typeof import('./member/member-jobs.ts')> {
+  try {
+    return await import('./member/member-jobs.ts');
+  } catch (error) {
+    stop?.abort(error);
+    throw error;
   }
 }
 

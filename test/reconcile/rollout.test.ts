@@ -613,3 +613,14 @@ describe('changed resources', () => {
     expect(killed(world)).toEqual([]);
   });
 });
+
+it('a member whose old tarball cannot be downloaded any more is replaced with the update’s tarball', () => {
+  const world = healthyWorld();
+  const patched = served('c', '3.5.31');
+  restartWith(world, { artifact: patched });
+  world.end('etcd-2', 'ended', 'TASK_FAILED', 'REASON_CONTAINER_LAUNCH_FAILED');
+  world.agentsGone.add(world.seat('etcd-2').agentId);
+  expect(tell(world, 'start').outcome).toBe('done');
+  world.until(() => world.story.includes('place etcd-2 on host-4'));
+  expect(artifacts(world)).toEqual([OLD, OLD, patched]);
+});

@@ -31,9 +31,8 @@ import {
   pinnedForSlot,
   runOfMovedMember,
 } from '../versions/artifacts.ts';
-import { tarballInsteadOfImage } from '../versions/image-fallback.ts';
+import { relaunchOf } from '../versions/image-fallback.ts';
 import { replaceOlderSupervisor } from '../versions/older-supervisors.ts';
-import { hasVolumeCopy } from '../versions/volume-copy.ts';
 import { isDown, objectionToPausing } from './disruption.ts';
 import { mayDestroyVolume } from './scaling.ts';
 
@@ -112,8 +111,7 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
     return;
   }
   const { pinned, resources } = nextRunOf(pass, seat);
-  const next =
-    tarballInsteadOfImage(pass, seat, pinned) ?? launchable(pass, pinned, hasVolumeCopy(seat, pinned));
+  const next = relaunchOf(pass, seat, pinned);
   if ('objection' in next) {
     block(pass, 'artifact-missing', seat.slot, next.objection);
     wakeWithin(pass, 1000);

@@ -86,6 +86,11 @@ export function isFailedDownload({ reason }: TaskEnd): boolean {
   return reason === 'REASON_CONTAINER_LAUNCH_FAILED' || reason === 'REASON_EXECUTOR_REGISTRATION_TIMEOUT';
 }
 
+/** Whether the task got no usable image or tarball: the download failed, or had the wrong checksum. */
+export function lacksArtifact(end: TaskEnd): boolean {
+  return isFailedDownload(end) || exitStatusIn(end.message) === TASK_EXIT.wrongChecksum;
+}
+
 /** Whether the ACLs of the master or the agent denied the launch. */
 export function isDeniedLaunch(end: TaskEnd | null): boolean {
   return end?.reason === 'REASON_TASK_UNAUTHORIZED';

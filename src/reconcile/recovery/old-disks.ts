@@ -16,7 +16,7 @@ import {
   releaseOldDisk,
   setAside,
 } from '../pass.ts';
-import { launchable } from '../versions/artifacts.ts';
+import { relaunchOf } from '../versions/image-fallback.ts';
 import { liveStatus } from './fates.ts';
 import { killIfSilent, killTask } from './fencing.ts';
 import { runJob } from './jobs.ts';
@@ -71,7 +71,10 @@ function reuseSeat(pass: Pass, disk: Draft<OldDisk>): void {
   const isTaken = record.seats.some(({ slot, agentId }) => slot === seat.slot || agentId === seat.agentId);
   if (isTaken || isSurplus(pass, seat.slot) || seat.taskEnd !== null || liveStatus(pass, seat) === null)
     return;
-  if (isTooOldToJoin(pass, seat)) return;
+  if (isTooOldToJoin(pass, seat)) {
+    releaseOldDisk(pass, disk, 'everything on the volume was recovered, and the slot needs a newer etcd');
+    return;
+  }
   record.oldDisks = record.oldDisks.filter((other) => other !== disk);
   reinstateSeat(seat);
   seat.data = null;
@@ -105,7 +108,7 @@ function examine(pass: Pass, disk: Draft<OldDisk>, report: RecoveryReport | unde
 function launchSupervisor(pass: Pass, seat: DraftSeat): void {
   const isOffered = pass.seen.mesos.offered.get(seat.id)?.complete === true;
   if (!isOffered || seat.taskEnd === null || relaunchWaitMs(pass, seat, true) > 0) return;
-  const next = launchable(pass, seat.pinned);
+  const next = relaunchOf(pass, seat, seat.pinned);
   if ('objection' in next) block(pass, 'artifact-missing', seat.slot, next.objection);
   else {
     const at = pass.record.oldDisks.findIndex((disk) => disk.seat === seat);

@@ -10,9 +10,10 @@ import {
 import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Pinned } from '../decision.ts';
+import { lacksArtifact } from '../members/failing-launches.ts';
 import { clusterVersionOf } from '../members/membership.ts';
 import { type Draft, type DraftSeat, freshStatus, type Pass, seatsOf } from '../pass.ts';
-import { objectionToVersion } from './etcd-upgrades.ts';
+import { changesMinor, objectionToVersion } from './etcd-upgrades.ts';
 import { needsFullBackup, objectionToSubstitute } from './upgrade-backup.ts';
 
 /* Each task runs the version recorded for its seat, so upgrading the scheduler does not upgrade the members. */
@@ -86,9 +87,21 @@ export function pinnedForSlot(pass: Pass, slot: string): Pinned {
   const { seats, rollout } = pass.record;
   const hasFailed = rollout?.failed?.slot === slot;
   const before = hasFailed ? undefined : seatsOf(pass, slot).at(-1);
+  const instead = before === undefined ? null : targetInsteadOfMissing(pass, before);
+  if (instead !== null) return instead;
   const others = seats.filter((seat) => seat.slot !== slot);
   const like = before ?? mostCommon(others);
   return like?.pinned ?? { artifact: pass.spec.artifact, etcd: pass.spec.etcd };
+}
+
+/** A rollout waits for a healthy cluster, so it would wait forever for a member whose old version cannot be downloaded. */
+function targetInsteadOfMissing(pass: Pass, { pinned, taskEnd }: DraftSeat): Pinned | null {
+  const { rollout } = pass.record;
+  if (rollout?.scope !== 'all' || rollout.failed !== null || taskEnd === null || !lacksArtifact(taskEnd))
+    return null;
+  const { artifact } = rollout.target;
+  const keepsMinor = !changesMinor(readPin(pinned.artifact).etcd, readPin(artifact).etcd);
+  return keepsMinor && objectionToCurrent(pass, pinned) === null ? { ...pinned, artifact } : null;
 }
 
 function mostCommon(seats: readonly DraftSeat[]): DraftSeat | undefined {

@@ -10,19 +10,28 @@ import {
 } from '../members/failing-launches.ts';
 import type { Spec } from '../observation.ts';
 import { type DraftSeat, type Pass, viewOf } from '../pass.ts';
-import { hasNeverRun, type Launchable, objectionToCurrent } from './artifacts.ts';
+import { hasNeverRun, type Launchable, launchable, objectionToCurrent } from './artifacts.ts';
 import { changesMinor } from './etcd-upgrades.ts';
 import { hasVolumeCopy } from './volume-copy.ts';
 
 /** An error message from Mesos is cut to this length before it is stored in the cluster record. */
 const FAILURE_CHARACTERS_MAX = 300;
 
+/** Returns what the seat's next task can run in place of `next`, or why it cannot be launched. */
+export function relaunchOf(
+  pass: Pass,
+  seat: DraftSeat,
+  next: Pinned,
+): Launchable | { readonly objection: string } {
+  return tarballInsteadOfImage(pass, seat, next) ?? launchable(pass, next, hasVolumeCopy(seat, next));
+}
+
 /**
  * Decides whether a seat's next task runs the scheduler's tarball instead of its image. Offers do not show whether an
  * agent supports images or can reach the registry, so a member tries the image first.
  * @returns `null` if the task should run `next` as usual.
  */
-export function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned): Launchable | null {
+function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned): Launchable | null {
   const { spec } = pass;
   if (spec.isImageOnly === true || !isSameArtifact(seat.pinned.artifact, next.artifact)) return null;
   const failure = imageFailureOf(pass, seat);

@@ -1,9 +1,8 @@
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { hasRoomForProgram } from '../../protocol/options/disk-and-memory.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import type { Pinned } from '../decision.ts';
-import { isFailedDownload, needsDownload } from '../members/failing-launches.ts';
+import { lacksArtifact, needsDownload } from '../members/failing-launches.ts';
 
 /* A tarball is unpacked once, onto the member's volume. Later tasks run that copy and download nothing. */
 
@@ -24,6 +23,6 @@ export function hasVolumeCopy(seat: Seat, next: Pinned): boolean {
   const wanted = volumeCopyOf(seat, next);
   if (wanted === null || data === null || taskEnd === null || needsDownload(taskEnd)) return false;
   // A failed download leaves the previous copy in place, so a rollback works even if the agent's disk is full.
-  if (isFailedDownload(taskEnd) || exitStatusIn(taskEnd.message) === TASK_EXIT.wrongChecksum) return true;
+  if (lacksArtifact(taskEnd)) return true;
   return wanted === volumeCopyOf(seat, seat.pinned);
 }

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { constants, copyFile, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { fileChunks, fingerprint } from '../machine/file-hash.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 
 /*
@@ -44,12 +45,13 @@ interface TarballIndex {
   readonly sizeBytes: number;
 }
 
-/** Copies a tarball to the cache unless it is already cached. Rejects with raw system errors. */
-export async function cacheTarball(tarball: CachedTarball, cacheDirectory: string): Promise<void> {
+/** Copies a tarball to the cache unless an intact copy is there, and returns the copy's path. Rejects with raw system errors. */
+export async function cacheTarball(tarball: CachedTarball, cacheDirectory: string): Promise<string> {
   await makeDirectory(cacheDirectory);
   const { sha256, sizeBytes } = tarball;
-  const cached = await listTarballs(cacheDirectory);
-  if (cached.some((file) => file.sha256 === sha256)) return;
+  const cached = (await listTarballs(cacheDirectory)).find((file) => file.sha256 === sha256);
+  if (cached !== undefined && (await fingerprint(fileChunks(cached.path))).sha256 === sha256)
+    return cached.path;
   const name = `etcd-mesos-kept-${sha256.slice(0, 16)}`;
   const staging = path.join(cacheDirectory, `staging-${randomUUID()}`);
   const at = (suffix: string): string => path.join(cacheDirectory, `${name}${suffix}`);
@@ -61,6 +63,7 @@ export async function cacheTarball(tarball: CachedTarball, cacheDirectory: strin
     const index: TarballIndex = { name: name + extension, sha256, sizeBytes };
     await writeFile(staging, `${JSON.stringify(index)}\n`);
     await rename(staging, at('.json'));
+    return at(extension);
   } finally {
     await rm(staging, { force: true });
   }

@@ -89,14 +89,15 @@ export async function prepareMemberArtifact(
       },
     );
   }
-  const own = servedFrom(path.basename(file), tarball);
+  const { warnings, ...copy } =
+    options.artifactFile === null ? { path: file, warnings: [] } : await copyToCache(tarball, cacheDirectory);
+  const own = servedFrom(path.basename(file), { ...tarball, ...copy });
   const version = artifactEtcdVersion ?? tarball.etcdVersion;
   const pin = { id: tarballId(sha256), etcd: version, source: { from: 'scheduler' }, filesSha256 } as const;
   const current = {
     artifact: { kind: 'uri', uri: uriOf(own.name), sha256 },
     name: writePin(pin),
   } as const;
-  const warnings = options.artifactFile === null ? [] : await copyToCache(tarball, cacheDirectory);
   return withEarlier(current, [own], warnings);
 }
 
@@ -119,17 +120,19 @@ function pinOf(
   });
 }
 
-/** Copies the tarball to the cache in case the operator deletes the original. Returns a warning if copying fails. */
-async function copyToCache(tarball: CachedTarball, cacheDirectory: string): Promise<readonly string[]> {
+/** Copies the tarball to the cache in case the operator changes the original. Falls back to the original, with a warning. */
+async function copyToCache(
+  tarball: CachedTarball,
+  cacheDirectory: string,
+): Promise<{ readonly path: string; readonly warnings: readonly string[] }> {
   try {
-    await cacheTarball(tarball, cacheDirectory);
-    return [];
+    return { path: await cacheTarball(tarball, cacheDirectory), warnings: [] };
   } catch (error) {
     const reason = describeError(error);
-    return [
+    const warning =
       `the tarball ${tarball.path} could not be copied to ${cacheDirectory}: ${reason}. ` +
-        'Do not move or delete the original, because the scheduler has no other copy',
-    ];
+      'Do not move or delete the original, because the scheduler has no other copy';
+    return { path: tarball.path, warnings: [warning] };
   }
 }
 

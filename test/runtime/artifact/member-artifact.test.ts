@@ -50,6 +50,7 @@ test('a local tarball is served with its name and hash', async () => {
     sha256: sha256('bytes'),
   });
   expect([own?.name, own?.sizeBytes, own?.sha256]).toEqual(['a tarball.tar.gz', 5, sha256('bytes')]);
+  await writeFile(tarball, 'changed while the scheduler runs');
   expect(await new Response(own?.open()).text()).toBe('bytes');
 });
 
