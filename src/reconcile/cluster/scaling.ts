@@ -21,6 +21,7 @@ import {
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { isEveryVoterHealthy, type Objection, objectionToRemoval, quorumOf } from '../quorum.ts';
+import { mayHaveForgottenVoters } from '../recovery/forgotten-voters.ts';
 
 /*
  * Changes the cluster size. To scale up, `repair` adds a member to each empty slot. To scale down, the `decommission`
@@ -127,8 +128,7 @@ export function surplusVoters(pass: Pass, membership: Membership): SurplusVoter[
     const member = memberOf(membership, seat);
     return member !== undefined && voters.has(member.id) ? [{ member, slot: seat.slot, seat }] : [];
   });
-  const adopted = pass.record.epoch.source.kind === 'adopted' ? membership.members : [];
-  const withoutSeat = adopted
+  const withoutSeat = (mayHaveForgottenVoters(pass.record) ? membership.members : [])
     .filter(
       ({ id, name }) => voters.has(id) && SLOT.test(name) && placed.every((one) => one.member.id !== id),
     )

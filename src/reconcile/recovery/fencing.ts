@@ -42,10 +42,11 @@ export function killSilent(pass: Pass, fates: readonly MemberFate[]): void {
 }
 
 /** Killing a task destroys the data in its sandbox. That is allowed only if an operator has chosen the archive. */
-function mayRestart(pass: Pass, seat: DraftSeat): boolean {
+export function mayRestart(pass: Pass, seat: DraftSeat): boolean {
   const { recovery } = pass.record;
-  if (seat.storage !== 'sandbox' || (recovery?.choice === 'archive' && recovery.by !== null)) return true;
-  const message = 'the member does not respond, but restarting it would destroy the data in its sandbox';
+  const isGivenUp = recovery?.kind === 'quorum-loss' && recovery.choice === 'archive' && recovery.by !== null;
+  if (seat.storage !== 'sandbox' || isGivenUp) return true;
+  const message = 'the member needs a restart, but that would destroy the data in its sandbox';
   block(pass, 'restart-loses-data', seat.slot, message);
   return false;
 }

@@ -1,31 +1,35 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import { slotIndexOf } from '../pass.ts';
 
 /*
  * etcd may list voters that have no seat in the cluster record. Either the cluster was adopted and some seats were never
  * found, or a recovery released a seat to make room and was then cancelled.
  */
 
-/** Returns the latest cancelled recovery of this epoch that knew a member whose seat is now gone. */
-export function reportOfForgottenVoter({
-  recoveries,
-  epoch,
-  seats,
-}: ClusterRecord): RecoveryReport | undefined {
-  return recoveries.findLast(
-    ({ state, oldEpoch, members }) =>
-      state === 'cancelled' &&
-      oldEpoch?.number === epoch.number &&
-      members.some(({ seat, missing }) => missing && seats.every(({ id }) => id !== seat)),
-  );
+/** Counts the members that a cancelled recovery knew, and that have since been neither replaced nor scaled away. */
+function forgottenBy({ state, oldEpoch, members }: RecoveryReport, record: ClusterRecord): number {
+  const { epoch, seats, size, scaling } = record;
+  if (state !== 'cancelled' || oldEpoch?.number !== epoch.number) return 0;
+  const isVacant = (slot: string): boolean =>
+    slotIndexOf(slot) < Math.max(size, scaling?.from ?? 0) &&
+    seats.every((seat) => seat.slot !== slot || seat.data?.started !== true);
+  return members.filter(({ slot, missing }) => missing && isVacant(slot)).length;
+}
+
+/** Returns the report that knows the most forgotten voters, if any report knows one. */
+export function reportOfForgottenVoters(record: ClusterRecord): RecoveryReport | undefined {
+  return record.recoveries
+    .filter((report) => forgottenBy(report, record) > 0)
+    .toSorted((one, other) => forgottenBy(other, record) - forgottenBy(one, record))[0];
 }
 
 export function mayHaveForgottenVoters(record: ClusterRecord): boolean {
-  return record.epoch.source.kind === 'adopted' || reportOfForgottenVoter(record) !== undefined;
+  return record.epoch.source.kind === 'adopted' || reportOfForgottenVoters(record) !== undefined;
 }
 
 /** The number of voters to assume, given the number of seats on which etcd has run. */
 export function votersAtMost(record: ClusterRecord, seats: number): number {
-  if (!mayHaveForgottenVoters(record)) return seats;
-  return Math.max(seats, record.size, reportOfForgottenVoter(record)?.members.length ?? 0);
+  const known = seats + Math.max(0, ...record.recoveries.map((report) => forgottenBy(report, record)));
+  return record.epoch.source.kind === 'adopted' ? Math.max(known, record.size) : known;
 }

@@ -7,7 +7,7 @@ import {
 import { tokenOf } from '../cluster/formation.ts';
 import type { Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
-import { reportOfForgottenVoter } from './forgotten-voters.ts';
+import { reportOfForgottenVoters } from './forgotten-voters.ts';
 import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { newRecovery } from './new-recovery.ts';
 
@@ -87,7 +87,7 @@ export function closeRecovery(
   const { number, clusterId } = record.epoch;
   if (record.recoveries.length >= REPORTS_MAX) {
     // Drop a cancelled recovery first. The other reports are needed to examine disks that return.
-    const needed = reportOfForgottenVoter(record);
+    const needed = reportOfForgottenVoters(record);
     const cancelled = record.recoveries.findIndex(
       (report) => report.state === 'cancelled' && report !== needed,
     );

@@ -3,6 +3,7 @@ import { seatsOf } from '../../protocol/record/cluster-record.ts';
 import { freshStatus, nameOf, type Pass } from '../pass.ts';
 import { type Objection, quorumOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate, mayRunUnseen } from './fates.ts';
+import { reportOfForgottenVoters, votersAtMost } from './forgotten-voters.ts';
 import { electionLimitMs } from './outage.ts';
 import { archiveEndOf } from './sources.ts';
 
@@ -22,9 +23,15 @@ export function isQuorumLost(
   const lost = fates.filter(isLost);
   const others = fates.filter((member) => !isLost(member));
   if (others.length === 0) return true;
-  if (lost.length === 0 || others.some(({ status }) => status?.probe?.leaderId != null)) return false;
+  if (others.some(({ status }) => status?.probe?.leaderId != null)) return false;
+  const { record } = pass;
+  const needsForgotten =
+    reportOfForgottenVoters(record) !== undefined &&
+    others.length < quorumOf(votersAtMost(record, fates.length));
+  if (needsForgotten && hasFailedToElect(pass)) return true;
+  if (lost.length === 0) return false;
   if (others.filter(({ seat }) => isCertainVoter(pass, seat)).length >= quorumOf(fates.length)) return false;
-  const { size, scaling, epoch } = pass.record;
+  const { size, scaling, epoch } = record;
   if (epoch.source.kind !== 'adopted' && fates.every(({ seat }) => isCertainVoter(pass, seat))) return true;
   if (others.length === 1 && lost.length > 1 && size > 1 && scaling === null) return true;
   // Get the quorum size from the member lists. The record may still count lost members that were removed earlier.

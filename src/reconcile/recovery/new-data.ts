@@ -66,13 +66,13 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
   return 'next';
 }
 
-/** Returns the disks that the file may be built from, best first. A corrupt disk is an operator's last resort. */
+/** Returns the disks that the file may be built from, best first. A corrupt disk is only a last resort. */
 function usableDisksOf(pass: Pass, recovery: Recovery): readonly ReadDisk[] {
   if (recovery.kind !== 'quorum-loss' || recovery.choice === 'archive') return [];
-  const disks = rankedDisks(recovery.members);
+  const disks = rankedDisks(recovery.members).filter(({ seat }) => !isRejected(recovery, seat));
   const sound = withoutCorrupt(pass, disks);
-  const isLastResort = sound.length === 0 && recovery.choice === 'disks' && recovery.by !== null;
-  return (isLastResort ? disks : sound).filter(({ seat }) => !isRejected(recovery, seat));
+  const acceptsAnyLoss = recovery.choice === 'disks' && recovery.by !== null && recovery.maxLossMs === null;
+  return sound.length === 0 && acceptsAnyLoss ? disks : sound;
 }
 
 /**

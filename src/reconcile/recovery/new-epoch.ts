@@ -4,14 +4,21 @@ import { type Epoch, newEpoch } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { DataDraft, DataFile } from '../../protocol/recovery/jobs.ts';
 import { consequencesOf, reinstateSeat } from '../losses.ts';
-import { type DraftSeat, isSurplus, nameOf, type Pass, retire, setAside } from '../pass.ts';
+import { type DraftSeat, isSurplus, nameOf, type Pass, retire, seatById, setAside } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { isAboutToReturn, liveStatus, type MemberFate } from './fates.ts';
 import { closeRecovery, nextEpochOf } from './lifecycle.ts';
 import { whoMayStillRun } from './lost-quorum.ts';
-import { isTooOldToJoin } from './new-seats.ts';
+import { isTooOldToJoin, mayFound } from './new-seats.ts';
 import { describeChoice } from './report-text.ts';
-import { archiveEndOf, disksCoveredBy, rankedDisks, sourceSeatOf, withoutCorrupt } from './sources.ts';
+import {
+  archiveEndOf,
+  disksCoveredBy,
+  isSourceCorrupt,
+  rankedDisks,
+  sourceSeatOf,
+  withoutCorrupt,
+} from './sources.ts';
 import { knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The commit point of a recovery. One write to the cluster record replaces the old epoch (invariant S5). */
@@ -126,6 +133,13 @@ function keepUnusedData(pass: Pass, recovery: Recovery, founders: readonly Found
   const isArchived =
     recovery.kind === 'restore' && withoutCorrupt(pass, rankedDisks(recovery.members)).length > 0;
   if (recovery.kind === 'initial-snapshot' || isArchived) return;
+  // Any other disk that returns may be the only correct copy.
+  if (isSourceCorrupt(pass, recovery)) {
+    const missing = recovery.members
+      .filter((member) => member.missing)
+      .map(({ seat }) => seatById(pass, seat));
+    for (const seat of missing) if (seat !== undefined && mayFound(seat)) record.keptOldData.push(seat.id);
+  }
   const covered = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).map(({ seat }) => seat);
   // If an earlier recovery never finished, keep its source disk, which may still hold the best copy.
   const earlierSources = record.recoveries.flatMap(({ state, result }) =>

@@ -5,7 +5,7 @@ import { isDown } from '../cluster/disruption.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { isCertainVoter, type MemberFate } from './fates.ts';
-import { killSilent, killTask } from './fencing.ts';
+import { killSilent, killTask, mayRestart } from './fencing.ts';
 import { votersAtMost } from './forgotten-voters.ts';
 import { PROBLEM_LENGTH_MAX, runJob } from './jobs.ts';
 import { countStall, enterStep, jobIdOf } from './lifecycle.ts';
@@ -46,7 +46,7 @@ export function readLogs(pass: Pass, recovery: Recovery, fates: readonly MemberF
 
 function skipDisk(pass: Pass, member: MemberEvidence, seat: DraftSeat, problem: string): void {
   if (isDown(pass, seat)) member.log = { last: null, damage: problem };
-  else killTask(pass, seat, 'the supervisor does not stop etcd');
+  else if (mayRestart(pass, seat)) killTask(pass, seat, 'the supervisor does not stop etcd');
 }
 
 /** Marks a log as damaged if it ends before a position that its member once reported (invariant S4). */

@@ -74,8 +74,10 @@ export function newOutage({ record, seen }: Pass): Outage {
     generation: record.generation,
     quorum: 'possible',
     servedUntilMs: seen.wallMs,
-    // Every founding member had all the data when the epoch began.
-    upToDateAtMs: Object.fromEntries(members.map(({ seat }) => [seat, openedAtMs])),
+    // If nothing later is known about a founding member, it had all the data when the epoch began.
+    upToDateAtMs: Object.fromEntries(
+      members.filter(({ seat }) => !seen.upToDateAgesMs.has(seat)).map(({ seat }) => [seat, openedAtMs]),
+    ),
     revisions,
     knownRevision: highestUint64([
       source.kind === 'restored' ? source.firstRevision : '0',

@@ -4,13 +4,14 @@ import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { nameOf, type Pass } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { fatesOf } from './fates.ts';
-import { rankedDisks, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
+import { isSourceCorrupt, rankedDisks, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
 
 /** Explains which source a recovery used, which sources it skipped, and what its estimate of lost writes assumes. */
 export function describeChoice(pass: Pass, recovery: Recovery): string {
   const skipped = recovery.rejected.map(({ problem }) => `Not usable: ${problem}`);
   if (unstoredRevisionsOf(pass) !== null)
     skipped.push('Buffered revisions were not used, because the archive accepted no writes');
+  if (isSourceCorrupt(pass, recovery)) skipped.push('The data on that disk was known to be corrupt');
   const assumed = recovery.kind === 'quorum-loss' ? assumptionOf(pass) : null;
   return [describeSource(recovery), ...skipped, ...(assumed === null ? [] : [assumed])].join('. ');
 }

@@ -79,6 +79,10 @@ export function isRejected(recovery: Recovery | null, source: string): boolean {
   return recovery?.rejected.some((one) => one.source === source) ?? false;
 }
 
+export function isSourceCorrupt({ record }: Pass, recovery: Recovery): boolean {
+  return record.seats.some((seat) => seat.id === sourceSeatOf(recovery) && isCorrupt(seat));
+}
+
 /** Returns the seat whose disk is the source of the data file, or `null` if no disk is used. */
 export function sourceSeatOf({ builder }: Recovery): string | null {
   return builder?.fromDisk === true ? builder.seat : null;

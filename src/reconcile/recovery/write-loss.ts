@@ -109,8 +109,10 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   );
 }
 
-/** If only a separate WAL volume has lost its content, the database on the data volume is still usable. */
+/** With a separate WAL volume, `data-missing` may mean that only the log is gone. The database is then usable. */
 function mayHoldData({ seat, hasDisk, fate, status }: MemberFate): boolean {
+  // An older supervisor cannot read its disk for a recovery, and replacing it would destroy its sandbox.
+  if (seat.storage === 'sandbox' && status !== null && status.recovery === undefined) return false;
   return fate === 'silent' || (hasDisk && (status?.dataProblem !== 'data-missing' || seat.wal !== null));
 }
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { tarballId, writePin } from '../../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { PROVEN } from '../../../src/reconcile/losses.ts';
+import { mayHaveForgottenVoters } from '../../../src/reconcile/recovery/forgotten-voters.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
 function changeSeats(world: RecoveryWorld, change: (seat: Seat) => Partial<Seat>): void {
@@ -9,6 +10,15 @@ function changeSeats(world: RecoveryWorld, change: (seat: Seat) => Partial<Seat>
 }
 const kills = (world: RecoveryWorld): string[] => world.story.filter((line) => line.startsWith('kill'));
 const codes = (world: RecoveryWorld): string[] => world.last?.blocked.map(({ code }) => code) ?? [];
+
+const RESTORE = {
+  kind: 'restore',
+  point: { epoch: 1, target: '60' },
+  replaces: 1,
+  by: 'an operator',
+  hostsOff: [],
+  mayDropAuthentication: false,
+} as const;
 
 describe('with sandbox storage', () => {
   function sandboxWorld(): RecoveryWorld {
@@ -38,6 +48,25 @@ describe('with sandbox storage', () => {
     expect(world.approve({ source: 'archive' }).outcome).toBe('done');
     world.untilEpoch(2);
     expect(world.report?.result?.sourceSeat).toBeNull();
+  });
+
+  test('a restore does not kill silent members', () => {
+    const world = sandboxWorld();
+    for (const member of world.members.values()) member.up = false;
+    world.run(3_000);
+    expect(world.tell(RESTORE).outcome).toBe('done');
+    world.run(90_000);
+    expect([kills(world), world.report?.state]).toEqual([[], 'cancelled']);
+  });
+
+  test('a survivor whose etcd does not stop is not killed, even after an approval', () => {
+    const world = sandboxWorld();
+    world.faults.set('read-log etcd-0', 'failed');
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.run(90_000);
+    expect(world.approve().outcome).toBe('done');
+    world.run(10_000);
+    expect(kills(world)).toEqual([]);
   });
 
   test('a frozen majority is not restarted', () => {
@@ -75,11 +104,34 @@ describe('after a cancelled recovery has released a voter’s seat', () => {
     ]);
   });
 
+  test('the only member that is left is recovered automatically', () => {
+    const world = new RecoveryWorld({ hasArchive: true });
+    const reconnect = world.cutOff('etcd-2');
+    world.offersFit = false;
+    for (const [slot, id] of [
+      ['etcd-0', 'seat-1'],
+      ['etcd-1', 'seat-2'],
+    ] as const) {
+      world.end(slot, 'ended');
+      world.offered.set(id, { volume: false, complete: false });
+    }
+    world.run(3_000);
+    world.approve({ hostsOff: ['host-3'] });
+    world.until(() => world.record.seats.length === 1);
+    world.offersFit = true;
+    reconnect();
+    world.run(30_000);
+    expect(world.record.recoveries).toMatchObject([
+      { state: 'cancelled' },
+      { by: null, result: { epoch: 2 } },
+    ]);
+  });
+
   test('that voter is replaced if the quorum returns', () => {
     const { world, reconnect } = worldWithoutFirstSeat();
     for (const one of reconnect) one();
     world.until(() => world.isWhole(), 200, 1_000);
-    expect(world.record.epoch.number).toBe(1);
+    expect([world.record.epoch.number, mayHaveForgottenVoters(world.record)]).toEqual([1, false]);
   });
 });
 
@@ -105,6 +157,20 @@ describe('a disk that is known to be corrupt', () => {
     const world = worldWithCorruptSeat(5, 'etcd-2', 'etcd-3', 'etcd-4');
     world.untilEpoch(2);
     expect(world.report?.result?.sourceSeat).toBe('seat-2');
+  });
+
+  test('is offered after the sound disk was rejected, and other disks are then kept', () => {
+    const world = worldWithCorruptSeat(5, 'etcd-3', 'etcd-4');
+    world.cutOff('etcd-2');
+    world.faults.set('build etcd-1', 'unusable');
+    world.run(3_000);
+    world.approve({ hostsOff: ['host-3'] });
+    world.run(10_000);
+    expect([world.record.epoch.number, world.last?.outlook?.state]).toEqual([1, 'stuck']);
+    world.approve();
+    world.untilEpoch(2);
+    expect(world.report?.reason).toContain('known to be corrupt');
+    expect(world.record.oldDisks.find(({ seat }) => seat.id === 'seat-3')?.state).toBe('kept');
   });
 
   test('is used as a last resort, but only with approval', () => {
@@ -159,15 +225,7 @@ test('a restore keeps the old data if no disk could be read and archived', () =>
   const world = new RecoveryWorld({ hasArchive: true });
   for (const slot of ['etcd-0', 'etcd-1', 'etcd-2']) world.faults.set(`read-log ${slot}`, 'unusable');
   for (const member of world.members.values()) member.phase = 'stopped';
-  const point = { epoch: 1, target: '60' };
-  world.tell({
-    kind: 'restore',
-    point,
-    replaces: 1,
-    by: 'an operator',
-    hostsOff: [],
-    mayDropAuthentication: false,
-  });
+  world.tell(RESTORE);
   world.untilEpoch(2);
   expect(world.record.keptOldData).toEqual(['seat-1', 'seat-2', 'seat-3']);
 });
