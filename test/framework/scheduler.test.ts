@@ -878,6 +878,17 @@ describe('starting with existing data', () => {
     expect(stored(made.store).recovery).toBeNull();
   });
 
+  it('does not restore with --bootstrap=restore if the master may be hiding the cluster', async () => {
+    const [{ clock, master, start }, archives] = [world(), createMemoryArchiveStore()];
+    await sampleBackup(archives);
+    master.answer('GET_FRAMEWORKS', { frameworks: [] });
+    const { scheduler, run } = start({ bootstrap: 'restore' }, archiveOn(archives), BAD);
+    await clock.runUntil(isSubscribed(scheduler), 5_000);
+    master.say(offersEvent(offers(3)));
+    await clock.runUntil(() => run.ended, 10_000);
+    expect([run.error, operationsOf(master)]).toMatchObject([{ code: 'not-a-first-start' }, []]);
+  });
+
   it('takes the identity of the archived cluster with --bootstrap=restore, but needs a backup', async () => {
     const [made, archives] = [world(), createMemoryArchiveStore()];
     const restore = async () => await startOnce(made, { bootstrap: 'restore' }, archiveOn(archives), BAD);

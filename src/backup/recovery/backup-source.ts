@@ -47,8 +47,10 @@ export async function fromArchive(
   ports: BuildPorts,
   note: AddNote,
 ): Promise<SourceData> {
-  const { nowMs, signal } = ports;
+  const { signal } = ports;
   const target = parseTarget(point.target);
+  // The scheduler has checked that the time is in the past. The time in its order may lag after a clock jump.
+  const nowMs = Math.max(ports.nowMs, target.kind === 'time' ? target.atMs : 0);
   if (target.kind === 'head')
     return await fromHead(await openHistory(ports.archive, point.epoch, ports, note), ports);
   const archive = await openArchive(ports.archive, ANY_ARCHIVE, signal);

@@ -8,7 +8,7 @@ import type { MesosView } from '../mesos/mesos-view.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { type FirstStartInput, MASTER_RETRY_MS } from './first-start.ts';
 import { refuseOldMesos } from './mesos-version.ts';
-import { isUnconfirmed } from './seats-found-in-offers.ts';
+import { isUnconfirmed, isUnplacedRestore } from './seats-found-in-offers.ts';
 
 /**
  * Prevents a scheduler from creating a cluster if another cluster already uses the framework name. The check relies on
@@ -59,7 +59,7 @@ export function createFirstStartCheck(input: FirstStartInput, onChange: () => vo
       return isConfirmed;
     },
     begin: (record) => {
-      isConfirmed = !isUnconfirmed(record) || config.bootstrap === 'new';
+      isConfirmed = !(isUnconfirmed(record) || isUnplacedRestore(record)) || config.bootstrap === 'new';
     },
     check: ({ view, record, foreign, signal }) => {
       if (isUnconfirmed(record) && !isUninstalling(record)) refuseOldMesos(view.master?.version);

@@ -17,6 +17,7 @@ import { type AdoptionPorts, adoptCluster } from './adopt-cluster.ts';
 import { frameworkIdOf, notFirstStart } from './adopted-record.ts';
 import { type Findings, findOurs, type MasterFacts, readMasterFacts } from './found-seats.ts';
 import { type OldClusterPorts, refuseOldCluster } from './old-cluster.ts';
+import { isUnplacedRestore } from './seats-found-in-offers.ts';
 
 /** The initial cluster record for a scheduler with no stored state. The cluster is either new or adopted. */
 export interface FirstStart {
@@ -98,7 +99,7 @@ export async function adoptedInstead(
 ): Promise<FirstStart | null> {
   const { config, ports } = input;
   const { phase } = stored.epoch;
-  const isForming = phase === 'preparing' || phase === 'go';
+  const isForming = phase === 'preparing' || phase === 'go' || isUnplacedRestore(stored);
   if (!isForming || isUninstalling(stored) || config.bootstrap === 'new') return null;
   const findings = await findInMesos(input, signal);
   const known = new Set(seatsOf(stored).map((seat) => seat.id));

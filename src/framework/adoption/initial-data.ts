@@ -9,7 +9,7 @@ import { findArchiveEnd } from '../recovery/archive-queries.ts';
 import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import type { FirstStart } from './first-start.ts';
-import { isUnconfirmed } from './seats-found-in-offers.ts';
+import { BY_BOOTSTRAP_RESTORE, isUnconfirmed } from './seats-found-in-offers.ts';
 
 /* To start a cluster with existing data, the scheduler adds a pending recovery to the first cluster record. */
 
@@ -75,7 +75,7 @@ export async function startFromArchive(
     cluster,
     epoch: number + 1,
     kind: 'quorum-loss',
-    by: '--bootstrap=restore',
+    by: BY_BOOTSTRAP_RESTORE,
     freshId: ids.uuid(),
     wallMs: clock.wallMs(),
   });

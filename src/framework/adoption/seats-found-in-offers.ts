@@ -23,7 +23,7 @@ export interface OfferedSeatsInput {
  * Adds offered seats to the cluster record in four cases:
  * - While a cluster is being adopted, all of its offered seats are added.
  * - During bootstrap, an unrecorded seat shows that the record is outdated, so the existing cluster is adopted.
- * - If no recorded recovery ended an old epoch, that epoch's unknown volumes are kept as old disks (invariant S8).
+ * - An unknown volume of an old epoch is kept as an old disk, unless a recorded recovery knew its slot (invariant S8).
  * - On a first start, if the offers show an existing cluster, the scheduler adopts it instead of creating a new
  *   cluster. If the offers show several clusters, the record is left unchanged and the scheduler refuses to start.
  * An adopted cluster keeps its data, so any recovery for `--initial-snapshot` is dropped.
@@ -72,6 +72,14 @@ export function isUnconfirmed({ epoch, seats, leaving }: ClusterRecord): boolean
   return epoch.phase === 'preparing' && epoch.attempt === 1 && seats.length + leaving.length === 0;
 }
 
+/** `Recovery.by` of a recovery that this option has started. */
+export const BY_BOOTSTRAP_RESTORE = '--bootstrap=restore';
+
+/** Whether `--bootstrap=restore` has created the cluster record, and no member has been placed yet. */
+export function isUnplacedRestore({ recovery, seats, leaving }: ClusterRecord): boolean {
+  return recovery?.by === BY_BOOTSTRAP_RESTORE && seats.length + leaving.length === 0;
+}
+
 /** The maximum number of seats in a cluster record. */
 const SEATS_MAX = 32;
 
@@ -87,13 +95,14 @@ function withFoundSeats(record: ClusterRecord, input: OfferedSeatsInput): Cluste
 function withOldDisks(record: ClusterRecord, input: OfferedSeatsInput): ClusterRecord {
   if (record.epoch.number === 1) return record;
   const known = new Set([...seatsOf(record).map(({ id }) => id), ...input.forgotten]);
-  const isForgotten = (epoch: number): boolean =>
+  const isForgotten = ({ epoch, slot }: FoundSeat['owner']): boolean =>
     epoch < record.epoch.number &&
-    !record.recoveries.some(({ oldEpoch, result }) => result !== null && oldEpoch?.number === epoch);
+    !record.recoveries.some(
+      ({ oldEpoch, result, members }) =>
+        result !== null && oldEpoch?.number === epoch && members.some((member) => member.slot === slot),
+    );
   const found = seatsIn(input.offers, record)
-    .filter(
-      ({ owner }) => owner.cluster === record.cluster && !known.has(owner.seat) && isForgotten(owner.epoch),
-    )
+    .filter(({ owner }) => owner.cluster === record.cluster && !known.has(owner.seat) && isForgotten(owner))
     .flatMap((one) => recordedSeat(one, input) ?? [])
     .slice(0, OLD_DISKS_MAX - record.oldDisks.length)
     .map((seat) => ({ seat, recovery: null, sinceMs: input.wallMs, state: 'kept' as const }));

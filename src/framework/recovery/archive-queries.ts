@@ -1,5 +1,5 @@
 import { laterOf } from '../../backup/backend/revision-key.ts';
-import { ArchiveError } from '../../backup/errors.ts';
+import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { revisionOf, scanFulls } from '../../backup/log/full.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
@@ -35,7 +35,12 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
   const ancestry = await findAncestry(archive, null, signal);
   const revisions = [ancestry.head];
   for (const epoch of sound.slice(0, -1)) {
-    revisions.push((await findLogEnd(archive, epoch, signal)).position.lastRevision);
+    try {
+      revisions.push((await findLogEnd(archive, epoch, signal)).position.lastRevision);
+    } catch (error) {
+      // Damage in an old epoch must not block a recovery from the newest one.
+      if (!isDamage(error)) throw error;
+    }
     revisions.push(...(await scanFulls(archive, epoch, signal)).sound.map(revisionOf));
   }
   // Include the end of the log, which may be a gap. The revisions in a gap existed, but were not archived.

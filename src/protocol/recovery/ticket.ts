@@ -13,8 +13,13 @@ import { sha256Text } from './jobs.ts';
 
 /** The request header that carries a ticket. Tickets are not put in URLs, because URLs end up in logs. */
 export const TICKET_HEADER = 'etcd-mesos-ticket';
-/** How long a ticket is valid for new requests. One ticket must last for all requests of a large `build` job. */
+/** How long a ticket for a data file is valid for new requests. */
 export const TICKET_LIFETIME_MS = 3_600_000;
+/**
+ * A `build` job reads up to a day's log segments with one ticket, which can take hours. The scheduler accepts such a
+ * ticket only while the recovery and the member's task are running.
+ */
+const SOURCE_TICKET_LIFETIME_MS = 24 * TICKET_LIFETIME_MS;
 
 /** Prefixed to the signed bytes, so that a ticket's signature is never valid for an order (JSON), or vice versa. */
 const SIGNED_PREFIX = 'etcd-mesos ticket 1\n';
@@ -44,7 +49,9 @@ export function ticketClock(clock: Clock, startMs: number = clock.wallMs()): () 
 
 /** @param nowMs the time of the scheduler's {@link ticketClock} */
 export function signTicket(grant: TicketGrant, key: OrderKey, nowMs: number): string {
-  const ticket = ticketSchema.parse({ ...grant, issuedAtMs: nowMs, expiresAtMs: nowMs + TICKET_LIFETIME_MS });
+  const isSource = grant.file === 'archive' || grant.file === 'initial-snapshot';
+  const expiresAtMs = nowMs + (isSource ? SOURCE_TICKET_LIFETIME_MS : TICKET_LIFETIME_MS);
+  const ticket = ticketSchema.parse({ ...grant, issuedAtMs: nowMs, expiresAtMs });
   const body = Buffer.from(JSON.stringify(ticket)).toString('base64url');
   return `${body}.${sign(null, Buffer.from(SIGNED_PREFIX + body), key.privateKey).toString('base64url')}`;
 }

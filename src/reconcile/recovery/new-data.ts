@@ -3,6 +3,7 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { BuildSource, DataFile } from '../../protocol/recovery/jobs.ts';
+import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, isSurplus, nameOf, type Pass, seatById } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
@@ -25,7 +26,7 @@ import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 export function buildFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
   const disk = usableDisksOf(pass, recovery)[0]?.seat;
-  const addArchive = recovery.choice === 'all' && pass.seen.archive !== null;
+  const addArchive = recovery.choice === 'all' && (archiveEndOf(pass)?.newestEpoch ?? 0) > 0;
   const source = disk === undefined ? otherSourceOf(pass, recovery) : ({ kind: 'disk', addArchive } as const);
   if (source === null) {
     const problems = recovery.rejected.map(({ problem }) => problem);
@@ -62,6 +63,9 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
       recovery.rejected.push({ source: disk, problem: outcome.problem });
     else if (disk !== undefined || recovery.kind === 'restore') return { state: 'asking', message };
   }
+  // An approval of any loss was given for the source that has just failed. A corrupt disk needs its own approval.
+  if (disk !== undefined && pass.record.seats.some(isCorrupt))
+    recovery.maxLossMs ??= pass.spec.recovery.maxLossMs;
   startNextAttempt(pass, recovery);
   return 'next';
 }

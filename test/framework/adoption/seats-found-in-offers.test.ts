@@ -8,8 +8,10 @@ import {
   idleRecordFields,
   newEpoch,
 } from '../../../src/protocol/record/cluster-record.ts';
+import type { RecoveryReport } from '../../../src/protocol/record/recovery.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { offer, ROLE, RUN, record, seat } from '../fixtures.ts';
+import { RECOVERY_REPORT } from '../sample-recovery.ts';
 
 /** Builds an offer that contains a seat's unused reservation. */
 function offerOf(owned: Seat, cluster = 'cluster-1'): Offer {
@@ -69,5 +71,21 @@ describe('an offered seat of a cluster that is being formed', () => {
     const uninstall = { askedAtMs: 0, by: 'operator', confirmed: true, skipped: [] } as const;
     const before = preparing({ ...idleRecordFields(), uninstall: { ...uninstall, skipped: [] } });
     expect(recordAfter(before, offerOf(seat()))).toBe(before);
+  });
+});
+
+describe('an unknown volume of an epoch that a recovery has ended', () => {
+  const recovered = (members: RecoveryReport['members']): ClusterRecord =>
+    record({
+      epoch: { ...record().epoch, number: 2, phase: 'formed' },
+      recoveries: [{ ...RECOVERY_REPORT, members }],
+    });
+
+  it('is kept if the recovery knew no member in its slot', () => {
+    expect(recordAfter(recovered([]), offerOf(seat())).oldDisks).toMatchObject([{ state: 'kept' }]);
+  });
+
+  it('is not kept if the recovery knew a later member in its slot', () => {
+    expect(recordAfter(recovered(RECOVERY_REPORT.members), offerOf(seat())).oldDisks).toEqual([]);
   });
 });

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
+import { segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { beginEpoch } from '../../../src/backup/log/archive.ts';
 import { partsOf } from '../../../src/backup/store/store-port.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
@@ -181,4 +182,16 @@ test('the state before a restore is archived once, and is deleted if the restore
   member.write(2);
   await archived(kept);
   expect((await end()).restorable?.revision).toBe('3');
+});
+
+test('an unreadable log in an old epoch does not hide the end of the newest epoch', async () => {
+  const { clock, store, cluster, kept, end } = await archiving();
+  const source = { kind: 'restored', parent: null, firstRevision: '1000000010' } as const;
+  kept.record = { ...kept.record, epoch: { ...kept.record.epoch, number: 2, clusterId: 'def', source } };
+  kept.fullWanted = 'the new epoch needs a backup';
+  cluster.member = createFakeMember({ clusterId: 'def', firstRevision: 1_000_000_010n });
+  await clock.runUntil(() => kept.archiving.observe().verifiedFull !== null, 10_000);
+  for (let number = 1; number <= 40; number += 1)
+    store.objects.set(segmentKey(1, number), Buffer.from('garbage'));
+  expect(await end()).toMatchObject({ newestEpoch: 2, restorable: { revision: '1000000010' } });
 });

@@ -1,11 +1,6 @@
 import { sign } from 'node:crypto';
 import { expect, test } from 'vitest';
-import {
-  openTicket,
-  signTicket,
-  TICKET_LIFETIME_MS,
-  ticketClock,
-} from '../../../src/protocol/recovery/ticket.ts';
+import { openTicket, signTicket, ticketClock } from '../../../src/protocol/recovery/ticket.ts';
 import { createOrderKey, openOrder, parsePublicOrderKey } from '../../../src/protocol/signature.ts';
 
 const { key } = createOrderKey();
@@ -15,8 +10,9 @@ const ticket = signTicket(grant, key, 0);
 const [body = '', signature = ''] = ticket.split('.');
 
 test('a ticket is valid only for its cluster and its file, until it expires', () => {
-  expect(openTicket(ticket, { ...check, nowMs: () => TICKET_LIFETIME_MS - 1 })).toMatchObject(grant);
-  expect(() => openTicket(ticket, { ...check, nowMs: () => TICKET_LIFETIME_MS })).toThrow('expired');
+  const dayMs = 24 * 3_600_000;
+  expect(openTicket(ticket, { ...check, nowMs: () => dayMs - 1 })).toMatchObject(grant);
+  expect(() => openTicket(ticket, { ...check, nowMs: () => dayMs })).toThrow('expired');
   expect(() => openTicket(ticket, { ...check, cluster: 'cluster-2' })).toThrow('another cluster');
   expect(() => openTicket(ticket, { ...check, file: 'initial-snapshot' })).toThrow('another file');
 });

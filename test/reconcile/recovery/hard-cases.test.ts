@@ -173,6 +173,19 @@ describe('a disk that is known to be corrupt', () => {
     expect(world.record.oldDisks.find(({ seat }) => seat.id === 'seat-3')?.state).toBe('kept');
   });
 
+  test('needs its own approval, even if any loss was approved for a sound disk', () => {
+    const world = worldWithCorruptSeat(5, 'etcd-2', 'etcd-3', 'etcd-4');
+    world.faults.set('build etcd-1', 'unusable');
+    world.until(() => world.record.recovery !== null);
+    const { recovery } = world.record;
+    world.record = {
+      ...world.record,
+      recovery: recovery && { ...recovery, by: 'an operator', maxLossMs: null },
+    };
+    world.run(10_000);
+    expect([world.record.epoch.number, world.last?.outlook?.state]).toEqual([1, 'stuck']);
+  });
+
   test('is used as a last resort, but only with approval', () => {
     const world = worldWithCorruptSeat(3, 'etcd-1', 'etcd-2');
     world.run(60_000);
