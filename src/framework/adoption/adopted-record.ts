@@ -71,6 +71,10 @@ export function adoptRecord(input: AdoptionInput): ClusterRecord {
     ...idleRecordFields(),
     ...sizeOf(config.spec.size ?? DEFAULT_CLUSTER_SIZE, staying),
     ...parts,
+    // Only the lost record knew whether the data from before a recovery may be deleted (invariant S8).
+    keptOldData: staying
+      .map(({ id }) => id)
+      .filter((seat) => statuses.get(seat)?.recovery?.hasOldEpochs === true),
   };
 }
 

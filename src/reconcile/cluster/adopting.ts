@@ -229,6 +229,10 @@ function finishAdoption(
 ): void {
   const { record } = pass;
   const { number, attempt, token, clusterId } = origin;
+  // Only the lost record knew whether the data from before a recovery may be deleted (invariant S8).
+  record.keptOldData = record.seats
+    .filter((seat) => freshStatus(pass, seat)?.recovery?.hasOldEpochs === true)
+    .map(({ id }) => id);
   Object.assign(record.epoch, {
     number,
     attempt,

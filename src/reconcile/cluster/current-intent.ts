@@ -4,7 +4,7 @@ import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
 import { handOver, nextLeaderOf } from '../members/handover.ts';
 import { LEARNER_LAG_MS, laggingLearnerOf } from '../members/lagging-learner.ts';
-import { hasCaughtUp, type Membership, mayServeSoon } from '../members/membership.ts';
+import { hasCaughtUp, isServing, type Membership, mayServeSoon } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -52,7 +52,9 @@ export function closeIntent(pass: Pass, membership: Membership): void {
 
 function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): boolean {
   const { removing, adding, addSeat } = partiesOf(pass, membership, intent);
-  if (intent.add === null) return removing === undefined;
+  const old = intent.remove?.seat == null ? undefined : seatById(pass, intent.remove.seat);
+  const isOldBack = !intent.committed && old?.lost === null;
+  if (intent.add === null) return removing === undefined || (isOldBack && isServing(membership, old));
   if (addSeat === undefined || addSeat.lost !== null) {
     // Keep the intent until `continueIntent` has removed the lost learner from the member list.
     if (mayStillBeAdded(pass, membership, intent)) return false;
@@ -65,8 +67,7 @@ function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): bool
     if (isBlocked) return true;
     if (removing === undefined) return false;
   }
-  const old = intent.remove?.seat == null ? undefined : seatById(pass, intent.remove.seat);
-  return !intent.committed && old !== undefined && old.lost === null;
+  return isOldBack;
 }
 
 export function continueIntent(pass: Pass, membership: Membership, intent: Draft<Intent>): void {
@@ -79,8 +80,8 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
   }
   if (adding === undefined || addSeat === undefined) {
     // Keep a healthy voter until its replacement is ready, regardless of why the voter's seat was abandoned.
-    const isServing = membership.set.healthy.has(intent.remove?.memberId ?? '');
-    if (removing !== undefined && (intent.add === null || !isServing)) {
+    const isHealthy = membership.set.healthy.has(intent.remove?.memberId ?? '');
+    if (removing !== undefined && (intent.add === null || !isHealthy)) {
       // Check the replacement again, because it may have failed since the intent was created (invariant S1).
       if (addSeat !== undefined && !isPrepared(pass, addSeat)) waitForSuccessor(pass, intent);
       else remove(pass, membership, intent, removing, intent.reason);

@@ -1,6 +1,6 @@
-import { abandonSeat, PROVEN } from '../losses.ts';
+import { abandonSeat, consequencesOf, PROVEN } from '../losses.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
-import { type DraftSeat, freshStatus, type Pass, retire, seatsOf } from '../pass.ts';
+import { type DraftSeat, freshStatus, type Pass, retire, seatsOf, setAside } from '../pass.ts';
 import { closeIntent, continueIntent } from './current-intent.ts';
 import { isPrepared, orderPrepare } from './formation.ts';
 import { membersWithoutSeat, nextIntent } from './next-intent.ts';
@@ -106,7 +106,14 @@ function retireReplaced(pass: Pass, membership: Membership): void {
     if (seat.lost === null || seat.data?.started !== true) continue;
     if (isPartOfIntent(pass, seat) || memberOf(membership, seat) !== undefined) continue;
     const isReplaced = seatsOf(pass, seat.slot).some((one) => isServing(membership, one));
-    if (isReplaced) retire(pass, seat, `replaced: ${seat.lost.message}`);
+    if (!isReplaced) continue;
+    // The disk that a recovery started from is kept until that recovery has finished.
+    const report = pass.record.recoveries.find(
+      ({ state, result }) => state === 'serving' && result?.sourceSeat === seat.id,
+    );
+    if (report !== undefined && consequencesOf(seat)?.mayServe === true)
+      setAside(pass, seat, { recovery: report.id, state: 'recovered' });
+    else retire(pass, seat, `replaced: ${seat.lost.message}`);
   }
 }
 

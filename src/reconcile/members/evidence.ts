@@ -90,7 +90,7 @@ function hasRun(pass: Pass, seat: DraftSeat, { atMs }: TaskEnd): boolean {
 function recordPresence(pass: Pass, seat: DraftSeat): void {
   const status = viewOf(pass, seat)?.status ?? null;
   if (status?.task !== seat.task || seat.data?.started !== true) seat.absentMs = 0;
-  else if (isDisabled(status)) {
+  else if (isDisabled(status) || isRolledBackToEmpty(pass, seat, status)) {
     // If the supervisor's status is stale, leave `absentMs` unchanged.
     if (freshStatus(pass, seat) !== null) seat.absentMs += pass.seen.elapsedMs;
   }
@@ -192,4 +192,11 @@ function abandonIfLost(pass: Pass, mayAbandon: boolean, seat: DraftSeat): void {
   if (consequencesOf(seat)?.isProvisional === false) return;
   const found = findLoss(pass, seat, mayAbandon);
   if (found !== null) abandonSeat(seat, found);
+}
+
+/** Whether the volume of a member that has joined looks as it did before the first start. Nothing starts such a member. */
+function isRolledBackToEmpty({ record }: Pass, seat: DraftSeat, { phase }: MemberStatus): boolean {
+  const { epoch, intent } = record;
+  const isFounder = epoch.members.some((member) => member.seat === seat.id);
+  return phase === 'prepared' && epoch.phase === 'formed' && !isFounder && intent?.add?.seat !== seat.id;
 }

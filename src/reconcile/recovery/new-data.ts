@@ -155,13 +155,14 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   return 'next';
 }
 
-/** If only members that a scale-down was about to remove are left, undoes the scale-down so that they can be founders. */
+/** If only surplus members of a scale-down are left and no other seat is found, the builder founds the epoch alone. */
 function awaitFounder(pass: Pass, recovery: Recovery, builder: DraftSeat, message: string): StepResult {
-  const { scaling } = pass.record;
-  if (scaling === null || recovery.kind !== 'quorum-loss' || !isSurplus(pass, builder.slot))
-    return stalled(pass, recovery, message);
-  if (countStall(pass, recovery)) pass.record.size = scaling.from;
-  return recovering(message);
+  const mayStandIn = recovery.kind === 'quorum-loss' && isSurplus(pass, builder.slot) && mayFound(builder);
+  if (!mayStandIn) return stalled(pass, recovery, message);
+  if (!countStall(pass, recovery)) return recovering(message);
+  recovery.founders = [builder.id];
+  enterStep(pass, recovery, 'write-drafts');
+  return 'next';
 }
 
 /** Returns why an operator must approve the finished data file, or `null` if no approval is needed. */

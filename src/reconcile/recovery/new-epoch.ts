@@ -81,7 +81,7 @@ export function startEpoch(
     seat.data = { epoch: number, attempt, started: true, memberId: draft.memberId, floor: null };
     seat.absentMs = 0;
     // A move that was planned before the recovery stays planned.
-    if (consequencesOf(seat)?.mayServe === false) reinstateSeat(seat);
+    if (consequencesOf(seat)?.mayServe === false || seat.lost?.cause === 'surplus') reinstateSeat(seat);
   }
   for (const seat of [...record.seats]) {
     if (founders.every((founder) => founder.seat !== seat)) leaveOut(pass, recovery, seat);

@@ -134,7 +134,7 @@ describe('restore --to', () => {
       code: 'bad-target',
       message: expect.stringContaining("2026-12-18T12:03:00.000Z is ambiguous because the scheduler's clock"),
       hint: expect.stringMatching(
-        / revisions: 13 \(archived at 2026-12-18T12:02:00.000Z\), 15 \(archived at .*13:03/,
+        / between them: 13 \(archived at 2026-12-18T12:02:00.000Z\), 15 \(archived at .*13:03/,
       ),
     });
     for (const revision of [13n, 15n]) {

@@ -50,8 +50,12 @@ describe.skipIf(lacksZooKeeper())('an ensemble of three', () => {
 
       const [one, other] = ensemble.servers;
       await Promise.all([one?.stop(), other?.stop()]);
-      await expect(zooKeeper.session({ waitMs: 500 }).then((session) => session.get('/'))).rejects.toSatisfy(
-        isTransient,
+      // The remaining server answers reads until it notices that it has lost its quorum.
+      await until('reads to fail', PROGRESS_TIMEOUT_MS, () =>
+        zooKeeper
+          .session({ waitMs: 500 })
+          .then((current) => current.get('/'))
+          .then(() => false, isTransient),
       );
       await Promise.all([one?.start(), other?.start()]);
       await counting.awaitProgress();

@@ -216,13 +216,16 @@ test('if only an upgraded member survives, the members that join later get its v
   expect(world.record.seats.map(({ pinned }) => pinned.artifact)).toEqual(Array(3).fill(pinOf('3.6.18')));
 });
 
-test('a scale-down is undone if only surplus members survive and no agent has room', () => {
+test('a surplus member founds the epoch if no agent has room, and the scale-down continues later', () => {
   const world = new RecoveryWorld({ size: 5 });
   world.tell({ kind: 'scale', size: 3, by: 'an operator' });
   world.offersFit = false;
   world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
   world.until(() => world.record.epoch.number === 2 && world.last?.listed != null, 200, 1_000);
-  expect([world.record.size, world.report?.result?.founders]).toEqual([5, ['etcd-3', 'etcd-4']]);
+  expect(world.report?.result?.founders).toEqual(['etcd-3']);
+  world.offersFit = true;
+  world.until(() => world.isWhole(), 300, 1_000);
+  expect(world.record.seats.map(({ slot }) => slot).toSorted()).toEqual(['etcd-0', 'etcd-1', 'etcd-2']);
 });
 
 test('the loss bound includes a long time in which only Mesos could reach the members', () => {

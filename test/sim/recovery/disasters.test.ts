@@ -13,6 +13,14 @@ test.for(DISASTER_NAMES)('the disaster %s ends as expected', async (name) => {
   await hashOfPassingRun(name, 1);
 });
 
+test.for([
+  [1101, 'the source of a recovery was moved, and its disk was destroyed too early'],
+  [1127, 'the removal of a voter that had returned blocked all repairs'],
+  [2002, 'unrecovered data was deleted after the record had been lost'],
+] as const)('seed %i: %s', async ([seed]) => {
+  await hashOfPassingRun('disasters', seed);
+});
+
 test('the same seed produces the same disaster', async () => {
   expect(await hashOfPassingRun('disasters', 1)).toBe(await hashOfPassingRun('disasters', 1));
 });
