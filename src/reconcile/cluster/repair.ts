@@ -1,4 +1,5 @@
 import { abandonSeat, consequencesOf, PROVEN } from '../losses.ts';
+import { isRolledBackToEmpty } from '../members/find-loss.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, freshStatus, type Pass, retire, seatsOf, setAside } from '../pass.ts';
 import { closeIntent, continueIntent } from './current-intent.ts';
@@ -30,9 +31,13 @@ function prepareSuccessors(pass: Pass, membership: Membership): void {
     if (status === null || seat.lost !== null || seat.taskEnd !== null || seat.data?.started === true)
       continue;
     const member = memberOf(membership, seat);
+    const isBlank = status.phase === 'idle' && status.identity === null;
     if (member === undefined && !isPrepared(pass, seat)) {
       orderPrepare(pass, seat, 'a new member');
-    } else if (member !== undefined && status.phase === 'idle' && status.identity === null) {
+    } else if (
+      member !== undefined &&
+      (isBlank || (!member.isLearner && isRolledBackToEmpty(pass, seat, status)))
+    ) {
       // etcd lists this member, so its volume must have lost its data. Note in the cluster record that the seat had
       // data, because a rebuilt record may lack this fact.
       const { number: epoch, attempt } = pass.record.epoch;

@@ -5,7 +5,7 @@ import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
 import { showsEarlierEpoch } from './drafts.ts';
 import { isDisabled, needsDownload, QUICK_END_MS } from './failing-launches.ts';
-import { findLoss } from './find-loss.ts';
+import { findLoss, isRolledBackToEmpty } from './find-loss.ts';
 import { dataProblemOf, type Membership, memberOf, membershipOf } from './membership.ts';
 import { hasTimedOut, relaunchWaitMs } from './timeouts.ts';
 
@@ -192,11 +192,4 @@ function abandonIfLost(pass: Pass, mayAbandon: boolean, seat: DraftSeat): void {
   if (consequencesOf(seat)?.isProvisional === false) return;
   const found = findLoss(pass, seat, mayAbandon);
   if (found !== null) abandonSeat(seat, found);
-}
-
-/** Whether the volume of a member that has joined looks as it did before the first start. Nothing starts such a member. */
-function isRolledBackToEmpty({ record }: Pass, seat: DraftSeat, { phase }: MemberStatus): boolean {
-  const { epoch, intent } = record;
-  const isFounder = epoch.members.some((member) => member.seat === seat.id);
-  return phase === 'prepared' && epoch.phase === 'formed' && !isFounder && intent?.add?.seat !== seat.id;
 }

@@ -1,4 +1,5 @@
 import { excerpt } from '../../base/printable-text.ts';
+import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { type Loss, PROVEN } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
@@ -109,4 +110,11 @@ function silenceMs(pass: Pass, seat: DraftSeat): number {
   const view = viewOf(pass, seat);
   if (view !== undefined && view.failingMs === 0 && view.status !== null) return 0;
   return Math.max(view?.failingMs ?? 0, seat.absentMs);
+}
+
+/** Whether the volume of a member that has joined looks as it did before the first start. Nothing starts such a member. */
+export function isRolledBackToEmpty({ record }: Pass, seat: DraftSeat, { phase }: MemberStatus): boolean {
+  const { epoch, intent } = record;
+  const isFounder = epoch.members.some((member) => member.seat === seat.id);
+  return phase === 'prepared' && epoch.phase === 'formed' && !isFounder && intent?.add?.seat !== seat.id;
 }
