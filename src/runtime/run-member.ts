@@ -96,7 +96,7 @@ export async function runMember(options: {
   }
 }
 
-/** @param stop ends the task if the code cannot be loaded. The next task verifies the program and downloads it again. */
+/** @param stop ends the task if the code cannot be loaded. The next task notices the damage and downloads it again. */
 async function importJobs(stop: AbortController | null): Promise<typeof import('./member/member-jobs.ts')> {
   try {
     return await import('./member/member-jobs.ts');

@@ -43,11 +43,11 @@ const IRRELEVANT_REQUESTS = [2, 3, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 130
 
 /** Finds the end of a member's log, checking the same segments that a salvage would use. */
 export async function describeLog(files: MemberFiles, signal: AbortSignal): Promise<DiskLog> {
-  const { log, owner, damage } = await readUnappliedLog(files, signal);
+  const applied = await appliedPositionOf(files);
+  const { log, owner, damage } = await readUnappliedLog(files, applied, signal);
   const logged = log.last ?? { term: 0, index: 0 };
   // The database may already have applied the entries that a damaged log has lost.
-  const applied = damage === null ? null : await appliedPositionOf(files);
-  const isAhead = applied !== null && applied.index > logged.index;
+  const isAhead = damage !== null && applied !== null && applied.index > logged.index;
   const { term, index } = isAhead ? { term: applied.term ?? logged.term, index: applied.index } : logged;
   return {
     reading: { last: index === 0 ? null : { term: String(term), index: String(index) }, damage },
@@ -63,10 +63,11 @@ export async function planSalvage(
   upToIndex: number,
   signal: AbortSignal,
 ): Promise<SalvagePlan> {
-  const wal = await readUnappliedLog(files, signal);
+  const position = await appliedPositionOf(files);
+  const wal = await readUnappliedLog(files, position, signal);
   const { last, commitIndex, replacedAtIndex } = wal.log;
   const lastIndex = last?.index ?? 0;
-  const appliedBefore = (await appliedPositionOf(files))?.index ?? 0;
+  const appliedBefore = position?.index ?? 0;
   if (lastIndex === 0 && (wal.damage === null || appliedBefore === 0)) {
     throw new SalvageError('damaged', wal.damage ?? 'the member never received any data');
   }
@@ -98,18 +99,22 @@ export async function planSalvage(
 export const isDamagedContent = (error: unknown): error is Error =>
   error instanceof BoltError || error instanceof BackendError || error instanceof WalError;
 
-async function readUnappliedLog(files: MemberFiles, signal: AbortSignal): Promise<Wal> {
-  return await readWal(
-    files.wal,
-    (await appliedPositionOf(files))?.index ?? Number.POSITIVE_INFINITY,
-    signal,
-  );
+/** The last log entry that a database has applied. */
+interface AppliedPosition {
+  readonly term: number | null;
+  readonly index: number;
+}
+
+async function readUnappliedLog(
+  files: MemberFiles,
+  applied: AppliedPosition | null,
+  signal: AbortSignal,
+): Promise<Wal> {
+  return await readWal(files.wal, applied?.index ?? Number.POSITIVE_INFINITY, signal);
 }
 
 /** Returns `null` if the database is unusable. The log then still shows how much the member had stored. */
-async function appliedPositionOf(
-  files: MemberFiles,
-): Promise<{ readonly term: number | null; readonly index: number } | null> {
+async function appliedPositionOf(files: MemberFiles): Promise<AppliedPosition | null> {
   try {
     const backend = await openDatabase(files, DATABASE_NAME);
     return { term: await appliedTermOf(backend), index: Number(backend.consistentIndex) };

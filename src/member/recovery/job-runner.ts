@@ -74,7 +74,7 @@ export class JobRunner {
     return { ...status, progress: null, problem };
   }
 
-  /** The data file that the latest job has built. The `withdrawn` signal fires before the file is changed or deleted. */
+  /** The data file that the latest job built. The `withdrawn` signal fires before the file is changed or deleted. */
   builtFile(): {
     readonly sha256: string;
     readonly sizeBytes: number;

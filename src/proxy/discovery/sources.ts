@@ -37,8 +37,8 @@ export interface Discovery extends Sources {
 export const endpointsSchema = z.object({ view: endpointViewSchema.nullish() });
 
 /**
- * Returns the view, or throws a {@link ProxyError} if it is missing or describes another framework. Without a configured
- * name, the proxy stays with the first framework that it has found.
+ * Returns the view, or throws a {@link ProxyError} if it is missing or describes another framework. Without a
+ * configured name, the proxy stays with the first framework that it has found.
  */
 export function viewIn(
   { view }: z.infer<typeof endpointsSchema>,

@@ -112,7 +112,7 @@ function silenceMs(pass: Pass, seat: DraftSeat): number {
   return Math.max(view?.failingMs ?? 0, seat.absentMs);
 }
 
-/** Whether the volume of a member that has joined looks as it did before the first start. Nothing starts such a member. */
+/** Whether a joined member's volume looks as it did before the first start. Nothing starts such a member. */
 export function isRolledBackToEmpty({ record }: Pass, seat: DraftSeat, { phase }: MemberStatus): boolean {
   const { epoch, intent } = record;
   const isFounder = epoch.members.some((member) => member.seat === seat.id);

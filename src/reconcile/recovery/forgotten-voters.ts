@@ -3,8 +3,8 @@ import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import { slotIndexOf } from '../pass.ts';
 
 /*
- * etcd may list voters that have no seat in the cluster record. Either the cluster was adopted and some seats were never
- * found, or a recovery released a seat to make room and was then cancelled.
+ * etcd may list voters that have no seat in the cluster record. Either the cluster was adopted and some seats were
+ * never found, or a recovery released a seat to make room and was then cancelled.
  */
 
 /** Counts the members that a cancelled recovery knew, and that have since been neither replaced nor scaled away. */
@@ -17,11 +17,15 @@ function forgottenBy({ state, oldEpoch, members }: RecoveryReport, record: Clust
   return members.filter(({ slot, missing }) => missing && isVacant(slot)).length;
 }
 
+function forgottenCounts(record: ClusterRecord): readonly number[] {
+  return record.recoveries.map((report) => forgottenBy(report, record));
+}
+
 /** Returns the report that knows the most forgotten voters, if any report knows one. */
 export function reportOfForgottenVoters(record: ClusterRecord): RecoveryReport | undefined {
-  return record.recoveries
-    .filter((report) => forgottenBy(report, record) > 0)
-    .toSorted((one, other) => forgottenBy(other, record) - forgottenBy(one, record))[0];
+  const counts = forgottenCounts(record);
+  const most = Math.max(0, ...counts);
+  return most === 0 ? undefined : record.recoveries[counts.indexOf(most)];
 }
 
 export function mayHaveForgottenVoters(record: ClusterRecord): boolean {
@@ -30,6 +34,6 @@ export function mayHaveForgottenVoters(record: ClusterRecord): boolean {
 
 /** The number of voters to assume, given the number of seats on which etcd has run. */
 export function votersAtMost(record: ClusterRecord, seats: number): number {
-  const known = seats + Math.max(0, ...record.recoveries.map((report) => forgottenBy(report, record)));
+  const known = seats + Math.max(0, ...forgottenCounts(record));
   return record.epoch.source.kind === 'adopted' ? Math.max(known, record.size) : known;
 }

@@ -10,15 +10,9 @@ import { isAboutToReturn, liveStatus, type MemberFate } from './fates.ts';
 import { closeRecovery, nextEpochOf } from './lifecycle.ts';
 import { whoMayStillRun } from './lost-quorum.ts';
 import { isTooOldToJoin, mayFound } from './new-seats.ts';
+import { diskToArchive } from './old-data.ts';
 import { describeChoice } from './report-text.ts';
-import {
-  archiveEndOf,
-  disksCoveredBy,
-  isSourceCorrupt,
-  rankedDisks,
-  sourceSeatOf,
-  withoutCorrupt,
-} from './sources.ts';
+import { archiveEndOf, disksCoveredBy, isSourceCorrupt, sourceSeatOf } from './sources.ts';
 import { knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The commit point of a recovery. One write to the cluster record replaces the old epoch (invariant S5). */
@@ -130,8 +124,7 @@ function leaveOut(pass: Pass, recovery: Recovery, seat: DraftSeat): void {
 function keepUnusedData(pass: Pass, recovery: Recovery, founders: readonly Founder[]): void {
   const { record } = pass;
   // A restore has archived the members' data, unless no disk could be read.
-  const isArchived =
-    recovery.kind === 'restore' && withoutCorrupt(pass, rankedDisks(recovery.members)).length > 0;
+  const isArchived = recovery.kind === 'restore' && diskToArchive(pass, recovery) !== undefined;
   if (recovery.kind === 'initial-snapshot' || isArchived) return;
   // Any other disk that returns may be the only correct copy.
   if (isSourceCorrupt(pass, recovery)) {

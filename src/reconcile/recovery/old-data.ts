@@ -91,7 +91,7 @@ export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
  * Chooses the disk to archive. If all voters' logs were read, picks the disk with the longest log that a quorum shares.
  * That log has every acknowledged write. All its entries also survive if the restore is cancelled.
  */
-function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
+export function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
   const disks = withoutCorrupt(pass, rankedDisks(members));
   const voters = disks.filter(({ seat: id, log }) => {
     const seat = seatById(pass, id);

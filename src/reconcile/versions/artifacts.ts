@@ -94,7 +94,7 @@ export function pinnedForSlot(pass: Pass, slot: string): Pinned {
   return like?.pinned ?? { artifact: pass.spec.artifact, etcd: pass.spec.etcd };
 }
 
-/** A rollout waits for a healthy cluster, so it would wait forever for a member whose old version cannot be downloaded. */
+/** A rollout needs a healthy cluster, so it would wait forever if a member's old version cannot be downloaded. */
 function targetInsteadOfMissing(pass: Pass, { pinned, taskEnd }: DraftSeat): Pinned | null {
   const { rollout } = pass.record;
   if (rollout?.scope !== 'all' || rollout.failed !== null || taskEnd === null || !lacksArtifact(taskEnd))

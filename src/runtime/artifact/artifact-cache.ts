@@ -45,7 +45,7 @@ interface TarballIndex {
   readonly sizeBytes: number;
 }
 
-/** Copies a tarball to the cache unless an intact copy is there, and returns the copy's path. Rejects with raw system errors. */
+/** Returns the path of an intact cached copy, which is created if necessary. Rejects with raw system errors. */
 export async function cacheTarball(tarball: CachedTarball, cacheDirectory: string): Promise<string> {
   await makeDirectory(cacheDirectory);
   const { sha256, sizeBytes } = tarball;

@@ -120,7 +120,7 @@ function pinOf(
   });
 }
 
-/** Copies the tarball to the cache in case the operator changes the original. Falls back to the original, with a warning. */
+/** Caches the tarball in case the operator changes the file. If that fails, returns the original and a warning. */
 async function copyToCache(
   tarball: CachedTarball,
   cacheDirectory: string,
