@@ -6,6 +6,8 @@ import { corrupt, type Meta, PAGE_FLAG, type PageHeader, readPageHeader } from '
 const BLOCK_BYTES = 64 * 1024;
 /** The maximum number of cached blocks, which amounts to 8 MiB. */
 const BLOCKS_MAX = 128;
+/** How many blocks are read at once while the file is being read in order. */
+const RUN_BLOCKS = 4;
 /**
  * The size limit for a page, including its overflow pages. The limit is generous because one page can hold two values.
  * Each value can be as large as etcd's request limit (1.5 MiB by default).
@@ -23,6 +25,13 @@ export class PageCache {
   readonly #meta: Meta;
   /** The cached blocks, keyed by block number, oldest first. */
   readonly #blocks = new Map<number, Buffer>();
+  /**
+   * The latest blocks of a scan. They bypass the cache, because a buffer that is kept for long can be freed only by a
+   * full garbage collection. Those collections would take a third of the scan's time.
+   */
+  #run: { readonly first: number; readonly blocks: readonly Buffer[] } = { first: -1, blocks: [] };
+  /** The block that was added to the cache last. */
+  #newestBlock = -2;
 
   constructor(file: ReadableFile, meta: Meta) {
     this.#file = file;
@@ -43,20 +52,27 @@ export class PageCache {
         `page ${id} is referenced but is out of range (the file has ${this.#meta.highWater} pages)`,
       );
     }
-    const block = this.#blocks.get(this.#blockOf(id));
+    const number = this.#blockOf(id);
+    const block = this.#run.blocks[number - this.#run.first] ?? this.#blocks.get(number);
     return block === undefined ? this.#load(id) : this.#inBlock(id, block);
   }
 
   async #load(id: number): Promise<TreePage> {
     const number = this.#blockOf(id);
-    const block = await this.#read(
-      number * BLOCK_BYTES,
-      Math.min(BLOCK_BYTES, this.#endBytes - number * BLOCK_BYTES),
-    );
+    const isScan = number === this.#newestBlock + 1 || number === this.#run.first + this.#run.blocks.length;
+    const offset = number * BLOCK_BYTES;
+    const sizeBytes = Math.min((isScan ? RUN_BLOCKS : 1) * BLOCK_BYTES, this.#endBytes - offset);
+    const bytes = await this.#read(offset, sizeBytes);
+    if (isScan) this.#run = { first: number, blocks: blocksOf(bytes) };
+    else this.#remember(number, bytes);
+    return await this.#inBlock(id, bytes.subarray(0, BLOCK_BYTES));
+  }
+
+  #remember(number: number, block: Buffer): void {
     this.#blocks.set(number, block);
+    this.#newestBlock = number;
     const [oldest] = this.#blocks.keys();
     if (this.#blocks.size > BLOCKS_MAX && oldest !== undefined) this.#blocks.delete(oldest);
-    return await this.#inBlock(id, block);
   }
 
   #inBlock(id: number, block: Buffer): TreePage | Promise<TreePage> {
@@ -97,4 +113,10 @@ export class PageCache {
     if (count === sizeBytes) return bytes;
     throw new BoltError('truncated', `the database ends unexpectedly at byte ${offset + count}`);
   }
+}
+
+function blocksOf(bytes: Buffer): readonly Buffer[] {
+  return Array.from({ length: Math.ceil(bytes.length / BLOCK_BYTES) }, (_, index) =>
+    bytes.subarray(index * BLOCK_BYTES, (index + 1) * BLOCK_BYTES),
+  );
 }

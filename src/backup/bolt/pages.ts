@@ -68,7 +68,7 @@ export class Leaf {
     let [low, high] = [0, this.count];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (Buffer.compare(this.key(middle), key) < 0) low = middle + 1;
+      if (compareKey(this.#page, this.#element(middle), LEAF, key) < 0) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -106,6 +106,11 @@ export class Branch {
     return keyAt(this.#page, elementAt(index), BRANCH);
   }
 
+  /** Like `this.key(index).compare(other)`, but faster. */
+  compareKey(index: number, other: Uint8Array): number {
+    return compareKey(this.#page, elementAt(index), BRANCH, other);
+  }
+
   child(index: number): number {
     return pageIdAt(this.#page, elementAt(index) + 8);
   }
@@ -115,7 +120,7 @@ export class Branch {
     let [low, high] = [0, this.count - 1];
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
-      if (Buffer.compare(this.key(middle), key) <= 0) low = middle;
+      if (this.compareKey(middle, key) <= 0) low = middle;
       else high = middle - 1;
     }
     return low;
@@ -127,6 +132,18 @@ const elementAt = (index: number): number => PAGE_HEADER_BYTES + index * ELEMENT
 function keyAt(page: Buffer, element: number, layout: ElementLayout): Buffer {
   const start = element + page.readUInt32LE(element + layout.position);
   return page.subarray(start, start + page.readUInt32LE(element + layout.keyBytes));
+}
+
+function compareKey(page: Buffer, element: number, layout: ElementLayout, other: Uint8Array): number {
+  const start = element + page.readUInt32LE(element + layout.position);
+  return compareBytes(
+    page,
+    start,
+    start + page.readUInt32LE(element + layout.keyBytes),
+    other,
+    0,
+    other.length,
+  );
 }
 
 /** Validates a page's elements and returns how many bytes of the page are used. */
@@ -146,20 +163,29 @@ function checkElements(page: Buffer, count: number, layout: ElementLayout, name:
     if (start < dataEnd || end + valueBytes > page.length) {
       throw corrupt(`element ${index} of ${name} is out of bounds`);
     }
-    if (index > 0 && !isLess(page, lastStart, lastEnd, start, end)) {
+    if (index > 0 && compareBytes(page, lastStart, lastEnd, page, start, end) >= 0) {
       throw corrupt(`the keys of ${name} are not in order at element ${index}`);
     }
-    [lastStart, lastEnd, dataEnd] = [start, end, end + valueBytes];
+    lastStart = start;
+    lastEnd = end;
+    dataEnd = end + valueBytes;
   }
   return dataEnd;
 }
 
-/** Compares two keys of a page by their bytes. For short keys a loop is faster than `Buffer.compare`. */
-function isLess(page: Buffer, start: number, end: number, otherStart: number, otherEnd: number): boolean {
+/** Compares two ranges of bytes. For short keys, a loop is faster than `Buffer.compare` and creates no garbage. */
+function compareBytes(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  other: Uint8Array,
+  otherStart: number,
+  otherEnd: number,
+): number {
   const length = Math.min(end - start, otherEnd - otherStart);
   for (let index = 0; index < length; index += 1) {
-    const [left = 0, right = 0] = [page[start + index], page[otherStart + index]];
-    if (left !== right) return left < right;
+    const difference = (bytes[start + index] ?? 0) - (other[otherStart + index] ?? 0);
+    if (difference !== 0) return difference;
   }
-  return end - start < otherEnd - otherStart;
+  return end - start - (otherEnd - otherStart);
 }

@@ -204,8 +204,10 @@ async function* walk(
  */
 function checkBranchKeys(path: readonly Step[], previous: Buffer | null, first: Buffer, name: string): void {
   for (const { branch, index } of path.toReversed()) {
-    const key = branch.key(index);
-    if (key.compare(first) > 0 || (previous !== null && key.compare(previous) <= 0)) {
+    if (
+      branch.compareKey(index, first) > 0 ||
+      (previous !== null && branch.compareKey(index, previous) <= 0)
+    ) {
       throw corrupt(`a branch page has the wrong key for ${name}`);
     }
     if (index > 0) return;

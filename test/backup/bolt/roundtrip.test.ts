@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { PAGE_FLAG, readPageHeader } from '../../../src/backup/bolt/format.ts';
 import { openBolt } from '../../../src/backup/bolt/reader.ts';
 import { BoltWriter } from '../../../src/backup/bolt/writer.ts';
@@ -124,6 +124,21 @@ describe('the reader reads the bulk writer’s output', () => {
     const altered = Buffer.from(bytes);
     for (const broken of [0, 4096]) altered.fill(0x55, broken, broken + 80);
     await expect(openBytes(altered)).rejects.toMatchObject({ code: 'not-a-database' });
+  });
+});
+
+describe('a scan', () => {
+  it('uses large reads, and reads little twice', async () => {
+    const pairs = numbered(6000, 1000);
+    const file = await writeDatabase(new Map([['key', pairs]]));
+    const readAt = vi.fn(file.readAt);
+    const bucket = await (await openBolt({ sizeBytes: file.sizeBytes, readAt })).root.bucket(
+      Buffer.from('key'),
+    );
+    const found = await pairsOf(bucket ?? expect.unreachable());
+    expect(Buffer.concat(found.flat()).equals(Buffer.concat(pairs.flat()))).toBe(true);
+    expect(file.bytesRead / readAt.mock.calls.length).toBeGreaterThan(128 * 1024);
+    expect(file.bytesRead / file.sizeBytes).toBeLessThan(1.2);
   });
 });
 
