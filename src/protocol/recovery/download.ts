@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
-import { DeadlineError, withDeadline } from '../../base/deadline.ts';
+import { DeadlineError, orAborted, startDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type DataFileRequest, type Members, MembersError } from '../members-port.ts';
 
 /** A transfer of a data file fails if it makes no progress for this long. */
 export const TRANSFER_STALL_MS = 30_000;
+/** How often the deadline is renewed. A new deadline for every chunk would slow the transfer down. */
+const RENEW_MS = 100;
 
 /**
  * Downloads a data file from the supervisor at `from`. The iteration ends normally only if the size and the SHA-256
@@ -19,9 +21,16 @@ export async function* downloadDataFile(
   const chunks = members.dataFile(file.from, file, stop.signal)[Symbol.asyncIterator]();
   const hash = createHash('sha256');
   let sizeBytes = 0;
+  let deadline = startDeadline(clock, TRANSFER_STALL_MS, signal);
+  let renewedAtMs = clock.monotonicMs();
   try {
     for (;;) {
-      const next = await withDeadline(clock, TRANSFER_STALL_MS, signal, async () => await chunks.next());
+      if (clock.monotonicMs() - renewedAtMs >= RENEW_MS) {
+        deadline.release();
+        deadline = startDeadline(clock, TRANSFER_STALL_MS, signal);
+        renewedAtMs = clock.monotonicMs();
+      }
+      const next = await orAborted(deadline.signal, chunks.next());
       if (next.done === true) break;
       sizeBytes += next.value.length;
       if (sizeBytes > file.sizeBytes) break;
@@ -32,6 +41,7 @@ export async function* downloadDataFile(
     if (!(error instanceof DeadlineError) || signal.aborted) throw error;
     throw new MembersError('unreachable', `${file.from} has sent no data for ${TRANSFER_STALL_MS} ms`);
   } finally {
+    deadline.release();
     stop.abort();
   }
   if (sizeBytes !== file.sizeBytes) {

@@ -187,6 +187,16 @@ describe('a job', () => {
     expect(recovery().hasWorkFiles).toBe(false);
   });
 
+  test('may download for longer than the stall timeout, if data keeps arriving', async () => {
+    builder.dataFile = async function* () {
+      for (const part of [content.subarray(0, 1), content.subarray(1)]) {
+        await world.clock.sleep(TRANSFER_STALL_MS - 1_000);
+        yield part;
+      }
+    };
+    expect(await run(FETCH)).toMatchObject({ state: 'done' });
+  });
+
   test('reports progress, and is aborted when etcd is started again', async () => {
     await member.bootstrap();
     await run(READ_LOG);
