@@ -2,7 +2,7 @@ import { isClusterChange } from '../protocol/orders.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import { adopt } from './cluster/adopting.ts';
 import { continueDisruption } from './cluster/disruption.ts';
-import { form } from './cluster/formation.ts';
+import { form, refuseDefectiveEtcd } from './cluster/formation.ts';
 import { moveFromMaintenance } from './cluster/maintenance.ts';
 import { releaseUnusedSeats, repair } from './cluster/repair.ts';
 import { keepMembersRunning } from './cluster/running-members.ts';
@@ -135,7 +135,7 @@ function formOrAdopt(pass: Pass): void {
   else if (pass.record.recovery === null) form(pass);
   else {
     releaseUnusedSeats(pass, null);
-    recover(pass, null);
+    if (!refuseDefectiveEtcd(pass)) recover(pass, null);
   }
 }
 

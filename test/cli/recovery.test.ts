@@ -77,6 +77,13 @@ describe('recover', () => {
       commands: [],
       stderr: expect.stringContaining('--source disks'),
     });
+    const read = {
+      ...view,
+      recovery: { ...view.recovery, outlook: { ...OUTLOOK, choices, archiveRead: true } },
+    };
+    expect((await run('recover --host-off agent-1 --yes', '', read)).commands).toMatchObject([
+      { source: 'disks' },
+    ]);
   });
 
   test('does not approve a loss that has grown while the question was open', async () => {
@@ -111,6 +118,14 @@ describe('restore --into-cluster', () => {
     const result = await run('restore --into-cluster --to 17', 'y\n', viewWith({}), report);
     expect(result).toMatchObject({ code: 1, commands: [{ kind: 'restore', replaces: 1 }] });
     expect(result.stdout).toMatch(/discards +every write after revision 17.*cancelled: no space/s);
+  });
+
+  test('warns before it asks if the cluster has authentication enabled', async () => {
+    const blocked = [{ code: 'needs-user', slot: null, message: 'authentication is enabled' }] as const;
+    const ask = async (view: PublishedView): Promise<string> =>
+      (await run('restore --into-cluster --to 17', '\n', view)).stdout;
+    expect(await ask({ ...viewWith({}), blocked: [...blocked] })).toContain('--allow-no-authentication');
+    expect(await ask(viewWith({}))).not.toContain('authentication');
   });
 
   test.for([

@@ -15,6 +15,7 @@ export const OUTLOOK: RecoveryOutlook = {
   message: 'etcd-1 may still be running',
   knownRevision: '120',
   authentication: false,
+  archiveRead: false,
   members: [
     { slot: 'etcd-0', hostname: 'agent-0', agentId: 'S0', fate: 'present', evidence: 'it responds' },
     { slot: 'etcd-1', hostname: 'agent-1', agentId: 'S1', fate: 'unreachable', evidence: 'TASK_UNREACHABLE' },

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import type { Seat } from '../../src/protocol/record/seat.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { until } from '../wait.ts';
@@ -8,8 +7,9 @@ import { loseMajority, PAST_RESEED_TIMEOUT_MS, type RecoveryTrial, startRecovery
 
 /* One cluster goes through every disaster in turn, so each recovery also tests what the previous one left behind. */
 
-/** How long the lagging survivor stays away. The default exceeds the shortened timeouts of Mesos and the scheduler. */
-const AWAY_MS = Number(process.env['RECOVERY_AWAY_S'] ?? 0) * 1000 || PAST_RESEED_TIMEOUT_MS;
+/** How long the lagging survivor stays away. Otherwise, it only outlasts the shortened timeouts, to save time. */
+const AWAY_MS = Number(process.env['RECOVERY_AWAY_S'] ?? 0) * 1000;
+const AWAY_MS_OF_NEWEST_ETCD = 180_000;
 const MISSED_WRITES = 1_000;
 
 test.for([4, 5, 6])('etcd 3.%i survives one disaster after another', async (minor, context) => {
@@ -18,14 +18,20 @@ test.for([4, 5, 6])('etcd 3.%i survives one disaster after another', async (mino
   const args = ['--etcd-binary', path, '--archive', trial.archive];
   trial.start(...args);
   const clients = await trial.startClients();
+  const awayMs = AWAY_MS || (minor === 6 ? AWAY_MS_OF_NEWEST_ETCD : PAST_RESEED_TIMEOUT_MS);
+  const interrupted = (): Promise<void> => interrupt(trial, args);
   const disasters = {
     'the majority loses power': () => cutPower(trial, clients, 2),
     'the majority is destroyed': () => loseMajority(trial, clients),
     'all hosts lose power': () => cutPower(trial, clients, 3),
     'all hosts are reinstalled': () => loseEverything(trial, clients),
-    'only a lagging member survives': () => keepLaggingMember(trial, clients),
-    'the scheduler and a supervisor are killed during a recovery': () =>
-      keepLaggingMember(trial, clients, (survivor) => interrupt(trial, survivor, args)),
+    'only a lagging member survives': () => keepLaggingMember(trial, clients, awayMs),
+    'the majority is destroyed, and the recovery is interrupted': () =>
+      loseMajority(trial, clients, interrupted),
+    'all hosts are reinstalled, and the recovery is interrupted': () =>
+      loseEverything(trial, clients, interrupted),
+    'only a lagging member survives, and the recovery is interrupted': () =>
+      keepLaggingMember(trial, clients, PAST_RESEED_TIMEOUT_MS, interrupted),
   };
   for (const [name, run] of Object.entries(disasters)) {
     console.log(name);
@@ -45,13 +51,24 @@ async function cutPower(trial: RecoveryTrial, clients: Clients, count: number): 
   expect(await clients.lostWrites()).toEqual([]);
 }
 
-/** Nobody marks the agents as gone. Their new IDs are the only evidence that the disks are lost. */
-async function loseEverything(trial: RecoveryTrial, clients: Clients): Promise<void> {
+/** Unless the recovery must be held, nobody marks the agents as gone. Only their new IDs show that the disks are lost. */
+async function loseEverything(
+  trial: RecoveryTrial,
+  clients: Clients,
+  duringRecovery?: () => Promise<void>,
+): Promise<void> {
   const seats = await trial.members();
   const { epoch } = trial.record();
   await trial.hosts.powerOff(...seats);
   const held = await trial.heldRevision();
-  await trial.hosts.reinstall(...seats);
+  if (duringRecovery === undefined) await trial.hosts.reinstall(...seats);
+  else {
+    const [first, ...others] = seats;
+    await trial.hosts.markGone(...seats);
+    await trial.hosts.reinstall(first);
+    await duringRecovery();
+    await trial.hosts.reinstall(...others);
+  }
   const report = await trial.recovered(epoch.number + 1);
   expect(report).toMatchObject({ by: null, result: { sourceSeat: null, loss: { kind: 'possible' } } });
   await clients.expectReportedLoss(report, held);
@@ -60,7 +77,8 @@ async function loseEverything(trial: RecoveryTrial, clients: Clients): Promise<v
 async function keepLaggingMember(
   trial: RecoveryTrial,
   clients: Clients,
-  duringRecovery?: (survivor: Seat) => Promise<void>,
+  awayMs: number,
+  duringRecovery?: () => Promise<void>,
 ): Promise<void> {
   const { hosts } = trial;
   const [leader, follower, survivor] = await trial.members();
@@ -70,9 +88,9 @@ async function keepLaggingMember(
   await hosts.powerOff(leader, follower);
   const held = await trial.heldRevision();
   await hosts.markGone(leader, follower);
-  await trial.expectNoRecovery(AWAY_MS);
+  await trial.expectNoRecovery(awayMs);
   hosts.thaw(survivor);
-  await duringRecovery?.(survivor);
+  await duringRecovery?.();
   await hosts.reinstall(leader, follower);
   const report = await trial.recovered(epoch.number + 1);
   const { sourceSeat, file } = resultOf(report);
@@ -81,11 +99,13 @@ async function keepLaggingMember(
   await clients.expectReportedLoss(report, held);
 }
 
-async function interrupt(trial: RecoveryTrial, survivor: Seat, args: readonly string[]): Promise<void> {
-  const current = (): Seat => trial.record().seats.find(({ id }) => id === survivor.id) ?? survivor;
+/** Kills the scheduler, and then the builder's supervisor. The recovery must still be waiting for agents. */
+async function interrupt(trial: RecoveryTrial, args: readonly string[]): Promise<void> {
   await until('a builder', PHASE_MS_MAX, () => trial.record().recovery?.builder);
   await trial.scheduler().kill();
   trial.start(...args);
   await trial.awaitStep('fetch');
-  trial.hosts.signalSupervisor('SIGKILL', current());
+  const { seats, recovery } = trial.record();
+  const builder = seats.find(({ id }) => id === recovery?.builder?.seat);
+  trial.hosts.signalSupervisor('SIGKILL', builder ?? expect.unreachable('the recovery has no builder'));
 }

@@ -112,25 +112,28 @@ test('the members start again as they were if their data cannot be archived befo
   expect(await clients.lostWrites()).toEqual([]);
 });
 
+const SNAPSHOT_PAIR = [`${TRIAL_NAME}/from-the-snapshot`, 'kept'] as const;
+
+/** Returns the path of a file from `etcdctl snapshot save` that holds one key. */
+async function saveSnapshot(binary: EtcdBinary, directory: string): Promise<string> {
+  const file = join(directory, 'snapshot.db');
+  const source = await startLoneEtcd(binary, mkdtempSync(join(directory, 'source-')));
+  try {
+    await source.etcd3.put(SNAPSHOT_PAIR[0]).value(SNAPSHOT_PAIR[1]);
+    const etcdctl = join(dirname(binary.path), 'etcdctl');
+    await promisify(execFile)(etcdctl, ['--endpoints', source.url, 'snapshot', 'save', file]);
+  } finally {
+    await source.stop();
+  }
+  return file;
+}
+
 test.for([4, 5, 6])(
   '--initial-snapshot loads a file or URL of etcd 3.%i, but only at the first start',
   async (minor, context) => {
     const binary = releaseOf(context, minor);
     const trial = await startRecoveryTrial(context);
-    const [file, key] = [join(trial.directory, 'snapshot.db'), `${TRIAL_NAME}/from-the-snapshot`];
-    const source = await startLoneEtcd(binary, mkdtempSync(join(trial.directory, 'source-')));
-    try {
-      await source.etcd3.put(key).value('kept');
-      await promisify(execFile)(join(dirname(binary.path), 'etcdctl'), [
-        '--endpoints',
-        source.url,
-        'snapshot',
-        'save',
-        file,
-      ]);
-    } finally {
-      await source.stop();
-    }
+    const file = await saveSnapshot(binary, trial.directory);
     const server = createServer((_, response) => response.end(readFileSync(file))).listen(0, '127.0.0.1');
     context.onTestFinished(() => void server.close());
     await once(server, 'listening');
@@ -139,7 +142,7 @@ test.for([4, 5, 6])(
     trial.start(...args);
     expect((await trial.recovered(1)).kind).toBe('initial-snapshot');
     const before = await trial.settled('three members');
-    for (const seat of before.record.seats) expect([...(await keysOf(seat))]).toEqual([[key, 'kept']]);
+    for (const seat of before.record.seats) expect([...(await keysOf(seat))]).toEqual([SNAPSHOT_PAIR]);
 
     const clients = await trial.startClients();
     await trial.scheduler().stop();
@@ -153,6 +156,21 @@ test.for([4, 5, 6])(
     expect(await clients.lostWrites()).toEqual([]);
   },
 );
+
+test('a snapshot that is too new for the members’ etcd is loaded once a newer etcd is configured', async (context) => {
+  const [older, newer] = [releaseOf(context, 5), releaseOf(context, 6)];
+  const trial = await startRecoveryTrial(context);
+  const args = ['--artifact=serve', '--initial-snapshot', await saveSnapshot(newer, trial.directory)];
+  trial.start(...args, '--etcd-binary', older.path);
+  const { message } = await until('the snapshot to be rejected', PHASE_MS_MAX, async () =>
+    (await trial.scheduler().view()).blocked.find(({ code }) => code === 'recovery-impossible'),
+  );
+  expect(message).toContain('etcd 3.6 or newer');
+  await trial.scheduler().stop();
+  trial.start(...args, '--etcd-binary', newer.path);
+  await trial.recovered(1);
+  for (const seat of await trial.members()) expect([...(await keysOf(seat))]).toEqual([SNAPSHOT_PAIR]);
+});
 
 test('an archive starts a copy of its cluster, and brings the cluster itself back on a new Mesos', async (context) => {
   const original = await startRecoveryTrial(context);

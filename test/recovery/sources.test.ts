@@ -84,6 +84,25 @@ test('with --wal-disk, the only member is recovered from its database after its 
   expect((await keysOf(seat)).get(key)).toBe('kept');
 });
 
+test('five members recover from the more advanced of two disks, without an archive', async (context) => {
+  const trial = await startRecoveryTrial(context, { agents: 5 });
+  const { hosts } = trial;
+  trial.start('--cluster-size=5');
+  const clients = await trial.startClients();
+  const [, lagging, current] = await trial.members();
+  const lost = trial.record().seats.filter(({ id }) => id !== lagging.id && id !== current.id);
+  hosts.signalEtcd('SIGSTOP', lagging);
+  await clients.awaitWrites(200);
+  await hosts.powerOff(...lost);
+  const held = await trial.heldRevision(current);
+  hosts.signalEtcd('SIGKILL', lagging);
+  await hosts.replace(...lost);
+  const report = await trial.recovered(2);
+  expect(report.result).toMatchObject({ sourceSeat: current.id, loss: { kind: 'possible' } });
+  expect(report.result?.founders).toHaveLength(5);
+  await clients.expectReportedLoss(report, held);
+});
+
 test('with --storage=sandbox, the survivor’s sandbox is the source', async (context) => {
   const trial = await startRecoveryTrial(context);
   trial.start('--storage=sandbox');

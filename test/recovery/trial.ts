@@ -143,12 +143,18 @@ export function outputOf({ code, stdout, stderr }: CliResult): string {
 }
 
 /** Destroys the hosts of the leader and one follower, and checks the automatic recovery. */
-export async function loseMajority(trial: RecoveryTrial, clients: Clients): Promise<RecoveryReport> {
+export async function loseMajority(
+  trial: RecoveryTrial,
+  clients: Clients,
+  duringRecovery?: () => Promise<void>,
+): Promise<RecoveryReport> {
   const [leader, follower, survivor] = await trial.members();
   const { epoch } = trial.record();
   await trial.hosts.powerOff(leader, follower);
   const held = await trial.heldRevision(survivor);
-  await trial.hosts.replace(leader, follower);
+  await trial.hosts.markGone(leader, follower);
+  await duringRecovery?.();
+  await trial.hosts.reinstall(leader, follower);
   const report = await trial.recovered(epoch.number + 1);
   expect(report).toMatchObject({ by: null, result: { sourceSeat: survivor.id, loss: { kind: 'possible' } } });
   expect(report.result?.founders).toHaveLength(3);

@@ -56,7 +56,7 @@ async function recover(flags: Flags): Promise<void> {
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   const choice = choose(outlook, flags.source);
   const { source, loss } = choice;
-  if (flags.source === undefined && source === 'disks' && view.archive !== null) {
+  if (flags.source === undefined && source === 'disks' && view.archive !== null && !outlook.archiveRead) {
     throw new RecoveryCommandError('no-source', 'the archive has not been read, and may hold later writes', {
       hint: 'Try again in a moment. To recover without the archive, add --source disks.',
     });

@@ -12,6 +12,9 @@ import { RecoveryCommandError } from './recovery-error.ts';
 const CONSEQUENCE =
   'All members will be stopped, and clients will get errors until the restore has finished. The members’ current ' +
   'data is archived first. The revision is then raised, so watching clients must read their keys again.';
+const AUTHENTICATION =
+  'etcd authentication is enabled, but was probably disabled at that point. In that case, the restore is cancelled ' +
+  'after the members have been stopped, unless you add --allow-no-authentication.';
 
 /** Runs `etcd-mesos restore --into-cluster`. */
 export async function restoreIntoCluster(
@@ -33,7 +36,9 @@ export async function restoreIntoCluster(
   const stream = previewStream(flags);
   stream.write(textOf(labelledLines(previewLines(view, replaces, preview), paintFor(stream, process.env))));
   assertHostsOff(view, flags);
-  printConsequences(flags, [CONSEQUENCE]);
+  const hasAuthentication =
+    view.recovery.outlook?.authentication ?? view.blocked.some(({ code }) => code === 'needs-user');
+  printConsequences(flags, hasAuthentication ? [CONSEQUENCE, AUTHENTICATION] : [CONSEQUENCE]);
   if (!(await confirm('Restore now?', flags))) return;
   const { target: to, epoch } = preview.point;
   await approve(client, flags, { path: '/v1/restore', body: { to, epoch, replaces } });

@@ -29,6 +29,8 @@ export const outlookSchema = z.object({
   knownRevision: uint64Text,
   /** Whether etcd authentication was enabled. */
   authentication: z.boolean(),
+  /** Whether the archive has been read, so that `choices` includes what it offers. */
+  archiveRead: z.boolean().default(false),
   members: z.array(
     z.object({
       slot: slotName,
@@ -45,6 +47,8 @@ export const outlookSchema = z.object({
       /** A human-readable description of the data that this choice keeps. */
       keeps: z.string(),
       loss: lossSchema,
+      /** Set if the source has already failed in this recovery. The choice is useful after a repair. */
+      retry: z.literal(true).optional(),
     }),
   ),
 });

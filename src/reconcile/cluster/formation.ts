@@ -35,11 +35,7 @@ function retireLostSeats(pass: Pass): void {
 
 function prepareMembers(pass: Pass): void {
   const { epoch, size } = pass.record;
-  const refusal = retireDefectiveSeats(pass);
-  if (refusal !== null) {
-    block(pass, 'etcd-refused', null, `cannot start the cluster: ${refusal}`);
-    return;
-  }
+  if (refuseDefectiveEtcd(pass)) return;
   const ready: DraftSeat[] = [];
   for (const seat of pass.record.seats) {
     if (freshStatus(pass, seat) === null || seat.taskEnd !== null) continue;
@@ -62,9 +58,9 @@ function prepareMembers(pass: Pass): void {
 
 /**
  * Before the cluster is bootstrapped, replaces seats whose etcd version has a serious known bug. If the configured
- * tarball contains the same version, a replacement would not help, so an error message is returned.
+ * tarball contains the same version, a replacement would not help. The cluster is then blocked, and the result is `true`.
  */
-function retireDefectiveSeats(pass: Pass): string | null {
+export function refuseDefectiveEtcd(pass: Pass): boolean {
   let found: string | null = null;
   for (const seat of [...pass.record.seats]) {
     const refusal = refusalOf(etcdVersionOf(pass, seat));
@@ -72,7 +68,8 @@ function retireDefectiveSeats(pass: Pass): string | null {
     if (isSameArtifact(seat.pinned.artifact, pass.spec.artifact)) found = refusal;
     else retire(pass, seat, refusal);
   }
-  return found;
+  if (found !== null) block(pass, 'etcd-refused', null, `cannot start the cluster: ${found}`);
+  return found !== null;
 }
 
 /** Whether the seat's supervisor has created an empty data directory for the current bootstrap attempt. */

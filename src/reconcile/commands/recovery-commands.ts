@@ -1,5 +1,5 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import type { Outage, SourceChoice } from '../../protocol/record/recovery.ts';
+import type { Outage, Recovery, SourceChoice } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
 import {
@@ -112,15 +112,20 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
     choice: choice.source,
     maxLossMs: acceptedLossMs(pass, choice),
   };
-  if (recovery !== null && recovery.choice !== choice.source && recovery.step !== 'read-logs') {
-    if (choice.source === 'disks') recovery.rejected = [];
-    startNextAttempt(pass, recovery);
-  }
+  if (recovery !== null) switchSource(pass, recovery, choice);
   const { id } =
     recovery === null
       ? openRecovery(pass, fates, { kind: 'quorum-loss', ...approval })
       : Object.assign(recovery, approval);
   return { ...done(`recovering from ${choice.keeps}`), recovery: id };
+}
+
+/** Starts the recovery's build again if the operator has chosen another source, or wants to retry a source. */
+function switchSource(pass: Pass, recovery: Recovery, { source, retry }: RecoveryChoice): void {
+  if (recovery.step === 'read-logs' || (recovery.choice === source && retry === undefined)) return;
+  if (source === 'archive') recovery.rejected = recovery.rejected.filter((one) => one.source !== source);
+  else if (source === 'disks' || retry === true) recovery.rejected = [];
+  startNextAttempt(pass, recovery);
 }
 
 /** Returns the loss that the operator approved, plus a margin. A larger actual loss needs another approval. */

@@ -3,8 +3,10 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import { abandonSeat, consequencesOf } from '../losses.ts';
 import { type DraftSeat, type Pass, retire, seatsOf, slotsOf } from '../pass.ts';
+import { isSamePinned } from '../versions/artifacts.ts';
 import { isMinorUpgrade } from '../versions/etcd-upgrades.ts';
 import { isAboutToReturn, keepsFailing, liveStatus, type MemberFate } from './fates.ts';
+import { startNextAttempt } from './lifecycle.ts';
 
 /* Chooses the seats for the members of the new epoch. */
 
@@ -25,6 +27,25 @@ export function replaceUnusableSeats(pass: Pass, { members }: Recovery, fates: r
       abandonSeat(seat, { cause: status.dataProblem === 'data-foreign' ? 'foreign-data' : 'data', message });
     } else if (!hasFreePorts(status)) abandonSeat(seat, { cause: 'task-gone', message });
   }
+}
+
+/**
+ * If the recovery creates the whole cluster, replaces seats that differ from the configured version or etcd options.
+ * The operator may have changed those because the data needs a newer etcd or a higher quota, and no update can run yet.
+ */
+export function replaceOutdatedSeats(pass: Pass, recovery: Recovery): void {
+  const { spec, record } = pass;
+  const isBlank = (seat: DraftSeat): boolean => {
+    const status = liveStatus(pass, seat);
+    return seat.data === null && status?.identity === null && status.dataProblem === null;
+  };
+  // Replace all seats at once, because a new seat takes its version from the others.
+  if (recovery.members.length > 0 || !record.seats.every(isBlank)) return;
+  const outdated = record.seats.filter(({ pinned }) => !isSamePinned(pinned, spec));
+  if (outdated.length === 0) return;
+  for (const seat of outdated) retire(pass, seat, 'the configuration has changed before the first start');
+  recovery.rejected = [];
+  startNextAttempt(pass, recovery);
 }
 
 /** Returns the seats that are ready to receive the recovered data, at most one per slot. */

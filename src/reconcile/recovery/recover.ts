@@ -6,7 +6,7 @@ import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery } from './lifecycle.ts';
 import { contradictionOf } from './lost-quorum.ts';
 import { buildFile, fetchFile, stalled, writeDrafts } from './new-data.ts';
-import { replaceUnusableSeats } from './new-seats.ts';
+import { replaceOutdatedSeats, replaceUnusableSeats } from './new-seats.ts';
 import { archiveDisks, readLogs } from './old-data.ts';
 import { hasConfirmedQuorum, trackOutage } from './outage.ts';
 import { considerRecovery, PAUSED, unknownMemberOf } from './policy.ts';
@@ -44,6 +44,7 @@ function continueRecovery(
     requestSurvey(pass);
     replaceUnusableSeats(pass, recovery, fates);
   }
+  replaceOutdatedSeats(pass, recovery);
   const result = runStep(pass, recovery, fates);
   if (result === 'next') return recovering(`starting the step ${recovery.step}`);
   const { state, message } = result;

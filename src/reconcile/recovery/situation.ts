@@ -1,6 +1,7 @@
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { block, type Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
+import { archiveEndOf } from './sources.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
 /** What the scheduler is doing about a lost quorum, or why it is doing nothing. */
@@ -32,6 +33,7 @@ export function publishSituation(
     message,
     knownRevision: knownRevisionOf(pass),
     authentication,
+    archiveRead: archiveEndOf(pass) !== null,
     members: fates.map(({ seat: { slot, hostname, agentId }, fate, evidence }) => ({
       slot,
       hostname,

@@ -90,18 +90,21 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   if (revision !== null && !isRejected(recovery, 'archive')) {
     choices.push({ source: 'archive', keeps: archived, loss: lossOf(pass, [], revision) });
   }
-  // Also offer the rejected disk without the archive. If the two disagree, the archive may be the one that is wrong.
-  const hasRejectedDisk =
-    recovery?.choice === 'all' && fates.some(({ seat }) => isRejected(recovery, seat.id));
-  if (usable.length === 0 && (hasRejectedDisk || readable.length > 0)) {
-    choices.push({
-      source: 'disks',
-      keeps: hasRejectedDisk
-        ? 'the data on a rejected disk, tried again without the archive'
-        : 'the data on a disk that is known to be corrupt',
-      loss: { kind: 'possible', boundMs: null },
-    });
+  // A rejected source may have been repaired since, so offer it again.
+  const hasRejectedDisk = usable.length === 0 && fates.some(({ seat }) => isRejected(recovery, seat.id));
+  if (revision !== null && isRejected(recovery, 'archive')) {
+    const again = { loss: lossOf(pass, [], revision), retry: true } as const;
+    if (hasRejectedDisk)
+      choices.push({ source: 'all', keeps: `a rejected disk, plus ${archived}, tried again`, ...again });
+    choices.push({ source: 'archive', keeps: `${archived}, tried again`, ...again });
   }
+  const loss = { kind: 'possible', boundMs: null } as const;
+  // If the rejected disk disagrees with the archive, the archive may be wrong. Try that before a corrupt disk.
+  if (hasRejectedDisk && (recovery?.choice === 'all' || readable.length === 0)) {
+    const keeps = 'the data on a rejected disk, tried again without the archive';
+    choices.push({ source: 'disks', keeps, loss, retry: true });
+  } else if (usable.length === 0 && readable.length > 0)
+    choices.push({ source: 'disks', keeps: 'the data on a disk that is known to be corrupt', loss });
   return choices.map((choice) =>
     recovery?.file != null && choice.source === recovery.choice
       ? { ...choice, loss: lossOfRecovery(pass, recovery) }

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { unescape as percentDecoded } from 'node:querystring';
 import { ArchiveError } from '../../backup/errors.ts';
 import { openArchive } from '../../backup/log/archive.ts';
+import { checkSize } from '../../backup/recovery/suitability.ts';
 import { UnusableSourceError } from '../../backup/recovery/unusable-source.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
 import { checkSnapshotStream } from '../../backup/restore/snapshot-check.ts';
@@ -54,7 +55,8 @@ export function initialSnapshotOf(
     const source = await open(signal);
     if (source.kind === 'archive') {
       const archive = await openArchive(source.store, { archiveId: null, owner: null }, signal);
-      await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
+      const { fulls } = await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
+      checkSize(fulls[0]?.document.sizeBytes ?? 0, options.quotaBytes);
       return;
     }
     sizeBytes = await checkSnapshotStream(source.read(signal), options.quotaBytes);

@@ -20,6 +20,30 @@ const RESTORE = {
   mayDropAuthentication: false,
 } as const;
 
+describe('a rejected source', () => {
+  test.for([
+    ['the archive', true, ['etcd-0', 'etcd-1', 'etcd-2'], ['archive']],
+    ['the only disk', false, ['etcd-1', 'etcd-2'], ['disks']],
+    ['the only disk and the archive', true, ['etcd-1', 'etcd-2'], ['all', 'archive', 'disks']],
+  ] as const)('is tried again after a repair: %s', ([, hasArchive, lostSlots, sources]) => {
+    const world = new RecoveryWorld({ hasArchive });
+    for (const slot of ['etcd-0', 'etcd-1', 'etcd-2']) world.faults.set(`build ${slot}`, 'unusable');
+    world.loseAgents(...lostSlots);
+    world.run(10_000);
+    expect(world.last?.outlook).toMatchObject({
+      state: 'stuck',
+      choices: sources.map((source) => ({ source, retry: true })),
+    });
+    world.approve();
+    world.run(10_000);
+    expect(world.last?.outlook?.state).toBe('stuck');
+    world.faults.clear();
+    world.approve();
+    world.untilEpoch(2);
+    expect(world.report?.result?.sourceSeat).toBe(sources[0] === 'archive' ? null : 'seat-1');
+  });
+});
+
 describe('with sandbox storage', () => {
   function sandboxWorld(): RecoveryWorld {
     const world = new RecoveryWorld({ hasArchive: true, reseedTimeoutMs: 20_000 });

@@ -18,7 +18,10 @@ import type { Observation, RecoverySpec } from '../../../src/reconcile/observati
 import { type AddressState, type ArchiveEnd, NO_REQUESTS } from '../../../src/reconcile/recovery/requests.ts';
 import { type SmallMember, SmallWorld } from '../small-world.ts';
 
-/** A healthy {@link SmallWorld} whose supervisors run recovery jobs. A member's log index equals its revision. */
+/**
+ * A {@link SmallWorld} whose supervisors run recovery jobs. A member's log index equals its revision. The cluster is
+ * healthy, unless `isNew` is set.
+ */
 export class RecoveryWorld extends SmallWorld {
   /** The results of address probes, keyed by host name. The default is `unknown`. */
   readonly addresses = new Map<string, AddressState>();
@@ -41,12 +44,17 @@ export class RecoveryWorld extends SmallWorld {
   #history = createQuorumHistory();
 
   constructor(
-    options: Partial<RecoverySpec> & { readonly size?: number; readonly hasArchive?: boolean } = {},
+    options: Partial<RecoverySpec> & {
+      readonly size?: number;
+      readonly hasArchive?: boolean;
+      readonly isNew?: boolean;
+    } = {},
   ) {
-    const { size = 3, hasArchive = false, ...recovery } = options;
+    const { size = 3, hasArchive = false, isNew = false, ...recovery } = options;
     super(size);
     this.spec = { ...this.spec, recovery: { ...this.spec.recovery, ...recovery } };
     if (hasArchive) this.archive = { archivedRevision: '100', verifiedFull: null };
+    if (isNew) return;
     this.until(() => this.isWhole());
     this.run(3_000);
     this.story.length = 0;
