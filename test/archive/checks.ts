@@ -3,6 +3,7 @@ import { expect } from 'vitest';
 import { type EtcdBackend, openBackend } from '../../src/backup/backend/backend.ts';
 import { listKeys } from '../../src/backup/backend/key-list.ts';
 import { checkedDatabase } from '../../src/backup/backend/snapshot-file.ts';
+import { ENDED_LEASE_TTL_SECONDS } from '../../src/backup/backend/splice.ts';
 import type { Archive } from '../../src/backup/log/archive.ts';
 import { planRestore } from '../../src/backup/restore/restore-plan.ts';
 import type { RestoreReport } from '../../src/backup/restore/restore-report.ts';
@@ -13,9 +14,10 @@ import { createKvClient } from '../../src/etcd/client.ts';
 import { createWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { lookUp } from '../backup/backend-content.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
-import { never } from '../backup/sample-log.ts';
+import { contentOf, never } from '../backup/sample-log.ts';
 import { type EtcdBinary, etcdBinaries, restoreProgram } from '../real-etcd/binaries.ts';
 import { clock } from '../wait.ts';
+import type { ArchiveTarget } from './archiving.ts';
 import { type LoneEtcd, restoreSnapshot, startLoneEtcd } from './lone-etcd.ts';
 import { type Observation, observe } from './workload.ts';
 
@@ -106,13 +108,40 @@ export const plain = ({ revision, keys }: Observation) => ({
 /** The granted TTL and the attached keys of each lease, by lease ID. */
 export type Leases = Readonly<Record<string, { readonly ttl: string; readonly keys: readonly string[] }>>;
 
-export function expectedLeases(seen: Observation, granted: ReadonlyMap<bigint, bigint>): Leases {
+/**
+ * Returns the leases that ended before the archiver could read their TTL.
+ * @param ended the leases that really ended. The log must not record any other lease as ended.
+ */
+export async function leasesLoggedAsEnded(
+  target: ArchiveTarget,
+  ended: ReadonlySet<bigint>,
+): Promise<ReadonlySet<bigint>> {
+  const { leases } = await contentOf(target);
+  const logged = new Set(leases.filter(({ ttlSeconds }) => ttlSeconds === null).map(({ id }) => id));
+  const live = [...logged].filter((id) => !ended.has(id));
+  expect(live, 'live leases that the log records as ended').toEqual([]);
+  return logged;
+}
+
+/**
+ * @param loggedAsEnded see {@link leasesLoggedAsEnded}. Such a lease keeps its TTL only if the restore takes the lease
+ * from a full backup.
+ */
+export function expectedLeases(
+  seen: Observation,
+  granted: ReadonlyMap<bigint, bigint>,
+  loggedAsEnded: ReadonlySet<bigint> = new Set(),
+): Leases {
+  const ttlOf = (id: bigint): string => {
+    const ttl = String(granted.get(id));
+    return loggedAsEnded.has(id) ? expect.toBeOneOf([ttl, String(ENDED_LEASE_TTL_SECONDS)]) : ttl;
+  };
   const byLease = Map.groupBy(seen.keys, ({ lease }) => lease);
   byLease.delete('0');
   return Object.fromEntries(
     [...byLease].map(([id, keys]) => [
       id,
-      { ttl: String(granted.get(BigInt(id))), keys: keys.map(({ key }) => key.toString()).toSorted() },
+      { ttl: ttlOf(BigInt(id)), keys: keys.map(({ key }) => key.toString()).toSorted() },
     ]),
   );
 }

@@ -23,6 +23,7 @@ import {
   expectedLeases,
   expectSame,
   expectWorks,
+  leasesLoggedAsEnded,
   leasesOf,
   plain,
   restorableBinaries,
@@ -169,10 +170,13 @@ describe.for(cases)('an archived history: $name', ({ binary, isContinuous, compa
     const { backend, snapshot } = await restore(history.target, seen.revision);
     const proofOf = await hashKv(backend);
     await snapshot.close();
+    const loggedAsEnded = await leasesLoggedAsEnded(history.target, history.workload.ended);
     await withRestored(binary, snapshot.path, join(directory, 'restored'), async (etcd) => {
       expect(plain(await observe(etcd.etcd3))).toEqual(plain(seen));
       expect(await proofAt(etcd.client, seen.revision)).toEqual(proofOf);
-      expect(await leasesOf(etcd, seen)).toEqual(expectedLeases(seen, history.workload.granted));
+      expect(await leasesOf(etcd, seen)).toEqual(
+        expectedLeases(seen, history.workload.granted, loggedAsEnded),
+      );
       await expectWorks(etcd, seen);
     });
   });

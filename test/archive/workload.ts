@@ -20,6 +20,8 @@ export interface WorkloadResult {
   readonly proofs: readonly LiveProof[];
   /** The TTL of every granted lease, by ID. */
   readonly granted: ReadonlyMap<bigint, bigint>;
+  /** The IDs of the leases that were revoked or have expired. */
+  readonly ended: ReadonlySet<bigint>;
 }
 
 const ALL = { key: Buffer.of(0), range_end: Buffer.of(0) };
@@ -82,7 +84,9 @@ export async function runWorkload(
   observations.push(await observe(etcd3));
   const proof = await proofAt(client, observations.at(-1)?.revision ?? 0n);
   if (proof !== null) proofs.push(proof);
-  return { observations, proofs, granted };
+  const ended = new Set(granted.keys());
+  for (const { ID } of (await etcd3.leaseClient.leaseLeases()).leases) ended.delete(BigInt(ID));
+  return { observations, proofs, granted, ended };
 }
 
 /** Ignores a revision that is already compacted. */

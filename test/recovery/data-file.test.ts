@@ -13,6 +13,7 @@ import { type ArchivedHistory, recordArchivedHistory } from '../archive/archived
 import {
   expectedLeases,
   expectWorks,
+  leasesLoggedAsEnded,
   leasesOf,
   plain,
   restorableBinaries,
@@ -86,7 +87,8 @@ describe.for(restorableBinaries())('a data file for etcd $version.text', (binary
   });
 
   test('with a raised revision keeps keys and leases, cancels old watches and survives a restart', async () => {
-    const { observations, granted } = history.workload;
+    const { observations, granted, ended } = history.workload;
+    const loggedAsEnded = await leasesLoggedAsEnded(history.target, ended);
     const seen =
       observations.findLast(({ keys }) => keys.some(({ lease }) => lease !== '0')) ?? expect.fail('no lease');
     const built = await buildInMemory(
@@ -96,7 +98,7 @@ describe.for(restorableBinaries())('a data file for etcd $version.text', (binary
     const raised = { ...seen, revision: BigInt(built.headRevision) };
     const data = await run(built, async (etcd) => {
       expect(plain(await observe(etcd.etcd3))).toEqual(plain(raised));
-      expect(await leasesOf(etcd, seen)).toEqual(expectedLeases(seen, granted));
+      expect(await leasesOf(etcd, seen)).toEqual(expectedLeases(seen, granted, loggedAsEnded));
       const watch = recordWatch(etcd.url, seen.revision + 1n);
       await vi
         .waitFor(() => expect(() => watch.revisions()).toThrow('cancelled'), 10_000)
