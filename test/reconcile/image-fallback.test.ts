@@ -10,16 +10,18 @@ const image = (etcd: string): string =>
     etcd,
     source: { from: 'image', image: `etcd-mesos:${etcd}`, containerizer: 'mesos' },
     fallbackSha256: TARBALL,
+    filesSha256: 'f'.repeat(64),
   });
 
 type Kind = 'image' | 'tarball';
 const kindOf = ({ pinned }: Seat): Kind =>
   readPin(pinned.artifact).imageFailure === undefined ? 'image' : 'tarball';
 
-function cluster(etcd = '3.6.16'): SmallWorld {
+/** The default disk is too small for a copy of the program. */
+function cluster(etcd = '3.6.16', diskMb = 1024): SmallWorld {
   const world = new SmallWorld();
   world.clusterVersion = etcd.replace(/\d+$/, '0');
-  world.spec = { ...world.spec, artifact: image(etcd) };
+  world.spec = { ...world.spec, artifact: image(etcd), resources: { ...world.spec.resources, diskMb } };
   world.until(() => world.isWhole());
   return world;
 }
@@ -110,6 +112,28 @@ test('a failed image does not upgrade etcd to the next minor version', () => {
   const world = cluster('3.5.30');
   world.spec = { ...world.spec, artifact: image('3.6.17') };
   expect(new Set(relaunches(world, ['image']))).toEqual(new Set(['image']));
+});
+
+test('after a planned restart, a member returns to the copy on its volume if its image still fails', () => {
+  const world = cluster('3.5.30', 6656);
+  relaunches(world, ['image']);
+  world.spec = { ...world.spec, artifact: image('3.6.17') };
+  expect(relaunches(world, ['image'], 'TASK_KILLED')).toEqual(['image', 'tarball']);
+  expect(readPin(world.seat('etcd-1').pinned.artifact).etcd).toBe('3.5.30');
+});
+
+test('a failed image does not upgrade etcd to the next minor version if the volume has no copy either', () => {
+  const world = cluster('3.5.30', 6656);
+  world.spec = { ...world.spec, artifact: image('3.6.17') };
+  world.failing = () => true;
+  world.end('etcd-1', 'ended');
+  world.until(() => kindOf(world.seat('etcd-1')) === 'tarball');
+  const { task } = world.seat('etcd-1');
+  const end = { state: 'TASK_FAILED', standing: 'ended', source: 'SOURCE_EXECUTOR', reason: '' } as const;
+  const message = 'Command exited with status 11';
+  world.tasks.set(task, { kind: 'over', agentId: null, end: { ...end, message, atMs: world.nowMs } });
+  world.until(() => world.seat('etcd-1').task !== task);
+  expect(world.seat('etcd-1').pinned.artifact).toBe(image('3.5.30'));
 });
 
 test.each([true, false])(

@@ -1,13 +1,14 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
 import type { Seat, TaskEnd } from '../../src/protocol/record/seat.ts';
+import { keepsFailing } from '../../src/reconcile/recovery/fates.ts';
 import { hasVolumeCopy } from '../../src/reconcile/versions/volume-copy.ts';
 import { SmallWorld } from './small-world.ts';
 
-const tarball = (digit: string): string =>
+const tarball = (digit: string, etcd = '3.6.17'): string =>
   writePin({
     id: tarballId(digit.repeat(64)),
-    etcd: '3.6.17',
+    etcd,
     source: { from: 'scheduler' },
     filesSha256: digit.repeat(64),
   });
@@ -67,4 +68,38 @@ test('a member keeps its version although the scheduler lacks the tarball, until
   };
   expect(relaunchedAfter(KILLED.message)).toBe(tarball('a'));
   expect(relaunchedAfter('Command exited with status 11')).toBe(tarball('b'));
+});
+
+describe('a member whose copy is unusable, and whose tarball the scheduler lacks and cannot replace', () => {
+  function failToFindCopy(world: SmallWorld): void {
+    const { task } = world.seat('etcd-1');
+    world.end('etcd-1', 'ended');
+    world.tasks.set(task, { kind: 'over', agentId: null, end: { ...exited(11), atMs: world.nowMs } });
+    world.step();
+  }
+  function blocked(): SmallWorld {
+    const world = cluster();
+    world.spec = { ...world.spec, artifact: tarball('b', '3.5.30') };
+    failToFindCopy(world);
+    return world;
+  }
+
+  test('tries the copy again after a minute', () => {
+    const world = blocked();
+    world.step(59_000);
+    expect(world.last?.blocked.map(({ code }) => code)).toContain('artifact-missing');
+    expect(world.seat('etcd-1').launches).toBe(1);
+    world.until(() => world.isWhole());
+    expect(world.seat('etcd-1')).toMatchObject({ launches: 2, pinned: { artifact: tarball('a') } });
+  });
+
+  test('counts each attempt as a failed launch, so that a recovery does not wait for it forever', () => {
+    const world = blocked();
+    for (let attempt = 1; attempt <= 4; attempt += 1) {
+      world.step(60_000);
+      expect(world.seat('etcd-1').launches).toBe(1 + attempt);
+      failToFindCopy(world);
+    }
+    expect(keepsFailing(world.seat('etcd-1'))).toBe(true);
+  });
 });

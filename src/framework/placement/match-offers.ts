@@ -6,7 +6,7 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { Want } from '../../reconcile/decision.ts';
 import { nameLaunched, type PlacedSeat, seatPlaced, seatRelaunched } from '../../reconcile/seats.ts';
 import { pinnedAfterFailure } from '../../reconcile/versions/image-fallback.ts';
-import { hasVolumeCopy, volumeCopyOf } from '../../reconcile/versions/volume-copy.ts';
+import { copyToLaunch } from '../../reconcile/versions/volume-copy.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { type Ownership, ownershipOf } from '../mesos/labels.ts';
 import { createId, destroyId, reserveId, unreserveId } from '../mesos/recorded-tasks.ts';
@@ -221,7 +221,7 @@ function relaunchMember(matching: Matching, want: Want & { kind: 'relaunch' }): 
     atMs: input.wallMs,
   });
   const next = seatsOf(matching.record).find(({ id }) => id === seat.id) as Seat;
-  const copy = hasVolumeCopy(seat, run) ? volumeCopyOf(seat, run) : null;
+  const copy = copyToLaunch(input.config.spec, seat, run);
   const agent = operationsOn(matching, available.rest);
   agent.operations.push(
     ...unreserveOperations(resized?.unreserve ?? []),

@@ -3,6 +3,7 @@ import type { LogPosition, MemberStatus } from '../../protocol/member-status.ts'
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
+import { launchable } from '../versions/artifacts.ts';
 import { showsEarlierEpoch } from './drafts.ts';
 import { isDisabled, needsDownload, QUICK_END_MS } from './failing-launches.ts';
 import { findLoss, isRolledBackToEmpty } from './find-loss.ts';
@@ -60,9 +61,7 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
       return;
     case 'over':
       if (seat.taskEnd === null || outranks(evidence.end, seat.taskEnd)) {
-        if (seat.taskEnd === null && !hasRun(pass, seat, evidence.end) && !needsDownload(evidence.end)) {
-          seat.quickEnds += 1;
-        }
+        if (seat.taskEnd === null && isFailedLaunch(pass, seat, evidence.end)) seat.quickEnds += 1;
         // Restart the timeout. The agent must be back, because it reported the exit. It will soon offer a disk that the
         // cluster needs.
         if (pass.record.outage !== null && evidence.end.source !== 'SOURCE_MASTER') seat.absentMs = 0;
@@ -76,6 +75,12 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
       if (mesos.offered.get(seat.id)?.volume === true) reinstateIfReturned(pass, seat);
       return;
   }
+}
+
+/** An unusable copy on the volume counts as a failed launch only if the next task has nothing to download. */
+function isFailedLaunch(pass: Pass, seat: DraftSeat, end: TaskEnd): boolean {
+  if (hasRun(pass, seat, end)) return false;
+  return !needsDownload(end) || 'objection' in launchable(pass, seat.pinned);
 }
 
 /** Whether the launch succeeded, meaning that etcd responded and the task did not exit right away. */

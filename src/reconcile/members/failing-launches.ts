@@ -76,7 +76,7 @@ export function isPortConflict(message: string): boolean {
   return exitStatusIn(message) === TASK_EXIT.portInUse;
 }
 
-/** Whether the task exited because its volume has no usable copy of the tarball. This is not a failed launch. */
+/** Whether the task exited because its volume has no usable copy of the tarball. */
 export function needsDownload({ message }: TaskEnd): boolean {
   return exitStatusIn(message) === TASK_EXIT.needsDownload;
 }

@@ -12,7 +12,7 @@ import type { Spec } from '../observation.ts';
 import { type DraftSeat, type Pass, viewOf } from '../pass.ts';
 import { hasNeverRun, type Launchable, launchable, objectionToCurrent } from './artifacts.ts';
 import { changesMinor } from './etcd-upgrades.ts';
-import { hasVolumeCopy } from './volume-copy.ts';
+import { hasVolumeCopy, isCopyRetryDue } from './volume-copy.ts';
 
 /** An error message from Mesos is cut to this length before it is stored in the cluster record. */
 const FAILURE_CHARACTERS_MAX = 300;
@@ -23,7 +23,10 @@ export function relaunchOf(
   seat: DraftSeat,
   next: Pinned,
 ): Launchable | { readonly objection: string } {
-  return tarballInsteadOfImage(pass, seat, next) ?? launchable(pass, next, hasVolumeCopy(seat, next));
+  const chosen = tarballInsteadOfImage(pass, seat, next) ?? launchable(pass, next, hasVolumeCopy(seat, next));
+  return 'objection' in chosen && isCopyRetryDue(seat, next, pass.seen.wallMs)
+    ? launchable(pass, next, true)
+    : chosen;
 }
 
 /**
@@ -39,11 +42,13 @@ function tarballInsteadOfImage(pass: Pass, seat: DraftSeat, next: Pinned): Launc
   const pin = readPin(seat.pinned.artifact);
   const isOutdated = !isSameArtifact(next.artifact, spec.artifact);
   if (isOutdated && hasNeverRun(pass, next)) return null;
-  if (isOutdated && (spec.kept.has(pin.fallbackSha256 ?? '') || hasVolumeCopy(seat, next))) {
-    return { run: { ...next, artifact: withImageFailure(seat.pinned.artifact, failure) }, instead: null };
+  const ownTarball = { ...next, artifact: withImageFailure(seat.pinned.artifact, failure) };
+  if (isOutdated && (spec.kept.has(pin.fallbackSha256 ?? '') || hasVolumeCopy(seat, ownTarball))) {
+    return { run: ownTarball, instead: null };
   }
   // Do not fall back to a tarball with another minor version of etcd, because that change is hard to undo.
-  if (pin.imageFailure === undefined && changesMinor(pin.etcd, readPin(spec.artifact).etcd)) return null;
+  const wasRunningTarball = pin.imageFailure !== undefined && seat.quickEnds === 0;
+  if (!wasRunningTarball && changesMinor(pin.etcd, readPin(spec.artifact).etcd)) return null;
   if (objectionToCurrent(pass, next) !== null) return null;
   return {
     run: { artifact: withImageFailure(spec.artifact, failure), etcd: next.etcd },
