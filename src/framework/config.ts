@@ -3,7 +3,7 @@ import { API_LABEL } from '../protocol/api/endpoint-view.ts';
 import type { PlacementConstraint } from '../protocol/options/placement-constraint.ts';
 import type { Spec } from '../reconcile/observation.ts';
 
-/** The scheduler configuration, built from the options at startup. It contains no secrets. */
+/** The scheduler configuration, built from the options at startup. Its only secrets are credentials in tarball URIs. */
 export interface SchedulerConfig {
   readonly framework: FrameworkConfig;
   /** How long to wait for a master to accept the first subscription. 0 disables the timeout. */
@@ -17,6 +17,8 @@ export interface SchedulerConfig {
    * that cannot start the image.
    */
   readonly artifact: Artifact;
+  /** The tarball URIs with credentials. The cluster record stores them without the credentials. */
+  readonly privateUris?: readonly string[];
   readonly bootstrap: BootstrapMode;
   /** The uninstall options, or `null` if no uninstall was requested. */
   readonly uninstall: { readonly destroyData: boolean } | null;

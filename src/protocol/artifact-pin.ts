@@ -28,7 +28,7 @@ export interface ArtifactPin {
 }
 
 const sourceSchema = z.discriminatedUnion('from', [
-  /** Agents download the tarball from this URI. */
+  /** Agents download the tarball from this URI. Only earlier releases stored its credentials. */
   z.strictObject({ from: z.literal('uri'), uri: z.string().min(1) }),
   /** Agents download the tarball from a scheduler. */
   z.strictObject({ from: z.literal('scheduler') }),

@@ -5,6 +5,7 @@ import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
 import { LAUNCH_VARIABLE, LAUNCH_VERSION, type Launch } from '../../protocol/launch.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
+import { withCredentials } from '../../protocol/uri-credentials.ts';
 import type { Artifact, FrameworkConfig, SchedulerConfig, VolumeCopy } from '../config.ts';
 import { type Ownership, taskLabels } from '../mesos/labels.ts';
 import { containerOf, nodeCommandIn } from './member-container.ts';
@@ -114,21 +115,20 @@ function commandOf(input: MemberTaskInput): CommandInfo {
   return { ...common, ...tarballCommandOf(artifact, seat, heap) };
 }
 
+type ArtifactConfig = Pick<SchedulerConfig, 'spec' | 'artifact' | 'privateUris'>;
+
 /**
  * Returns the tarball, image or source checkout that a seat is set to run, as named by `pinned`. Falls back to the
  * scheduler's configured artifact if `pinned` is no longer available.
  */
-export function artifactOf(
-  pinned: string,
-  config: Pick<SchedulerConfig, 'spec' | 'artifact'>,
-): Artifact | MixedArtifact {
+export function artifactOf(pinned: string, config: ArtifactConfig): Artifact | MixedArtifact {
   const [own, supervisor] = [locate(pinned, config), config.artifact];
   if (readPin(pinned).supervisor === undefined || own.kind === 'image' || supervisor.kind === 'image')
     return own;
   return { kind: 'mixed', supervisor, etcd: own };
 }
 
-function locate(pinned: string, { spec, artifact }: Pick<SchedulerConfig, 'spec' | 'artifact'>): Artifact {
+function locate(pinned: string, { spec, artifact, privateUris = [] }: ArtifactConfig): Artifact {
   const pin = readPin(pinned);
   if (pin.source?.from === 'image' && pin.imageFailure === undefined) {
     const { image, containerizer } = pin.source;
@@ -140,7 +140,9 @@ function locate(pinned: string, { spec, artifact }: Pick<SchedulerConfig, 'spec'
   if (sha256 !== null && kept !== undefined) return { kind: 'uri', uri: kept, sha256 };
   switch (pin.source?.from) {
     case 'uri':
-      return sha256 === null ? artifact : { kind: 'uri', uri: pin.source.uri, sha256 };
+      return sha256 === null
+        ? artifact
+        : { kind: 'uri', uri: withCredentials(pin.source.uri, privateUris), sha256 };
     case 'checkout': {
       const { node, entry, etcdBinary } = pin.source;
       return { kind: 'checkout', node, entry, etcdBinary };

@@ -6,6 +6,7 @@ import { artifactPath, type ServedArtifact } from '../../framework/api/api-artif
 import type { Artifact, ImageArtifact } from '../../framework/config.ts';
 import { type ArtifactPin, readPin, tarballId, writePin } from '../../protocol/artifact-pin.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { withoutCredentials } from '../../protocol/uri-credentials.ts';
 import { fileStream } from '../http/file-response.ts';
 import { findExecutable } from '../machine/executables.ts';
 import { fileChunks, fingerprint } from '../machine/file-hash.ts';
@@ -14,6 +15,7 @@ import { buildArtifact } from './artifact.ts';
 import { type CachedTarball, cacheTarball, listTarballs } from './artifact-cache.ts';
 import { type EtcdProgram, findEtcdProgram } from './etcd-program.ts';
 import { type ManifestSummary, readManifest } from './manifest.ts';
+import { keepPrivateUris } from './private-uris.ts';
 
 /** The software that members run (Node.js, etcd-mesos and etcd), and where agents download it from. */
 export interface MemberArtifact {
@@ -24,6 +26,8 @@ export interface MemberArtifact {
   readonly served: readonly ServedArtifact[];
   /** Maps the SHA-256 of each served tarball to its URI. */
   readonly kept: ReadonlyMap<string, string>;
+  /** The current and earlier values of `--artifact-uri` that contain credentials. */
+  readonly privateUris: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -53,6 +57,7 @@ export async function prepareMemberArtifact(
   const earlier = (await listTarballs(cacheDirectory)).map((file) =>
     servedFrom(path.basename(file.path), file),
   );
+  const stored = await keepPrivateUris(options.artifactUri, cacheDirectory);
   const withEarlier = (
     current: Pick<MemberArtifact, 'artifact' | 'name'>,
     own: readonly ServedArtifact[] = [],
@@ -65,7 +70,14 @@ export async function prepareMemberArtifact(
     const image = imageOf(options, etcdVersion);
     const name =
       image === null ? current.name : pinOf(image, { fallbackSha256: own[0]?.sha256, filesSha256 });
-    return { ...current, name, served, kept, warnings };
+    return {
+      ...current,
+      name,
+      served,
+      kept,
+      privateUris: stored.uris,
+      warnings: [...warnings, ...stored.warnings],
+    };
   };
   const onlyImage = isImageOnly(options) ? imageOf(options, options.artifactEtcdVersion) : null;
   if (onlyImage !== null) return withEarlier({ artifact: onlyImage, name: pinOf(onlyImage) });
@@ -73,7 +85,8 @@ export async function prepareMemberArtifact(
   const { artifactEtcdVersion, artifactUri: uri } = options;
   if (uri !== null && options.artifactSha256 !== null) {
     const sha256 = options.artifactSha256;
-    const pin = { id: tarballId(sha256), etcd: artifactEtcdVersion, source: { from: 'uri', uri } } as const;
+    const source = { from: 'uri', uri: withoutCredentials(uri) } as const;
+    const pin = { id: tarballId(sha256), etcd: artifactEtcdVersion, source };
     return withEarlier({ artifact: { kind: 'uri', uri, sha256 }, name: writePin(pin) });
   }
   const tarball = await (options.artifactFile === null

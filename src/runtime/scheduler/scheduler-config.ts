@@ -63,6 +63,7 @@ export function schedulerConfigOf(
       },
     },
     artifact: member.artifact,
+    privateUris: member.privateUris,
     bootstrap: options.bootstrap,
     uninstall: options.uninstall === 'true' ? { destroyData: options.destroyData === 'true' } : null,
   };

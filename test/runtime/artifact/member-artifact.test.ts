@@ -1,13 +1,15 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, beforeEach, expect, test } from 'vitest';
-import { readPin } from '../../../src/protocol/artifact-pin.ts';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { artifactOf } from '../../../src/framework/tasks/member-task.ts';
+import { readPin, tarballId, writePin } from '../../../src/protocol/artifact-pin.ts';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { findEtcdFor, prepareMemberArtifact } from '../../../src/runtime/artifact/member-artifact.ts';
+import { CONFIG } from '../../framework/fixtures.ts';
 
 const optionsOf = (...argv: readonly string[]) =>
   resolveOptions({
@@ -39,6 +41,59 @@ test('a tarball at a URI is identified by its hash, and needs no local etcd', as
     source: { from: 'uri', uri: 'https://x/a.tar.gz' },
   });
   expect(served).toEqual([]);
+});
+
+describe('a URI with a password', () => {
+  const OLD = 'https://ann:hunter2@x/old.tar.gz';
+  /** Starts a scheduler. `downloadOf` returns the URI that a member with the given pin is launched with. */
+  async function start(uri: string) {
+    const options = optionsOf('--artifact-uri', uri, '--artifact-sha256', sha256(uri));
+    const member = await prepareMemberArtifact(options, null, BASE);
+    const config = { ...member, spec: { ...CONFIG.spec, artifact: member.name, kept: member.kept } };
+    const downloadOf = (pin: string): string | null => {
+      const artifact = artifactOf(pin, config);
+      return artifact.kind === 'uri' ? artifact.uri : null;
+    };
+    return { ...member, downloadOf };
+  }
+
+  test('reaches the agents, but not the cluster record', async () => {
+    const { name, downloadOf } = await start(OLD);
+    expect(readPin(name).source).toEqual({ from: 'uri', uri: 'https://x/old.tar.gz' });
+    expect(downloadOf(name)).toBe(OLD);
+  });
+
+  test('is kept in a private file for members that still run it after the option has changed', async () => {
+    const { name } = await start(OLD);
+    const cache = path.join(directory, 'state/artifacts');
+    const files = await Promise.all((await readdir(cache)).map((file) => stat(path.join(cache, file))));
+    expect(files.map(({ mode }) => mode & 0o777)).toEqual([0o600]);
+    expect((await start('https://bob:other@x/new.tar.gz')).downloadOf(name)).toBe(OLD);
+    expect((await start('https://y/new.tar.gz')).downloadOf(name)).toBe(OLD);
+  });
+
+  test.for([
+    ['https://bob:other@x/new.tar.gz', 'https://bob:other@x/old.tar.gz'],
+    ['https://bob:other@y/new.tar.gz', 'https://x/old.tar.gz'],
+    ['https://bob:other@x:8443/new.tar.gz', 'https://x/old.tar.gz'],
+    ['http://bob:other@x/new.tar.gz', 'https://x/old.tar.gz'],
+  ] as const)('is launched by a new scheduler with %s as %s', async ([current, expected]) => {
+    const { name } = await start(OLD);
+    await rm(path.join(directory, 'state'), { recursive: true, force: true });
+    expect((await start(current)).downloadOf(name)).toBe(expected);
+  });
+
+  test('is used unchanged if an earlier release stored it in the cluster record', async () => {
+    const pin = writePin({ id: tarballId(sha256(OLD)), etcd: null, source: { from: 'uri', uri: OLD } });
+    expect((await start('https://bob:other@x/new.tar.gz')).downloadOf(pin)).toBe(OLD);
+  });
+
+  test('works with a warning if the state directory cannot keep it', async () => {
+    await writeFile(path.join(directory, 'state'), '');
+    const { name, downloadOf, warnings } = await start(OLD);
+    expect(downloadOf(name)).toBe(OLD);
+    expect(warnings).toEqual([expect.not.stringContaining('hunter2')]);
+  });
 });
 
 test('a local tarball is served with its name and hash', async () => {
