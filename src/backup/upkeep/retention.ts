@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports.ts';
+import { ArchiveError, isDamage } from '../errors.ts';
 import {
   epochKey,
   fullDataKey,
@@ -42,6 +43,12 @@ export interface RemovalPlan {
    * deleted.
    */
   readonly held: string | null;
+  /** The earlier epochs whose log is too damaged to be examined. Their backups and logs are kept. */
+  readonly damagedEpochs: readonly DamagedEpoch[];
+}
+export interface DamagedEpoch {
+  readonly epoch: number;
+  readonly problem: string;
 }
 export interface RemovedFull {
   readonly name: string;
@@ -71,8 +78,15 @@ export async function planRemovals(
   const epochs = await listEpochs(archive, signal);
   const holdings: EpochHoldings[] = [];
   const leftovers: string[] = [];
+  const damagedEpochs: DamagedEpoch[] = [];
   for (const epoch of epochs) {
-    holdings.push(await holdingsOf(archive, epoch, signal));
+    const base = await baseOf(archive, epoch, signal).catch((error: unknown) => {
+      // Every decision depends on the newest epoch's log.
+      if (!isDamage(error) || epoch === epochs.at(-1)) throw error;
+      damagedEpochs.push({ epoch: epoch.document.epoch, problem: error.message });
+      return null;
+    });
+    holdings.push({ document: epoch.document, fulls: await heldFullsOf(archive, epoch, signal), base });
     leftovers.push(...(await leftoversOf(archive, epoch, nowMs, signal)));
   }
   const all = holdings.flatMap(({ fulls }) => fulls.map(({ full }) => full));
@@ -82,22 +96,27 @@ export async function planRemovals(
       all.length === 0
         ? 'there is no full backup'
         : 'the latest revision of the newest epoch cannot be restored from any full backup';
-    return { fulls: [], logs: [], epochs: [], leftovers, fullsKept: all.length, wayBack: null, held };
+    const nothing = { fulls: [], logs: [], epochs: [] };
+    return { ...nothing, leftovers, fullsKept: all.length, wayBack: null, held, damagedEpochs };
   }
-  const removed = all.filter((full) => !keeping.fulls.has(full));
+  const isSound = ({ document }: Epoch | Full): boolean =>
+    damagedEpochs.every(({ epoch }) => epoch !== document.epoch);
+  const sound = epochs.filter(isSound);
+  const removed = all.filter((full) => isSound(full) && !keeping.fulls.has(full));
   const logs: RemovedSegments[] = [];
-  for (const epoch of epochs) {
+  for (const epoch of sound) {
     const segments = await segmentsToRemove(archive, epoch, epochs, keeping, signal);
     if (segments !== null) logs.push({ epoch: epoch.document.epoch, ...segments });
   }
   return {
     fulls: removed.toSorted((left, right) => takenMs(left) - takenMs(right)).map(toRemovedFull),
     logs,
-    epochs: epochs.map(({ document }) => document.epoch).filter((epoch) => !keeping.logs.has(epoch)),
+    epochs: sound.map(({ document }) => document.epoch).filter((epoch) => !keeping.logs.has(epoch)),
     leftovers,
-    fullsKept: keeping.fulls.size,
+    fullsKept: all.length - removed.length,
     wayBack: keeping.wayBack?.name ?? null,
     held: null,
+    damagedEpochs,
   };
 }
 
@@ -106,15 +125,26 @@ function toRemovedFull(full: Full): RemovedFull {
   return { name: full.name, epoch, revision: String(revisionOf(full)), sizeBytes, finishedAtMs };
 }
 
-async function holdingsOf(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<EpochHoldings> {
+async function heldFullsOf(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<readonly HeldFull[]> {
   const fulls: HeldFull[] = [];
   for (const full of await listFulls(archive, epoch, signal)) {
     const stored = await archive.store.head(fullDataKey(epoch.document.epoch, full.name), signal);
     fulls.push({ full, isStored: stored?.sizeBytes === full.document.sizeBytes });
   }
+  return fulls;
+}
+
+async function baseOf(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<bigint | null> {
   const { header, position } = await findLogEnd(archive, epoch, signal);
-  const base = header === null ? null : await baseOfLog(archive, epoch, header, position, signal);
-  return { document: epoch.document, fulls, base };
+  return header === null ? null : await baseOfLog(archive, epoch, header, position, signal);
+}
+
+export function describeDamagedEpoch({ epoch, problem }: DamagedEpoch): string {
+  return `epoch ${epoch} is kept until its damaged log segments are repaired or deleted: ${problem}`;
 }
 
 async function leftoversOf(
@@ -212,7 +242,8 @@ const REQUEST_MS_MAX = 2 * 60_000;
 
 /**
  * Deletes the objects that the policy does not retain. Safe to retry. Rejects with an `ArchiveError` or an
- * `ArchiveStoreError`. A store timeout is reported as `unavailable`.
+ * `ArchiveStoreError`. A store timeout is reported as `unavailable`. A damaged log of an earlier epoch is reported as
+ * `corrupt`, after the other epochs have been pruned.
  */
 export async function retain(
   archive: Archive,
@@ -222,5 +253,7 @@ export async function retain(
   const { clock, signal } = options;
   const bounded = { ...archive, store: boundedStore(archive.store, clock, REQUEST_MS_MAX) };
   const plan = await planRemovals(bounded, policy, clock.wallMs(), signal);
-  return await removePlanned(bounded, plan, { signal });
+  const removed = await removePlanned(bounded, plan, { signal });
+  if (plan.damagedEpochs.length === 0) return removed;
+  throw new ArchiveError('corrupt', plan.damagedEpochs.map(describeDamagedEpoch).join('; '));
 }

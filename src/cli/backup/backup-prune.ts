@@ -36,7 +36,7 @@ export function registerPrune(command: Command): void {
     .option('--yes', 'Delete the backups; this cannot be undone')
     .addHelpText('after', '\nThe newest revision always stays restorable.')
     .action(async ({ keepFulls, keep, yes = false, ...flags }: PruneFlags) => {
-      const { openArchiveToChange, planRemovals, removePlanned } = await import(
+      const { describeDamagedEpoch, openArchiveToChange, planRemovals, removePlanned } = await import(
         '../../runtime/archive/archive-place.ts'
       );
       const { createSystemClock } = await import('../../runtime/machine/clock.ts');
@@ -44,7 +44,10 @@ export function registerPrune(command: Command): void {
       const policy = { keepFulls, keepMs: keep ?? DEFAULT_DAYS * 24 * HOUR_MS };
       const plan = await planRemovals(archive, policy, createSystemClock().wallMs(), never);
       const isJson = flags.json === true;
-      if (!isJson) process.stdout.write(renderPlan(plan, policy.keepMs, yes));
+      if (!isJson) {
+        for (const damaged of plan.damagedEpochs) process.stdout.write(`${describeDamagedEpoch(damaged)}\n`);
+        process.stdout.write(renderPlan(plan, policy.keepMs, yes));
+      }
       const removedObjects = yes ? await removePlanned(archive, plan, { signal: never }) : 0;
       if (isJson) process.stdout.write(`${prettyJson({ ...plan, removedObjects })}\n`);
       else if (yes) process.stdout.write(`${countOf(removedObjects, 'object')} deleted\n`);

@@ -131,7 +131,12 @@ export async function synthesizeWithin(
 }
 
 export { readReports } from '../../backup/log/recovery-reports.ts';
-export { planRemovals, type RemovalPlan, removePlanned } from '../../backup/upkeep/retention.ts';
+export {
+  describeDamagedEpoch,
+  planRemovals,
+  type RemovalPlan,
+  removePlanned,
+} from '../../backup/upkeep/retention.ts';
 export type { ArchiveSurvey, FullSurvey, Problem } from '../../backup/upkeep/survey.ts';
 export { findFull, surveyArchive } from '../../backup/upkeep/survey.ts';
 export type { Synthesis } from '../../backup/upkeep/synthesis.ts';

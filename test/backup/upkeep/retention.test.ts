@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { encodeDocument, type FullDocument } from '../../../src/backup/format/documents.ts';
-import { fullDataKey, fullKey, fullName } from '../../../src/backup/format/object-keys.ts';
+import { fullDataKey, fullKey, fullName, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, createArchive, type Epoch } from '../../../src/backup/log/archive.ts';
 import { listFulls, revisionOf } from '../../../src/backup/log/full.ts';
 import { findBounds } from '../../../src/backup/log/log-search.ts';
@@ -254,6 +254,48 @@ describe('an unusable full backup', () => {
     for (const day of [10, 58.9, 59.5]) await store.put(leftover(day), Buffer.alloc(7), put);
     const plan = await planRemovals(archive, { keepFulls: 100, keepMs: 0 }, 60 * DAY_MS, never);
     expect([...removalsOf(plan)]).toEqual([leftover(10), leftover(58.9)]);
+  });
+});
+
+describe('a log whose last segments are all unreadable', () => {
+  const policy = { keepFulls: 1, keepMs: 0 };
+  const options = { clock: { ...clock, wallMs: () => 99 * DAY_MS }, signal: never };
+
+  async function damaged() {
+    const place = await sixtyDays();
+    const { last } = (await findBounds(place.archive, place.epoch, never)) ?? expect.fail('there is no log');
+    const segments = Array.from({ length: 20 }, (_, back) => segmentKey(1, last - back));
+    for (const key of segments) place.store.objects.set(key, Buffer.alloc(100, 7));
+    return { ...place, segments };
+  }
+
+  test('keeps its epoch and is reported, while the other epochs are pruned', async () => {
+    const { store, archive, segments } = await damaged();
+    const before = [...store.objects.keys()];
+    const parent = { epoch: 1, forkRevision: '600', logEnd: null };
+    const epoch = await beginEpoch(archive, { epoch: 2, clusterId: 'c2', parent, atMs: 60 * DAY_MS }, never);
+    const [old, newest] = [await putFull(archive, epoch, 600n, 61), await putFull(archive, epoch, 601n, 62)];
+    expect(await planRemovals(archive, policy, 99 * DAY_MS, never)).toMatchObject({
+      fulls: [{ name: old }],
+      logs: [],
+      epochs: [],
+      fullsKept: 61,
+      damagedEpochs: [{ epoch: 1, problem: expect.stringContaining('none of the last 16 segments') }],
+    });
+    await expect(retain(archive, policy, options)).rejects.toThrow('epoch 1 is kept');
+    expect((await listFulls(archive, epoch, never)).map(({ name }) => name)).toEqual([newest]);
+    expect(before.filter((key) => !store.objects.has(key))).toEqual([]);
+
+    for (const key of segments) store.objects.delete(key);
+    await retain(archive, policy, options);
+    expect(before.filter((key) => store.objects.has(key))).toEqual(['archive.json']);
+  });
+
+  test('prevents every removal if it belongs to the newest epoch', async () => {
+    const { store, archive } = await damaged();
+    const { size } = store.objects;
+    await expect(retain(archive, policy, options)).rejects.toMatchObject({ code: 'corrupt' });
+    expect(store.objects.size).toBe(size);
   });
 });
 
