@@ -4,6 +4,7 @@ import { expect, type TestContext } from 'vitest';
 import { createKvClient } from '../../src/etcd/client.ts';
 import type { KvClient } from '../../src/etcd/port.ts';
 import { clientUrlOf, type Launch, peerUrlOf, supervisorUrlOf } from '../../src/protocol/launch.ts';
+import type { Order } from '../../src/protocol/orders.ts';
 import type { DataFile, Job, JobStatus } from '../../src/protocol/recovery/jobs.ts';
 import { signTicket } from '../../src/protocol/recovery/ticket.ts';
 import { createSystemClock } from '../../src/runtime/machine/clock.ts';
@@ -50,12 +51,13 @@ export async function withKeys<T>(member: SupervisedMember, use: (keys: KvClient
   }
 }
 
-export async function beginJob(member: SupervisedMember, job: Job): Promise<void> {
+/** @param served gives the job access to a scheduler's archive */
+export async function beginJob(member: SupervisedMember, job: Job, served?: Order['access']): Promise<void> {
   const { cluster, task } = member.launch;
   const file = job.kind === 'fetch' ? job.sha256 : 'archive';
-  const access = accessWith(
-    signTicket({ cluster, file, recipient: task, generation: OLD_EPOCH.generation }, key, 0),
-  );
+  const access =
+    served ??
+    accessWith(signTicket({ cluster, file, recipient: task, generation: OLD_EPOCH.generation }, key, 0));
   expect(await member.order(runJob(job, randomUUID()), { ...OLD_EPOCH, access })).toMatchObject({
     outcome: 'done',
   });
@@ -65,8 +67,9 @@ export async function finishJob(
   member: SupervisedMember,
   job: Job,
   state: JobStatus['state'] = 'done',
+  served?: Order['access'],
 ): Promise<JobStatus> {
-  await beginJob(member, job);
+  await beginJob(member, job, served);
   const { recovery } = await member.statusWhere(
     'the job has ended',
     (now) => now.recovery?.job?.state !== 'running',
@@ -76,12 +79,14 @@ export async function finishJob(
   return recovery?.job ?? expect.unreachable();
 }
 
-/** Builds the data file from the builder's disk, and gives every member a draft. */
+/** Builds the data file, by default from the builder's disk, and gives every member a draft. */
 export async function writeDrafts(
   builder: SupervisedMember,
   others: readonly SupervisedMember[],
+  build: Job = BUILD,
+  served?: Order['access'],
 ): Promise<DataFile> {
-  const { result } = await finishJob(builder, BUILD);
+  const { result } = await finishJob(builder, build, 'done', served);
   const file = result?.kind === 'build' ? result.file : expect.unreachable();
   const { sha256, sizeBytes } = file;
   const fetch: Job = { kind: 'fetch', from: supervisorUrlOf(builder.launch), sha256, sizeBytes };
