@@ -11,6 +11,12 @@ import { type AddNote, committedData, type SourceData } from './source-data.ts';
 import { isDataError, UnusableSourceError } from './unusable-source.ts';
 import { WorkingCopy } from './working-copy.ts';
 
+/**
+ * The log is added to a disk only if the archive has at most this many later full backups. A longer log may not fit on
+ * the volume, because the log between two backups can reach half of the quota.
+ */
+const LATER_FULLS_MAX = 1;
+
 /** Salvages the member's disk without reading the archive. */
 export async function fromDisk(extent: SalvageExtent, ports: BuildPorts): Promise<SourceData> {
   const { file, committedRevision } = await ports.salvage(extent);
@@ -24,7 +30,11 @@ export async function fromDiskAndArchive(ports: BuildPorts, note: AddNote): Prom
   // Open the archive first, so that an unavailable store fails the job before the salvage starts.
   const history = await historyOfDisk(ports, note);
   if (history === null) return await fromDisk('whole-log', ports);
-  const data = await preferLaterBackup(await withLog('whole-log', history, ports), history, ports);
+  const data = await preferLaterBackup(
+    await withLog('whole-log', history, ports, LATER_FULLS_MAX),
+    history,
+    ports,
+  );
   await addNewerAuth(data.copy, history);
   noteShortfall(history, data);
   return data;
@@ -51,12 +61,13 @@ async function historyOfDisk(ports: BuildPorts, note: AddNote): Promise<Archived
 
 /**
  * Salvages the disk and appends the archive's log. If disk and archive differ (a fork), starts over without the disk's
- * uncommitted entries.
+ * uncommitted entries. Appends nothing if more than `laterFullsMax` full backups are newer than the disk.
  */
 async function withLog(
   extent: SalvageExtent,
   history: ArchivedHistory,
   ports: BuildPorts,
+  laterFullsMax: number,
 ): Promise<SourceData> {
   const disk = await fromDisk(extent, ports);
   const { copy, committedRevision } = disk;
@@ -64,16 +75,20 @@ async function withLog(
   const { confirmedRevision, forkRevision } = await compareOverlap(copy.backend, committedRevision, history);
   if (forkRevision !== null) {
     if (forkRevision <= committedRevision) throw contradiction(`they differ at revision ${forkRevision}`);
-    return { ...(await withLog('committed', history, ports)), forkRevision };
+    return { ...(await withLog('committed', history, ports, laterFullsMax)), forkRevision };
   }
   // Append the log only if all of the disk's revisions are confirmed. An unconfirmed revision may hide a fork.
   const isConfirmed = confirmedRevision >= revision;
-  if (isConfirmed) await history.extend(copy, history.reachFrom(revision));
+  const laterFulls = history.ancestry.fulls.filter((full) => revisionOf(full) > revision).length;
+  if (isConfirmed && laterFulls <= laterFullsMax) await history.extend(copy, history.reachFrom(revision));
   const hash = await history.compareHash(copy);
   if (hash !== null && hash.mismatch !== null) {
     if (isConfirmed || hash.revision <= confirmedRevision) throw contradiction(hash.mismatch);
     // A hash does not show where the fork is, so report the earliest possible revision.
-    return { ...(await withLog('committed', history, ports)), forkRevision: confirmedRevision + 1n };
+    return {
+      ...(await withLog('committed', history, ports, laterFullsMax)),
+      forkRevision: confirmedRevision + 1n,
+    };
   }
   const committed = isConfirmed ? copy.backend.revision : confirmedRevision;
   return {
@@ -84,7 +99,7 @@ async function withLog(
   };
 }
 
-/** Uses a full backup instead of the disk if that restores a later revision, as it can after a gap in the log. */
+/** Uses a full backup instead of the disk if that restores a later revision. */
 async function preferLaterBackup(
   disk: SourceData,
   history: ArchivedHistory,
@@ -93,8 +108,7 @@ async function preferLaterBackup(
   const { backend } = disk.copy;
   // If the disk's last revisions may be uncommitted, prefer a backup even if it only reaches the same revision.
   const atLeast = laterOf(backend.revision, disk.committedRevision + 1n);
-  // If the disk has no uncommitted revisions, the log was already appended up to its first gap or damage. A restore
-  // from an older backup would stop at the same point.
+  // If the disk has no uncommitted revisions, a backup that is older than the disk's data reaches no further.
   const hasTail = disk.committedRevision < backend.revision;
   const candidates = candidatesOf(history).filter(
     ({ full, to }) => (hasTail ? to : revisionOf(full)) >= atLeast,
@@ -105,14 +119,14 @@ async function preferLaterBackup(
     const data = await fromBackups(history, candidates, atLeast, ports);
     if (hasNewerAuth(auth, data.copy.backend)) await data.copy.replaceAuth(auth);
     history.note(
-      `A full backup was used instead of the disk, because the disk’s data could not be extended with the log ` +
-        `after revision ${disk.committedRevision}.`,
+      `A full backup was used instead of the disk, because the log after revision ${disk.committedRevision} ` +
+        'is incomplete or too long to be added to the disk’s data.',
     );
     return { ...data, forkRevision: disk.forkRevision };
   } catch (error) {
     if (!isDataError(error)) throw error;
     // Trying the backups has overwritten the salvaged copy of the disk, so create that copy again.
-    return await withLog('whole-log', history, ports);
+    return await withLog('whole-log', history, ports, Number.POSITIVE_INFINITY);
   }
 }
 

@@ -131,6 +131,17 @@ describe('an incomplete archive', () => {
     await expectHistory(await build(await at(25)), 30, { files: ['whole-log', 'empty', 'whole-log'] });
   });
 
+  test('replaces a disk that is two full backups behind, unless both backups are damaged', async () => {
+    await model.log(puts(11, 60));
+    const first = await model.full(await at(35));
+    await expectHistory(await build(await at(25)), 60, { diskRevision: '25', files: ['whole-log'] });
+    const second = await model.full(await at(50));
+    await expectHistory(await build(await at(25)), 60, { diskRevision: null, files: ['whole-log', 'empty'] });
+    model.damage(first);
+    model.damage(second);
+    await expectHistory(await build(await at(25)), 60, { diskRevision: '25' });
+  });
+
   test('provides the revisions before a damaged segment, or a full backup after it', async () => {
     await model.log(puts(11, 30));
     const key = await model.log(puts(31, 60));
