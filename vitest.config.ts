@@ -84,7 +84,7 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   archive: { include: [below('archive')], timeoutMs: 300_000 },
   recovery: { include: [below('recovery')], timeoutMs: 900_000 },
   'recovery-real-mesos': {
-    include: ['test/recovery/disasters.test.ts'],
+    include: ['test/recovery/{disasters,old-epoch,policy,restoring,sources}.test.ts'],
     timeoutMs: 900_000,
     env: { ETCD_MESOS_TEST_ON: 'posix' },
   },

@@ -89,7 +89,7 @@ const STAGES: readonly Stage[] = [
   { ...withProcesses('archive', 30), onlyNamed: true },
   { ...withProcesses('operations', 40), onlyNamed: true },
   { ...withProcesses('recovery', 60), onlyNamed: true },
-  { ...withProcesses('recovery-real-mesos', 30), obstacle: whyNoMesos, onlyNamed: true },
+  { ...withProcesses('recovery-real-mesos', 60), obstacle: whyNoMesos, onlyNamed: true },
   { ...withProcesses('proxy', 30), onlyNamed: true },
   { ...withProcesses('proxy-real-mesos', 30), obstacle: whyNoMesos, onlyNamed: true },
   { ...withProcesses('k8s', 30, 1), onlyNamed: true },
