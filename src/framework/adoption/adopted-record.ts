@@ -8,6 +8,7 @@ import {
   RECORD_SCHEMA_VERSION,
 } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { oldDataToKeep } from '../../reconcile/cluster/adopting.ts';
 import { tokenOf } from '../../reconcile/cluster/formation.ts';
 import { PROVEN } from '../../reconcile/losses.ts';
 import { slotIndexOf } from '../../reconcile/pass.ts';
@@ -71,10 +72,7 @@ export function adoptRecord(input: AdoptionInput): ClusterRecord {
     ...idleRecordFields(),
     ...sizeOf(config.spec.size ?? DEFAULT_CLUSTER_SIZE, staying),
     ...parts,
-    // Only the lost record knew whether the data from before a recovery may be deleted (invariant S8).
-    keptOldData: staying
-      .map(({ id }) => id)
-      .filter((seat) => statuses.get(seat)?.recovery?.hasOldEpochs === true),
+    keptOldData: oldDataToKeep(parts.seats, (seat) => statuses.get(seat.id)),
   };
 }
 

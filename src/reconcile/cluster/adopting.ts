@@ -229,10 +229,7 @@ function finishAdoption(
 ): void {
   const { record } = pass;
   const { number, attempt, token, clusterId } = origin;
-  // Only the lost record knew whether the data from before a recovery may be deleted (invariant S8).
-  record.keptOldData = record.seats
-    .filter((seat) => freshStatus(pass, seat)?.recovery?.hasOldEpochs === true)
-    .map(({ id }) => id);
+  record.keptOldData = oldDataToKeep(record.seats, (seat) => freshStatus(pass, seat));
   Object.assign(record.epoch, {
     number,
     attempt,
@@ -258,6 +255,17 @@ function finishAdoption(
       seat.data = dataOf(origin);
     }
   }
+}
+
+/**
+ * Returns the IDs of the adopted seats that hold data from before a recovery. Only the lost record knew whether that
+ * data may be deleted (invariant S8).
+ */
+export function oldDataToKeep<T extends { readonly id: string }>(
+  seats: readonly T[],
+  statusOf: (seat: T) => MemberStatus | null | undefined,
+): string[] {
+  return seats.filter((seat) => statusOf(seat)?.recovery?.hasOldEpochs === true).map(({ id }) => id);
 }
 
 function dataOf({ number, attempt }: ClusterOrigin): NonNullable<DraftSeat['data']> {
