@@ -430,7 +430,8 @@ export function createWorld(options: WorldOptions): World {
   const startAgent = (host: string) => {
     const agent = mesos.agentAt(host);
     if (agent.up) return;
-    if (poweredOff.delete(host)) epochs.vouchedHosts.delete(host);
+    // Marking an agent as gone cannot be undone, so a reboot does not withdraw that confirmation.
+    if (poweredOff.delete(host) && !markedGone.has(agent.agentId())) epochs.vouchedHosts.delete(host);
     for (const containerId of containersOf(host).lost()) {
       agent.containerEvent(containerId, { kind: 'executor-terminated' });
     }

@@ -17,6 +17,7 @@ test.for([
   [1101, 'the source of a recovery was moved, and its disk was destroyed too early'],
   [1127, 'the removal of a voter that had returned blocked all repairs'],
   [2002, 'unrecovered data was deleted after the record had been lost'],
+  [2094, 'the check of the loss bound forgot that an agent was marked gone when its host rebooted'],
 ] as const)('seed %i: %s', async ([seed]) => {
   await hashOfPassingRun('disasters', seed);
 });
