@@ -33,6 +33,7 @@ beforeEach(() => {
     supervised: () => false,
     watched: () => true,
     reachableSeats: () => reachableSeats,
+    isVouchedFor: (host) => host === 'off',
     unreachableTimeoutMs: 20_000,
   });
   etcd = createModelEtcd({
@@ -57,6 +58,7 @@ function recordOf(epoch: Partial<ClusterRecord['epoch']>, intent: unknown = null
     leaving: [],
     disruption: null,
     space: null,
+    recovery: null,
     intent,
   };
   return partial as unknown as ClusterRecord;
@@ -322,6 +324,16 @@ describe('the invariant checkers', () => {
     await advance(19_000);
     invariants.recordStored(withAbandonedSeat);
     expect(violated()).toEqual(['timeout']);
+  });
+
+  test.for([
+    { host: 'off', recovery: {}, expected: [] },
+    { host: 'off', recovery: null, expected: ['timeout'] },
+    { host: 'on', recovery: {}, expected: ['timeout'] },
+  ])('timeout: only a recovery may skip it, and only for a host that is off (%#)', (given) => {
+    const seats = [{ id: 'seat-1', host: given.host, lost: { cause: 'unreachable' } }];
+    invariants.recordStored({ ...record, seats, recovery: given.recovery } as unknown as ClusterRecord);
+    expect(violated()).toEqual(given.expected);
   });
 
   test('timeout: a restored record may contain seats that were abandoned earlier', async () => {

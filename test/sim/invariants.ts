@@ -74,6 +74,8 @@ export interface InvariantsOptions {
   readonly watched: (host: string) => boolean;
   /** Seats whose supervisor runs on an agent that the master can reach. */
   readonly reachableSeats: () => Iterable<string>;
+  /** Whether somebody has declared this host to be switched off. */
+  readonly isVouchedFor: (host: string) => boolean;
   /** How long a member may be unreachable before its seat is abandoned. */
   readonly unreachableTimeoutMs: number;
 }
@@ -185,12 +187,17 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     }
   };
 
-  /** Checks that no seat is abandoned before the full timeout has elapsed, even if the wall clocks jump. */
+  /**
+   * Checks that no seat is abandoned before the full timeout has elapsed, even if the wall clocks jump. A recovery need
+   * not wait for a host that somebody has declared to be switched off.
+   */
   const recordStored = (record: ClusterRecord) => {
     const nowMs = clock.monotonicMs();
     for (const { id } of record.seats) recordedSince.set(id, recordedSince.get(id) ?? nowMs);
     const absent = absentIn(record);
-    for (const seat of absent.filter((id) => !abandoned.has(id))) {
+    for (const { id: seat, host } of record.seats) {
+      if (!absent.includes(seat) || abandoned.has(seat)) continue;
+      if (record.recovery !== null && options.isVouchedFor(host)) continue;
       const unreachableMs = nowMs - Math.max(lastReachable.get(seat) ?? 0, recordedSince.get(seat) ?? 0);
       require(unreachableMs >= options.unreachableTimeoutMs - SAMPLE_MS, 'timeout', () =>
         `seat ${seat} is abandoned only ${Math.round(unreachableMs)} ms after it was last reachable`);

@@ -179,6 +179,7 @@ export function createWorld(options: WorldOptions): World {
         if (mesos.canReach(host) && !member.reportsFailure) yield launch.seat;
       }
     },
+    isVouchedFor: (host): boolean => epochs.vouchedHosts.has(host),
     unreachableTimeoutMs: UNREACHABLE_TIMEOUT_MS,
     supervised: (seatId) => [...members].some((member) => member.alive && member.launch.seat === seatId),
   });
