@@ -120,6 +120,18 @@ describe('seats whose record was lost', () => {
     expect(did(world, 'start')).toEqual([expect.stringContaining('start etcd-0')]);
   });
 
+  it('a running minority of the slots is adopted if its members are a quorum', () => {
+    const world = wholeWorld();
+    const { id, task, agentId } = world.seat('etcd-0');
+    world.listed = world.listed.slice(0, 1);
+    forget(world);
+    world.tasks.set(task, { kind: 'alive', state: 'TASK_RUNNING', agentId, healthy: true });
+    member(world, id).up = true;
+    for (const seat of world.record.seats.slice(1)) world.agentsGone.add(seat.agentId);
+    world.until(() => world.isWhole(), 200);
+    expect(world.record.epoch).toMatchObject({ phase: 'formed', clusterId: 'c1' });
+  });
+
   it('are started to read the member list if the others never had a member', () => {
     const world = wholeWorld();
     world.listed = world.listed.slice(0, 1);

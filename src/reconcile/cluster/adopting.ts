@@ -141,8 +141,8 @@ function commonOriginOf(held: readonly Held[]): ClusterOrigin | string {
  * Whether enough volumes have been read to rebuild the cluster record. Normally, a majority of the slots must have
  * data. The scheduler waits up to `bootstrapWindowMs` for the remaining volumes.
  *
- * A minority of the slots can be enough if all other slots are empty, for example after scaling. The members that have
- * data are then started, and must prove that they form a quorum by completing a linearizable read.
+ * A minority of the slots is enough if its members prove that they form a quorum by completing a linearizable read. This
+ * happens after scaling or a recovery. Stopped members are started for this proof only if all other slots are empty.
  */
 function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigin): boolean {
   const { epoch, seats, size, sizeOption } = pass.record;
@@ -152,10 +152,8 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
   const all = Math.max(sizeOption ?? size, new Set(seats.map((seat) => seat.slot)).size);
   if (slots < quorumOf(all) && (pass.spec.adoptsMinority !== true || unread.length > 0)) {
     if (unread.length > 0) reportUnread(pass, unread);
-    else if (slots + emptySlots(readings) >= all) {
-      if (areQuorum(pass, origin)) return true;
-      startHeld(pass, held, origin);
-    }
+    else if (areQuorum(pass, origin)) return true;
+    else if (slots + emptySlots(readings) >= all) startHeld(pass, held, origin);
     const where = held.map(({ seat }) => nameOf(seat)).join(', ');
     const message = `found ${slots} of ${all} members (${where}), but a quorum needs ${quorumOf(all)}`;
     const remedy = 'If they are lost, restart the scheduler with --bootstrap=restore';

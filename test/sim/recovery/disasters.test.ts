@@ -19,6 +19,7 @@ test.for([
   [2002, 'unrecovered data was deleted after the record had been lost'],
   [2094, 'the check of the loss bound forgot that an agent was marked gone when its host rebooted'],
   [2095, 'the timeout check objected to a recovery without a host that an operator had switched off'],
+  [2049, 'a serving cluster was not adopted, because a recovery had started it with only one member'],
 ] as const)('seed %i: %s', async ([seed]) => {
   await hashOfPassingRun('disasters', seed);
 });
