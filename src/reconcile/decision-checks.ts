@@ -218,8 +218,9 @@ const earlyRelease: Check = ({ before, seen, decision: { listed }, after }) => {
 };
 
 const spareSeat: Check = ({ before, after }) =>
-  firstOf(after.seats, ({ id, slot }) => {
-    const isNew = before.seats.every((seat) => seat.id !== id);
+  firstOf(after.seats, ({ id, slot, data }) => {
+    const hasReturned = data?.started === true && before.oldDisks.some(({ seat }) => seat.id === id);
+    const isNew = !hasReturned && before.seats.every((seat) => seat.id !== id);
     const usable = after.seats.find((seat) => seat.id !== id && seat.slot === slot && seat.lost === null);
     return isNew && usable !== undefined
       ? `${slot} would get the new seat ${id} although its current seat ${usable.id} is still usable`

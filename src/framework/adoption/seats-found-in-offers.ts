@@ -23,7 +23,8 @@ export interface OfferedSeatsInput {
  * Adds offered seats to the cluster record in four cases:
  * - While a cluster is being adopted, all of its offered seats are added.
  * - During bootstrap, an unrecorded seat shows that the record is outdated, so the existing cluster is adopted.
- * - An unknown volume of an old epoch is kept as an old disk, unless a recorded recovery knew its slot (invariant S8).
+ * - An unknown volume that was reserved in an old epoch becomes an unread old disk, unless a recorded recovery knew its
+ *   slot (invariant S8). Only reading it shows which epoch's data it holds.
  * - On a first start, if the offers show an existing cluster, the scheduler adopts it instead of creating a new
  *   cluster. If the offers show several clusters, the record is left unchanged and the scheduler refuses to start.
  * An adopted cluster keeps its data, so any recovery for `--initial-snapshot` is dropped.
@@ -105,7 +106,7 @@ function withOldDisks(record: ClusterRecord, input: OfferedSeatsInput): ClusterR
     .filter(({ owner }) => owner.cluster === record.cluster && !known.has(owner.seat) && isForgotten(owner))
     .flatMap((one) => recordedSeat(one, input) ?? [])
     .slice(0, OLD_DISKS_MAX - record.oldDisks.length)
-    .map((seat) => ({ seat, recovery: null, sinceMs: input.wallMs, state: 'kept' as const }));
+    .map((seat) => ({ seat, recovery: null, sinceMs: input.wallMs, state: 'unread' as const }));
   return found.length === 0 ? record : { ...record, oldDisks: [...record.oldDisks, ...found] };
 }
 

@@ -30,10 +30,15 @@ export function fatesOf(pass: Pass): readonly MemberFate[] {
     .filter(({ data }) => data?.started === true)
     .map((seat) => {
       const status = liveStatus(pass, seat);
-      const hasDisk = status?.identity?.started === true && status.identity.token === pass.record.epoch.token;
+      const hasDisk = status !== null && hasCurrentData(pass, status);
       const verdict = status === null ? fateWithoutStatus(pass, seat) : fateByStatus(pass, seat, status);
       return { seat, status, hasDisk, ...verdict };
     });
+}
+
+/** Whether etcd has run on the volume in the current epoch. */
+export function hasCurrentData({ record }: Pass, { identity }: MemberStatus): boolean {
+  return identity?.started === true && identity.token === record.epoch.token;
 }
 
 /** Like `freshStatus`, but ignores the last status of a task that has just exited. */

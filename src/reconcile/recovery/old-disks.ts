@@ -2,6 +2,7 @@ import { compareUint64, taskIdOf } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { Examination } from '../../protocol/recovery/jobs.ts';
+import { oldDataToKeep } from '../cluster/adopting.ts';
 import { reinstateSeat } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { memberOf, membershipOf } from '../members/membership.ts';
@@ -17,9 +18,10 @@ import {
   setAside,
 } from '../pass.ts';
 import { relaunchOf } from '../versions/image-fallback.ts';
-import { liveStatus } from './fates.ts';
+import { hasCurrentData, liveStatus } from './fates.ts';
 import { killIfSilent, killTask } from './fencing.ts';
 import { runJob } from './jobs.ts';
+import { cancelRecovery } from './lifecycle.ts';
 import { isTooOldToJoin } from './new-seats.ts';
 import { compareLogs, rankedDisks } from './sources.ts';
 
@@ -87,7 +89,8 @@ function examine(pass: Pass, disk: Draft<OldDisk>, report: RecoveryReport | unde
   if (status === null) {
     killIfSilent(pass, seat);
     launchSupervisor(pass, seat);
-  } else if (report?.result == null) disk.state = 'kept';
+  } else if (hasCurrentData(pass, status)) takeBack(pass, disk, status);
+  else if (report?.result == null) disk.state = 'kept';
   else {
     const verdict = verdictOf(pass, seat, status, { ...report, result: report.result });
     if (verdict === null) return;
@@ -103,6 +106,23 @@ function examine(pass: Pass, disk: Draft<OldDisk>, report: RecoveryReport | unde
       ...verdict,
     });
   }
+}
+
+/**
+ * Returns a seat to the cluster because its volume holds data of the current epoch. A seat that was reserved before a
+ * recovery looks like an old disk if the cluster record has forgotten it. Its member is restarted or replaced as usual.
+ */
+function takeBack(pass: Pass, disk: Draft<OldDisk>, status: MemberStatus): void {
+  const { record } = pass;
+  const { seat } = disk;
+  const { number: epoch, attempt } = record.epoch;
+  const memberId = status.identity?.memberId ?? null;
+  seat.data = { epoch, attempt, started: true, memberId, floor: status.floor };
+  record.oldDisks = record.oldDisks.filter((other) => other !== disk);
+  record.seats.push(seat);
+  record.keptOldData.push(...oldDataToKeep([seat], () => status));
+  if (record.recovery !== null)
+    cancelRecovery(pass, record.recovery, `${nameOf(seat)} has returned with its data`);
 }
 
 function launchSupervisor(pass: Pass, seat: DraftSeat): void {

@@ -81,8 +81,8 @@ describe('an unknown volume of an epoch that a recovery has ended', () => {
       recoveries: [{ ...RECOVERY_REPORT, members }],
     });
 
-  it('is kept if the recovery knew no member in its slot', () => {
-    expect(recordAfter(recovered([]), offerOf(seat())).oldDisks).toMatchObject([{ state: 'kept' }]);
+  it('is examined if the recovery knew no member in its slot', () => {
+    expect(recordAfter(recovered([]), offerOf(seat())).oldDisks).toMatchObject([{ state: 'unread' }]);
   });
 
   it('is not kept if the recovery knew a later member in its slot', () => {

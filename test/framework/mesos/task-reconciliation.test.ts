@@ -8,6 +8,7 @@ import {
   type ReconciliationState,
 } from '../../../src/framework/mesos/task-reconciliation.ts';
 import type { TaskState } from '../../../src/mesos/wire.ts';
+import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import { record, seat } from '../fixtures.ts';
 
 const ours = record({ seats: [seat()] });
@@ -27,11 +28,11 @@ function viewOf(said: { readonly state: TaskState; readonly byAgent?: boolean } 
 }
 
 /** Returns the times, in milliseconds, at which the task is reconciled after the initial full reconciliation. */
-function askedAt(view: MesosView, untilMs: number): readonly number[] {
+function askedAt(view: MesosView, untilMs: number, stored: ClusterRecord = ours): readonly number[] {
   let state: ReconciliationState = NOT_RECONCILED;
   const times: number[] = [];
   for (let nowMs = 0; nowMs <= untilMs; nowMs += 500) {
-    const next = nextReconciliation(state, { view, record: ours, nowMs, launchedAtMs: new Map() });
+    const next = nextReconciliation(state, { view, record: stored, nowMs, launchedAtMs: new Map() });
     state = next.state;
     if (nowMs > 0 && next.calls.length > 0) times.push(nowMs);
   }
@@ -54,6 +55,15 @@ describe('a task', () => {
     expect(askedAt(viewOf({ state: 'TASK_RUNNING' }), RECONCILE_ALL_MS - 500)).toEqual([]);
     expect(askedAt(viewOf({ state: 'TASK_FAILED', byAgent: true }), RECONCILE_ALL_MS - 500)).toEqual([]);
     expect(askedAt(viewOf({ state: 'TASK_RUNNING' }), RECONCILE_ALL_MS)).toEqual([RECONCILE_ALL_MS]);
+  });
+
+  it('of an old disk is reconciled only until the master has answered', () => {
+    const stored = record({
+      seats: [],
+      oldDisks: [{ seat: seat(), recovery: null, sinceMs: 0, state: 'unread' }],
+    });
+    expect(askedAt(viewOf(null), 3_000, stored)).toEqual([1_000, 3_000]);
+    expect(askedAt(viewOf({ state: 'TASK_UNREACHABLE' }), 20_000, stored)).toEqual([]);
   });
 
   it('is reconciled promptly if it recovers and then goes missing again', () => {

@@ -164,6 +164,23 @@ describe('a disk that returns after a recovery', () => {
     world.until(() => world.story.includes('release seat-2'));
   });
 
+  test('rejoins the cluster if it turns out to hold data of the current epoch', () => {
+    const world = new RecoveryWorld();
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.untilEpoch(2);
+    world.until(() => world.isWhole());
+    const [seat, voters] = [world.seat('etcd-2'), world.voters()];
+    world.end('etcd-2', 'ended');
+    world.record = {
+      ...world.record,
+      seats: world.record.seats.filter(({ id }) => id !== seat.id),
+      oldDisks: [{ seat: { ...seat, data: null }, recovery: null, sinceMs: world.nowMs, state: 'unread' }],
+    };
+    world.until(() => world.record.oldDisks.length === 0 && world.isWhole());
+    expect(world.seat('etcd-2').id).toBe(seat.id);
+    expect(world.voters()).toEqual(voters);
+  });
+
   test('gets a new member if no other agent has room', () => {
     const world = new RecoveryWorld({ ...FENCING, prepareTimeoutMs: 1_000 });
     world.offersFit = false;

@@ -20,6 +20,7 @@ test.for([
   [2094, 'the check of the loss bound forgot that an agent was marked gone when its host rebooted'],
   [2095, 'the timeout check objected to a recovery without a host that an operator had switched off'],
   [2049, 'a serving cluster was not adopted, because a recovery had started it with only one member'],
+  [2020, 'a volume of the current epoch was reported as an old disk after the record was rolled back'],
 ] as const)('seed %i: %s', async ([seed]) => {
   await hashOfPassingRun('disasters', seed);
 });
