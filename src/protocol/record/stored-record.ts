@@ -138,12 +138,13 @@ function inOldestSchema(record: ClusterRecord): Fields {
     recovery,
     recoveries,
     oldDisks,
-    keptOldData: __,
+    keptOldData,
     automaticAtMs: _,
     ...rest
   } = record;
   const isRecovering = outage !== null || recovery !== null;
-  const hasRecovered = recoveries.length + oldDisks.length > 0 || record.epoch.source.kind === 'restored';
+  const hasRecovered =
+    recoveries.length + oldDisks.length + keptOldData.length > 0 || record.epoch.source.kind === 'restored';
   return authentication || isRecovering || hasRecovered ? record : inSchema4OrOlder(rest);
 }
 

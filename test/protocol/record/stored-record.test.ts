@@ -125,6 +125,11 @@ describe('a stored record', () => {
     expect(at({ authentication: true })).toMatchObject({ schemaVersion: 5, authentication: true });
   });
 
+  it('remembers the kept old data of an adopted cluster, which has no recovery reports', () => {
+    const adopted = record({ keptOldData: [seat().id] });
+    expect(parseRecord(serializeRecord(adopted))).toEqual(adopted);
+  });
+
   it('stores withoutSeatMs in the waitedMs field that earlier releases use', () => {
     const formed = { ...record().epoch, phase: 'formed' as const, clusterId: 'c1' };
     const waiting = record({ epoch: { ...formed, withoutSeatMs: 7 } });
