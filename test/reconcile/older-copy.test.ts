@@ -87,6 +87,23 @@ describe('an older copy of the record', () => {
     expect(world.story.filter((line) => /kill|launch/.test(line))).toEqual([]);
   });
 
+  it('starts no stopped cluster while an unknown member runs, which may belong to a later epoch', () => {
+    const { world } = bootstrapped();
+    for (const { slot } of world.record.seats) world.end(slot, 'ended');
+    world.tasks.set('etcd-0__later', {
+      kind: 'alive',
+      state: 'TASK_RUNNING',
+      agentId: 'other',
+      healthy: true,
+    });
+    world.story.length = 0;
+    for (let step = 0; step < 60; step += 1) world.step(500);
+    expect(world.story.filter((line) => line.startsWith('start'))).toEqual([]);
+    expect(world.last?.blocked.map(({ code }) => code)).toContain('record-in-doubt');
+    world.tasks.delete('etcd-0__later');
+    world.until(() => world.isWhole());
+  });
+
   it('is not confused with the current record of a new cluster', () => {
     const { world } = bootstrapped();
     expect(world.record).toMatchObject({ generation: 1, epoch: { source: { kind: 'bootstrap' } } });

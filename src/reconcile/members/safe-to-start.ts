@@ -5,6 +5,7 @@ import { block, type DraftSeat, freshStatus, type Pass, seatsOf, viewOf, wakeWit
 import { quorumOf } from '../quorum.ts';
 import { type Membership, memberOf, witnessesOf } from './membership.ts';
 import { isAwaited } from './timeouts.ts';
+import { unknownMembers } from './unknown-tasks.ts';
 
 /**
  * Whether a member may be restarted with its existing data (invariant S4). If the cluster has a quorum, the member must
@@ -16,6 +17,14 @@ import { isAwaited } from './timeouts.ts';
  */
 export function mayResume(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   if (membership !== null) return memberOf(membership, seat) !== undefined;
+  const task = taskOfPossibleSuccessor(pass);
+  if (task !== null) {
+    const risk = `task ${task} is not in the cluster record, and may belong to a cluster that has replaced this one`;
+    const remedy =
+      'If the record is an old copy, delete it and restart the scheduler. Otherwise, stop that task';
+    block(pass, 'record-in-doubt', seat.slot, `not starting etcd, because ${risk}. ${remedy}`);
+    return false;
+  }
   if (!mayHaveBeenRemoved(pass, seat)) return true;
   const obstacle = obstacleTo(pass, seat);
   if (obstacle === null) return true;
@@ -23,6 +32,16 @@ export function mayResume(pass: Pass, membership: Membership | null, seat: Draft
   block(pass, 'member-in-doubt', seat.slot, message);
   wakeWithin(pass, 1000);
   return false;
+}
+
+/**
+ * Returns a running task that may belong to a later epoch, or `null`. A record from before a recovery may know none of
+ * the new members, and starting the old ones would create a second cluster (invariant S5). A recovery stops all old
+ * members, so one that still runs shows that there was no recovery.
+ */
+function taskOfPossibleSuccessor(pass: Pass): string | null {
+  if (pass.record.seats.some((seat) => freshStatus(pass, seat)?.phase === 'running')) return null;
+  return unknownMembers(pass)[0]?.task ?? null;
 }
 
 /** Builds the order that restarts a member with its existing data. */

@@ -22,6 +22,7 @@ test.for([
   [2049, 'a serving cluster was not adopted, because a recovery had started it with only one member'],
   [2020, 'a volume of the current epoch was reported as an old disk after the record was rolled back'],
   [6017, 'the stored record of an adopted cluster forgot which old data must be kept'],
+  [6057, 'a record from before a recovery started the old cluster alongside the new one'],
 ] as const)('seed %i: %s', async ([seed]) => {
   await hashOfPassingRun('disasters', seed);
 });
