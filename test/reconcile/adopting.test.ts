@@ -213,6 +213,20 @@ describe('seats whose record was lost', () => {
     expect([...did(world, 'start'), ...did(world, 'prepare')]).toEqual([]);
   });
 
+  it('a pending addition gives way to the removal of a dead voter whose seat was not found', () => {
+    const world = wholeWorld(5);
+    forget(world);
+    world.listed = world.listed.slice(0, 4);
+    member(world, 'seat-5').phase = 'removed';
+    world.record = { ...world.record, seats: world.record.seats.filter(({ id }) => id !== 'seat-4') };
+    const dead = member(world, 'seat-4').memberId;
+    world.refuse.add('member-add');
+    world.until(() => world.record.intent?.reason === 'the slot has no member', 200);
+    world.until(() => world.listed.every(({ id }) => id !== dead), 400, 1_000);
+    world.refuse.clear();
+    world.until(() => world.isWhole(), 200);
+  });
+
   it('are replaced if the cluster has removed their member', () => {
     const world = wholeWorld();
     forget(world);

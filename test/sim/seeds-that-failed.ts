@@ -77,4 +77,5 @@ export const SEEDS_THAT_FAILED: readonly { readonly seed: number; readonly showe
   { seed: 380, showed: 'a cluster of one member looked degraded after every compaction' },
   { seed: 235, showed: 'the timeout check ignored the time during which etcd could not run' },
   { seed: 5085, showed: 'a voter whose disk was rolled back to before its first start was never replaced' },
+  { seed: 6057, showed: 'a pending addition kept a dead voter without a seat from being removed' },
 ];

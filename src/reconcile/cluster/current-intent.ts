@@ -18,7 +18,7 @@ import {
 } from '../pass.ts';
 import { objectionToPromotion, objectionToRemoval } from '../quorum.ts';
 import { isPrepared } from './formation.ts';
-import { deadVoters } from './next-intent.ts';
+import { deadVoters, replacementOfMemberWithoutSeat } from './next-intent.ts';
 import { mayStillBeAdded, waitsForName } from './scaling.ts';
 
 /*
@@ -65,7 +65,7 @@ function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): bool
   const isBlocked = deadVoters(pass, membership).some(({ member }) => member.id !== removing?.id);
   if (removing === undefined || membership.set.healthy.has(removing.id)) {
     if (isBlocked) return true;
-    if (removing === undefined) return false;
+    if (removing === undefined) return replacementOfMemberWithoutSeat(pass, membership) !== undefined;
   }
   return isOldBack;
 }

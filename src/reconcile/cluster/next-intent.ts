@@ -118,7 +118,7 @@ function replacementOfLostVoter(pass: Pass, membership: Membership): Change | un
   return undefined;
 }
 
-function replacementOfMemberWithoutSeat(pass: Pass, membership: Membership): Change | undefined {
+export function replacementOfMemberWithoutSeat(pass: Pass, membership: Membership): Change | undefined {
   const { withoutSeatMs } = pass.record.epoch;
   if (withoutSeatMs < pass.spec.unreachableTimeoutMs || lostVoters(pass, membership).length > 0)
     return undefined;
