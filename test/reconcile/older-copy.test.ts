@@ -104,6 +104,19 @@ describe('an older copy of the record', () => {
     world.until(() => world.isWhole());
   });
 
+  it.for([
+    ['on an agent that is gone', 'etcd-0__later', 'gone'],
+    ['in a slot without a recorded member', 'etcd-3__unrecorded', 'other'],
+  ] as const)('starts a stopped cluster although an unknown task is %s', ([, task, agentId]) => {
+    const { world } = bootstrapped();
+    for (const { slot } of world.record.seats) world.end(slot, 'ended');
+    world.agentsGone.add('gone');
+    world.tasks.set(task, { kind: 'alive', state: 'TASK_RUNNING', agentId, healthy: true });
+    world.story.length = 0;
+    for (let step = 0; step < 60; step += 1) world.step(500);
+    expect(world.story.filter((line) => line.startsWith('start'))).toHaveLength(3);
+  });
+
   it('is not confused with the current record of a new cluster', () => {
     const { world } = bootstrapped();
     expect(world.record).toMatchObject({ generation: 1, epoch: { source: { kind: 'bootstrap' } } });

@@ -98,9 +98,8 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
     return refused(archiveProblemOf(pass) ?? 'the archive has not been read yet', hint);
   }
   const choices = choicesOf(pass, fates);
-  const choice = choices.find(
-    ({ source }) => command.source === null || command.source === 'all' || command.source === source,
-  );
+  const best = command.source === null || command.source === 'all' ? choices[0] : undefined;
+  const choice = choices.find(({ source }) => source === command.source) ?? best;
   if (choice === undefined) {
     const hint = `Available sources: ${choices.map(({ source }) => source).join(', ') || 'none'}.`;
     return refused(`there is no data to recover from the source "${command.source ?? 'all'}"`, hint);

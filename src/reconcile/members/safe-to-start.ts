@@ -1,11 +1,11 @@
-import { compareUint64 } from '../../protocol/identifiers.ts';
+import { compareUint64, slotOfTask } from '../../protocol/identifiers.ts';
 import type { OrderBody } from '../../protocol/orders.ts';
 import { consequencesOf } from '../losses.ts';
 import { block, type DraftSeat, freshStatus, type Pass, seatsOf, viewOf, wakeWithin } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
+import { unrecordedTasks } from '../recovery/lost-quorum.ts';
 import { type Membership, memberOf, witnessesOf } from './membership.ts';
 import { isAwaited } from './timeouts.ts';
-import { unknownMembers } from './unknown-tasks.ts';
 
 /**
  * Whether a member may be restarted with its existing data (invariant S4). If the cluster has a quorum, the member must
@@ -36,12 +36,15 @@ export function mayResume(pass: Pass, membership: Membership | null, seat: Draft
 
 /**
  * Returns a running task that may belong to a later epoch, or `null`. A record from before a recovery may know none of
- * the new members, and starting the old ones would create a second cluster (invariant S5). A recovery stops all old
- * members, so one that still runs shows that there was no recovery.
+ * the new members, and starting the old ones would create a second cluster (invariant S5). If a recorded member is running,
+ * the cluster is taken to be current, so that its other members can restart.
  */
 function taskOfPossibleSuccessor(pass: Pass): string | null {
   if (pass.record.seats.some((seat) => freshStatus(pass, seat)?.phase === 'running')) return null;
-  return unknownMembers(pass)[0]?.task ?? null;
+  // A task in a slot without a recorded member is probably a voter that was unreachable when the cluster was adopted.
+  const isRival = (task: string): boolean =>
+    seatsOf(pass, slotOfTask(task) ?? '').some(({ data }) => data?.started === true);
+  return unrecordedTasks(pass, 'alive').find(isRival) ?? null;
 }
 
 /** Builds the order that restarts a member with its existing data. */

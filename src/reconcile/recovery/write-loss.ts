@@ -92,11 +92,12 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   }
   // A rejected source may have been repaired since, so offer it again.
   const hasRejectedDisk = usable.length === 0 && fates.some(({ seat }) => isRejected(recovery, seat.id));
-  if (revision !== null && isRejected(recovery, 'archive')) {
+  if (revision !== null) {
     const again = { loss: lossOf(pass, [], revision), retry: true } as const;
     if (hasRejectedDisk)
       choices.push({ source: 'all', keeps: `a rejected disk, plus ${archived}, tried again`, ...again });
-    choices.push({ source: 'archive', keeps: `${archived}, tried again`, ...again });
+    if (isRejected(recovery, 'archive'))
+      choices.push({ source: 'archive', keeps: `${archived}, tried again`, ...again });
   }
   const loss = { kind: 'possible', boundMs: null } as const;
   // If the rejected disk disagrees with the archive, the archive may be wrong. Try that before a corrupt disk.

@@ -42,6 +42,17 @@ describe('a rejected source', () => {
     world.untilEpoch(2);
     expect(world.report?.result?.sourceSeat).toBe(sources[0] === 'archive' ? null : 'seat-1');
   });
+
+  test('can be combined with the archive again before the recovery ends', () => {
+    const world = new RecoveryWorld({ hasArchive: true });
+    world.faults.set('build etcd-0', 'unusable');
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.until(() => world.record.recovery?.rejected.length === 1);
+    world.faults.clear();
+    expect(world.approve({ source: 'all' }).message).toContain('a rejected disk, plus the archive');
+    world.untilEpoch(2);
+    expect(world.report?.result?.sourceSeat).toBe('seat-1');
+  });
 });
 
 describe('with sandbox storage', () => {
