@@ -123,7 +123,7 @@ describe.for(ACCEPTED.map((binary) => [binary.version.text, binary] as const))('
 
     await scheduler.kill();
     start();
-    await until('the next scheduler reports that authentication is required', 30_000, async () => {
+    await until('the next scheduler reports that authentication is required', PHASE_MS_MAX, async () => {
       const { archive, blocked, counters, endpoints, health } = await scheduler.view();
       expect(endpoints).toEqual(before.endpoints);
       expect(counters.quorumLosses).toBe(0);
