@@ -68,10 +68,13 @@ const SOURCES = {
 /** By default, the log grows to half of the quota before the scheduler takes the next full backup. */
 const ARCHIVE_LOG_BYTES = QUOTA_BYTES / 2;
 
-const cases = etcdBinaries().flatMap(({ version, path }) =>
-  Object.entries(SOURCES).flatMap(([name, source]) =>
-    [false, true].map((hasWal) => [name, version.text, hasWal, path, source] as const),
-  ),
+/** Each case takes a minute. etcd plays no part in adding the archive, so those cases use only one version. */
+const cases = etcdBinaries().flatMap(({ version, path }, index) =>
+  Object.entries(SOURCES)
+    .filter(([name]) => index === 0 || name === 'its disk')
+    .flatMap(([name, source]) =>
+      [false, true].map((hasWal) => [name, version.text, hasWal, path, source] as const),
+    ),
 );
 
 test.for(cases)(
