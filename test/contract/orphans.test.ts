@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { identify, isAlive } from '../../src/local/containers/process-table.ts';
 import { MEMBER_VARIABLE, memberMark } from '../../src/member/etcd-command.ts';
 import { createProcOrphans } from '../../src/member/proc-orphans.ts';
@@ -17,7 +17,7 @@ import { createSimDisk } from '../sim/sim-disk.ts';
 import { type SimMember, startSimMember } from '../sim/sim-member.ts';
 import { createSimOrphans } from '../sim/sim-orphans.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
-import { freePorts } from '../wait.ts';
+import { freePorts, until } from '../wait.ts';
 import { type LeftBehind, type OrphansFixture, orphansContract } from './orphans.ts';
 
 const anotherLaunch = {
@@ -34,13 +34,13 @@ describe('orphans on this machine', () => {
 
   test('throws an error that includes the PID if a process does not exit', async () => {
     const fixture = await createReal({ kill: () => {} });
+    onTestFinished(() => fixture.close());
     const etcd = await fixture.leaveEtcd('own');
     const sweep = fixture.orphans.sweep(AbortSignal.abort());
     await expect(sweep).rejects.toMatchObject({
       code: 'still-alive',
       message: expect.stringContaining(`pid ${etcd.pid}`),
     });
-    await fixture.close();
   });
 });
 
@@ -56,10 +56,16 @@ async function createReal(
   const cluster = directory;
   const children: ChildProcess[] = [];
   const spawnOrphan = async (program: string, args: string[], env: Record<string, string>, argv0: string) => {
-    const child = spawn(program, args, { env, argv0, stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(program, args, { env, argv0, stdio: ['ignore', 'pipe', 'ignore'] });
     children.push(child);
     await once(child, 'spawn');
     const pid = child.pid ?? 0;
+    // The `spawn` event can come before the kernel has set up the new program's arguments and environment.
+    await until(
+      'the environment to be visible',
+      10_000,
+      async () => (await readFile(`/proc/${pid}/environ`)).length > 0,
+    );
     const identity = identify(pid);
     return { child, pid, isAlive: () => identity !== null && isAlive(identity) };
   };
