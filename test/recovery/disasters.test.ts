@@ -7,8 +7,9 @@ import { loseMajority, PAST_RESEED_TIMEOUT_MS, type RecoveryTrial, startRecovery
 
 /* One cluster goes through every disaster in turn, so each recovery also tests what the previous one left behind. */
 
-/** How long the lagging survivor stays away. Otherwise, it only outlasts the shortened timeouts, to save time. */
+/** Overrides how long the lagging survivor stays away. */
 const AWAY_MS = Number(process.env['RECOVERY_AWAY_S'] ?? 0) * 1000;
+/** With older versions, the survivor only outlasts the shortened timeouts, to save time. */
 const AWAY_MS_OF_NEWEST_ETCD = 180_000;
 const MISSED_WRITES = 1_000;
 

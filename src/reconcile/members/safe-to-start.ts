@@ -36,8 +36,8 @@ export function mayResume(pass: Pass, membership: Membership | null, seat: Draft
 
 /**
  * Returns a running task that may belong to a later epoch, or `null`. A record from before a recovery may know none of
- * the new members, and starting the old ones would create a second cluster (invariant S5). If a recorded member is running,
- * the cluster is taken to be current, so that its other members can restart.
+ * the new members, and starting the old ones would create a second cluster (invariant S5). If a recorded member is
+ * running, the cluster is taken to be current, so that its other members can restart.
  */
 function taskOfPossibleSuccessor(pass: Pass): string | null {
   if (pass.record.seats.some((seat) => freshStatus(pass, seat)?.phase === 'running')) return null;

@@ -1,7 +1,8 @@
-import { createHash, randomUUID } from 'node:crypto';
-import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
+import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError } from '../../base/errors.ts';
+import { replaceFile } from '../../member/durable-file.ts';
 import { withoutCredentials } from '../../protocol/uri-credentials.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 
@@ -47,11 +48,5 @@ async function readUris(cacheDirectory: string): Promise<readonly string[]> {
 async function storeUri(uri: string, cacheDirectory: string): Promise<void> {
   await makeDirectory(cacheDirectory);
   const name = createHash('sha256').update(withoutCredentials(uri)).digest('hex').slice(0, 16) + SUFFIX;
-  const staging = path.join(cacheDirectory, `staging-${randomUUID()}`);
-  try {
-    await writeFile(staging, uri, { mode: 0o600 });
-    await rename(staging, path.join(cacheDirectory, name));
-  } finally {
-    await rm(staging, { force: true });
-  }
+  await replaceFile(path.join(cacheDirectory, name), uri);
 }
