@@ -88,7 +88,8 @@ export function json(
   status: ProblemStatus | PlanAnswerStatus | 200 = 200,
 ): Response {
   return context.body(`${printableJson(JSON.stringify(value, null, 2))}\n`, status, {
-    'content-type': 'application/json; charset=utf-8',
+    // Add no charset: the DC/OS web interface compares the whole value.
+    'content-type': 'application/json',
     'cache-control': 'no-store',
   });
 }

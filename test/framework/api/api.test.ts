@@ -39,6 +39,11 @@ describe('endpoints', () => {
     expect(await servers.text()).toBe('http://10.0.0.1:31001,http://10.0.0.2:31001,http://10.0.0.3:31001\n');
   });
 
+  test('have exactly the content type that the DC/OS web interface expects', async () => {
+    const response = await get(sampleView(), '/v1/endpoints/client');
+    expect(response.headers.get('content-type')).toBe('application/json');
+  });
+
   test('have the right host names if agents share an address', async () => {
     const at = (index: number) =>
       sampleMember(index, {
