@@ -1,5 +1,6 @@
 const SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
-const LOOPBACK = /^(localhost|127\.\d{1,3}\.\d{1,3}\.\d{1,3}|\[::1\])$/i;
+/** Matches the host of a parsed URL, where `::ffff:127.0.0.1` is written in hexadecimal. */
+const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\]|\[::ffff:7f[\da-f]{2}:[\da-f]+\])$/;
 
 /**
  * Parses a user-supplied HTTP server address. An address without a scheme defaults to `http` and `defaultPort`. Returns
@@ -27,8 +28,14 @@ export function baseOf(url: URL): string {
   return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`;
 }
 
-export function isLoopback({ hostname }: URL): boolean {
-  return LOOPBACK.test(hostname);
+/** Whether only its own machine can reach a host: `localhost`, 127.0.0.0/8 or `::1`, with or without brackets. */
+export function isLoopback(host: string): boolean {
+  return LOOPBACK.test(URL.parse(`http://${hostPort(withoutBrackets(host), 1)}`)?.hostname ?? '');
+}
+
+/** Turns the host of a URL into the form that sockets take. */
+export function withoutBrackets(host: string): string {
+  return host.replace(/^\[|\]$/g, '');
 }
 
 /** Formats `host:port` for a URL, with brackets around an IPv6 address. */

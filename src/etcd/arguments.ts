@@ -1,3 +1,5 @@
+import { isLoopback } from '../base/http-address.ts';
+
 /** The etcd settings that are the same for every member of a cluster. */
 export interface EtcdTuning {
   readonly heartbeatIntervalMs: number;
@@ -70,8 +72,12 @@ export function etcdArguments(start: EtcdStart): readonly string[] {
  */
 export function listenHosts(host: string, localAddresses: readonly string[]): readonly string[] {
   if (host === '127.0.0.1' || host === 'localhost') return ['127.0.0.1'];
-  if (localAddresses.includes(host)) return [host, '127.0.0.1'];
-  return host.includes(':') ? ['::'] : ['0.0.0.0'];
+  // All of 127.0.0.0/8 is local, although the interface lists only 127.0.0.1.
+  if (isLoopback(host) || localAddresses.includes(host)) return [host, '127.0.0.1'];
+  // A name may stand for an IPv6 address. A server on `::` accepts IPv4 too.
+  const isName = /[^\d.]/.test(host);
+  const mayBeIpv6 = [host, ...(isName ? localAddresses : [])].some((address) => address.includes(':'));
+  return mayBeIpv6 ? ['::'] : ['0.0.0.0'];
 }
 
 /** Whether this version supports `--next-cluster-version-compatible`. The flag lets etcd 3.4 run on 3.5 data. */

@@ -1,6 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Handler, Hono, MiddlewareHandler } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
+import { isLoopback } from '../../base/http-address.ts';
 import { isDcosLogin, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import { type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
 
@@ -76,10 +77,9 @@ function knownQuery(names: readonly string[]): MiddlewareHandler<ApiEnvironment>
 }
 
 function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareHandler<ApiEnvironment> {
-  const digest = token === null ? null : digestOf(token);
   return async (context, next) => {
-    if (isLocal(context)) return await next();
-    if (digest === null) {
+    if (mayReadData(context, token)) return await next();
+    if (token === null) {
       return problem(
         context,
         403,
@@ -87,17 +87,25 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
         `Start every scheduler with the same --api-token-file, or ${withoutToken(ownUrl())}.`,
       );
     }
-    const bearer = /^Bearer +(\S+)$/i.exec(context.req.header('authorization') ?? '')?.[1];
-    const given = context.req.header(TOKEN_HEADER) ?? bearer;
-    if (given !== undefined && timingSafeEqual(digestOf(given), digest)) return await next();
     context.header('www-authenticate', 'Bearer');
-    const error = given === undefined ? 'the API token is needed' : 'the API token is wrong';
+    const error = givenToken(context) === undefined ? 'the API token is needed' : 'the API token is wrong';
     const header = isDcosLogin(context.req.header('authorization'))
       ? 'X-Etcd-Mesos-Token:'
       : 'Authorization: Bearer';
     const hint = `Use --token-file, set the header "${header} <token>", or ${withoutToken(ownUrl())}.`;
     return problem(context, 401, error, hint);
   };
+}
+
+/** Whether the caller has sent the token, or needs none because it runs on this machine. */
+export function mayReadData(context: ApiContext, token: string | null): boolean {
+  if (isLocal(context)) return true;
+  const given = givenToken(context);
+  return token !== null && given !== undefined && timingSafeEqual(digestOf(given), digestOf(token));
+}
+
+function givenToken({ req }: ApiContext): string | undefined {
+  return req.header(TOKEN_HEADER) ?? /^Bearer +(\S+)$/i.exec(req.header('authorization') ?? '')?.[1];
 }
 
 /**
@@ -107,7 +115,7 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
 function withoutToken(ownUrl: string | null): string {
   if (ownUrl === null) return 'send the request from the active scheduler’s host';
   const loopbackUrl = new URL(ownUrl);
-  loopbackUrl.hostname = '127.0.0.1';
+  loopbackUrl.hostname = loopbackUrl.hostname.startsWith('[') ? '[::1]' : '127.0.0.1';
   return `send the request to ${loopbackUrl.origin} from the active scheduler’s host (${ownUrl})`;
 }
 
@@ -119,21 +127,14 @@ const digestOf = (token: string): Buffer => createHash('sha256').update(token).d
  * false if a third-party web page sent the request through a local browser, even if the page used DNS rebinding.
  */
 function isLocal(context: ApiContext): boolean {
-  if (!isLoopback(context.env.remoteAddress)) return false;
+  if (!isLoopback(context.env.remoteAddress ?? '')) return false;
   const header = (name: string): string | undefined => context.req.header(name);
   if (FORWARDING_HEADERS.some((name) => header(name) !== undefined)) return false;
   if (isDcosLogin(header('authorization'))) return false;
   const target = new URL(context.req.url);
-  const name = target.hostname.replace(/^\[|\]$/g, '');
-  if (name !== 'localhost' && !isLoopback(name)) return false;
+  if (!isLoopback(target.hostname)) return false;
   const origin = header('origin');
   return origin === undefined || URL.parse(origin)?.host === target.host;
 }
 
 const FORWARDING_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', FORWARDED_BY] as const;
-
-export function isLoopback(address: string | null): boolean {
-  if (address === null) return false;
-  const plain = address.toLowerCase().replace(/^::ffff:/, '');
-  return plain === '::1' || /^127(\.\d{1,3}){3}$/.test(plain);
-}

@@ -42,7 +42,7 @@ export const archiveLocationKind: OptionKind<string> = {
 export function s3EndpointOf(text: string): string | null {
   const url = parseHttpAddress(text, HTTPS_PORT);
   if (url === null || baseOf(url) !== url.origin) return null;
-  const isSpelledOut = text.includes('://') || isLoopback(url);
+  const isSpelledOut = text.includes('://') || isLoopback(url.hostname);
   return isSpelledOut ? url.origin : new URL(`https://${text.trim()}`).origin;
 }
 const HTTPS_PORT = 443;

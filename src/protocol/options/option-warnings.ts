@@ -1,5 +1,5 @@
 import { formatDuration } from '../../base/duration.ts';
-import { hostPort, isLoopback } from '../../base/http-address.ts';
+import { isLoopback } from '../../base/http-address.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
 import type { SchedulerOptions } from './options.ts';
@@ -37,12 +37,12 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
  * agents then probably do too.
  */
 function loopbackWarnings(options: SchedulerOptions): readonly string[] {
-  const { listen, port, masterUrls, archive, initialSnapshot } = options;
+  const { listen, masterUrls, archive, initialSnapshot } = options;
   const isLocal = (address: string): boolean => {
     const url = URL.parse(address.replace(/,.*/, ''));
-    return url !== null && isLoopback(url);
+    return url !== null && isLoopback(url.hostname);
   };
-  const isHidden = isLocal(`http://${hostPort(listen, port)}`) && !masterUrls.every(isLocal);
+  const isHidden = isLoopback(listen) && !masterUrls.every(isLocal);
   if (!isHidden || (archive === null && initialSnapshot === null)) return [];
   return [
     `--listen is ${listen}: members on other hosts cannot reach the scheduler, so they cannot restore data from ` +

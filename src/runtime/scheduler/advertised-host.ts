@@ -1,8 +1,8 @@
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { hostname } from 'node:os';
+import { isLoopback, withoutBrackets } from '../../base/http-address.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
-import { isLoopback } from '../../framework/api/api-access.ts';
 
 /** The timeout for resolving a master's host name. */
 const LOOKUP_TIMEOUT_MS = 5_000;
@@ -53,7 +53,7 @@ export async function advertisedHost(
 function hostsOf(masterUrl: string): readonly string[] {
   const zooKeeper = parseZooKeeperUrl(masterUrl);
   if (zooKeeper !== null) return zooKeeper.servers.map(({ host }) => host);
-  return [new URL(masterUrl).hostname.replace(/^\[|\]$/g, '')];
+  return [withoutBrackets(new URL(masterUrl).hostname)];
 }
 
 async function defaultRouteAddress(routeTo: RouteTo): Promise<string | null> {

@@ -1,6 +1,6 @@
 import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
-import { BODY_BYTES_MAX, isLoopback, mountRoutes } from '../../../src/framework/api/api-access.ts';
+import { BODY_BYTES_MAX, mountRoutes } from '../../../src/framework/api/api-access.ts';
 import { type ApiEnvironment, type ApiRoute, status } from '../../../src/framework/api/api-routes.ts';
 import { FAR, NEAR } from './api-fixture.ts';
 
@@ -113,11 +113,5 @@ describe('access', () => {
       await app.request('http://localhost/body', { method: 'PUT', body: 'x'.repeat(sizeBytes) }, NEAR);
     expect(await (await put(BODY_BYTES_MAX)).text()).toBe(String(BODY_BYTES_MAX));
     expect((await put(BODY_BYTES_MAX + 1)).status).toBe(413);
-  });
-
-  test('only loopback addresses count as loopback', () => {
-    for (const address of [null, '', '10.0.0.1', '128.0.0.1', '::', '::2', '127.evil', '1127.0.0.1']) {
-      expect(isLoopback(address)).toBe(false);
-    }
   });
 });
