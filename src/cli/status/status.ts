@@ -3,7 +3,7 @@ import { baseOf, hasPort, parseHttpAddress } from '../../base/http-address.ts';
 import { paintFor } from '../common/colours.ts';
 import { prettyJson } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
-import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
+import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
 
 interface Flags extends QueryFlags {
   readonly warnings?: true;
@@ -12,6 +12,8 @@ interface Flags extends QueryFlags {
 }
 
 const HELP = `
+The API token is needed only to see the output of a failed --fence-command.
+
 --direct takes the scheduler's options from flags, the environment and --config.
 It finds the members through --master, --state-dir or --zk-framework-persist,
 and reads --archive. It changes nothing.
@@ -21,6 +23,7 @@ Exit code: 0 if the cluster is healthy (with --direct: if it has a quorum),
 
 export function register(command: Command): void {
   addQueryOptions(command)
+    .addOption(tokenFileOption())
     .option('--warnings', 'Explain the warnings')
     .addOption(
       new Option('--direct', 'Ask the members and the archive instead of the scheduler').conflicts(

@@ -6,8 +6,9 @@ import type {
   OfferReport,
   OfferSummary,
 } from '../../protocol/api/offer-report.ts';
+import type { ProgramOutput } from '../../protocol/api/view.ts';
 import type { Metrics } from '../view/metrics.ts';
-import { mountRoutes } from './api-access.ts';
+import { mayReadData, mountRoutes } from './api-access.ts';
 import { artifactRoute, type ServedArtifact } from './api-artifact.ts';
 import { type BackupSource, backupRoutes } from './api-backup.ts';
 import { endpointRoutes } from './api-endpoints.ts';
@@ -28,6 +29,8 @@ export interface ApiOptions extends SpaceSource, BackupSource, RecoverySource {
   readonly artifacts: readonly ServedArtifact[];
   /** The bearer token. If `null`, remote clients can only read the status. */
   readonly token: string | null;
+  /** Shown only to callers who may read data. Default: none. */
+  readonly programOutputs?: () => readonly ProgramOutput[];
   readonly logger: Logger;
 }
 
@@ -61,7 +64,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   return app;
 }
 
-function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] {
+function viewRoutes({ view, offers, metrics, token, programOutputs }: ApiOptions): readonly ApiRoute[] {
   const debugOffers = withView(view, (context) => {
     const { summaries, explanations } = offers();
     return json(context, { summary: summaries.map(summaryOf), offers: explanations.map(offerOf) });
@@ -95,7 +98,14 @@ function viewRoutes({ view, offers, metrics }: ApiOptions): readonly ApiRoute[] 
       debugOffers,
     ),
     status('/v2/debug/offers', 'same as /v1/debug/offers', debugOffers),
-    status('/v1/view', 'everything that etcd-mesos status shows', withView(view, json)),
+    status(
+      '/v1/view',
+      'everything that etcd-mesos status shows',
+      withView(view, (context, current) => {
+        const outputs = mayReadData(context, token) ? (programOutputs?.() ?? []) : [];
+        return json(context, outputs.length === 0 ? current : { ...current, programOutputs: outputs });
+      }),
+    ),
   ];
 }
 

@@ -176,6 +176,10 @@ export const publishedPlanSchema = z.object({
 });
 export type PublishedPlan = z.infer<typeof publishedPlanSchema>;
 
+/** What an operator's program printed when it last failed for a host. `option` is the option that names the program. */
+const programOutputSchema = z.object({ option: z.string(), hostname: z.string(), output: z.string() });
+export type ProgramOutput = z.infer<typeof programOutputSchema>;
+
 export const publishedViewSchema = z.object({
   atMs: wallMs,
   /** The version of etcd-mesos. */
@@ -276,6 +280,8 @@ export const publishedViewSchema = z.object({
   recovery: recoveryViewSchema.default(NO_RECOVERY),
   blocked: z.array(blockedViewSchema),
   warnings: z.array(viewWarningSchema),
+  /** Present only if a program has failed and the caller may read data. */
+  programOutputs: z.array(programOutputSchema).readonly().optional(),
   plans: z.array(publishedPlanSchema),
   /** `null` if the service is not being uninstalled. */
   uninstall: z

@@ -15,6 +15,7 @@ import { createMetrics } from '../../framework/view/metrics.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
 import type { ActiveScheduler } from './active-scheduler.ts';
 import { withGateway } from './gateway-route.ts';
+import type { ProgramOutputs } from './program-outputs.ts';
 
 /** Serves API requests. While this process is a standby, requests are forwarded to the active scheduler. */
 export interface ApiFront {
@@ -38,6 +39,7 @@ export interface ApiSource {
 }
 
 export interface ApiFrontOptions {
+  readonly programOutputs: ProgramOutputs['list'];
   /** Whether the active scheduler is chosen by election. If false, this process is always active. */
   readonly isElected: boolean;
   readonly relay: Relay;
@@ -103,6 +105,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
       liveness,
       artifacts: source?.artifacts ?? [],
       token: options.token,
+      programOutputs: options.programOutputs,
       logger: log,
     });
   const standby = withUnavailablePage(createStandbyApi({ ...options, liveness, ownUrl: () => baseUrl }));

@@ -30,6 +30,7 @@ import { readConfigFile } from './config-file.ts';
 import { fenceCommandOf } from './fence-command.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
 import { probePort } from './port-probe.ts';
+import { createProgramOutputs, type ProgramOutputs } from './program-outputs.ts';
 import { schedulerConfigOf } from './scheduler-config.ts';
 
 export interface SchedulerInputs {
@@ -99,6 +100,7 @@ async function runWith(
   const access = await openMasterAccess(options, sandbox);
   const clock = createSystemClock();
   const archive = await archiveAccessOf(options, clock);
+  const outputs = createProgramOutputs(log);
   const fence = options.fenceCommand === null ? null : await fenceCommandOf(options.fenceCommand);
   const state = await openSchedulerState(options, log);
   const ended = new AbortController();
@@ -107,7 +109,11 @@ async function runWith(
     if (etcd !== null) await assertFitForNewCluster(options, etcd, state);
     // Load the key that signs orders now, to detect an invalid key early. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
-    await serve({ options, log, wrapPorts, token, access, archive, fence, state, clock }, etcd, signal);
+    await serve(
+      { options, log, wrapPorts, token, access, archive, fence, outputs, state, clock },
+      etcd,
+      signal,
+    );
   } finally {
     ended.abort();
     await state.close();
@@ -135,6 +141,7 @@ interface Parts {
   readonly access: MasterAccess;
   readonly archive: ArchiveAccess | null;
   readonly fence: RecoveryPorts['fence'];
+  readonly outputs: ProgramOutputs;
   readonly state: SchedulerState;
   readonly clock: Clock;
 }
@@ -155,6 +162,7 @@ async function serve(
     clock,
     log: log.child({ part: 'api' }),
     token: parts.token,
+    programOutputs: parts.outputs.list,
     build: `${VERSION} (${BUILD_ID})`,
   });
   const server = await startApiServer(front.app, { listen: options.listen, port: options.port });

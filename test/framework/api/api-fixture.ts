@@ -1,4 +1,4 @@
-import { createApi } from '../../../src/framework/api/api.ts';
+import { type ApiOptions, createApi } from '../../../src/framework/api/api.ts';
 import type { BackupSource } from '../../../src/framework/api/api-backup.ts';
 import type { SubmitCommand } from '../../../src/framework/api/api-commands.ts';
 import type { RecoverySource } from '../../../src/framework/api/api-recovery.ts';
@@ -35,19 +35,17 @@ export function apiOf(
   view: PublishedView | null,
   {
     offers = { summaries: [], explanations: [] },
-    submit = ACCEPTED,
-    ...recoveries
-  }: { offers?: OfferReport; submit?: SubmitCommand } & Partial<Recoveries> = {},
+    ...others
+  }: { offers?: OfferReport } & Partial<Omit<ApiOptions, 'offers'>> = {},
 ) {
   return createApi({
     view: () => view,
     offers: () => offers,
     metrics: createMetrics(),
-    submit,
+    submit: ACCEPTED,
     measure: () => Promise.resolve({ slot: 'etcd-1', report: REPORT }),
     fulls: NO_FULLS,
     ...NO_RECOVERIES,
-    ...recoveries,
     liveness: () => LEADS,
     artifacts: [
       {
@@ -59,6 +57,7 @@ export function apiOf(
     ],
     token: null,
     logger: silentLogger,
+    ...others,
   });
 }
 

@@ -32,6 +32,7 @@ async function start(): Promise<Process> {
   const transport = createHttpTransport();
   transports.push(transport);
   const front = createApiFront({
+    programOutputs: () => [],
     isElected: true,
     relay: transport.relay,
     clock,

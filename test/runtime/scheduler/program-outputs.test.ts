@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest';
+import { createProgramOutputs } from '../../../src/runtime/scheduler/program-outputs.ts';
+import { apiOf, FAR, NEAR } from '../../framework/api/api-fixture.ts';
+import { sampleView } from '../../framework/sample-view.ts';
+import { silentLogger } from '../../silent-logger.ts';
+
+const RUN = { option: '--fence-command', hostname: 'agent-1' };
+
+test('an output is kept until the next run for the same host, and a repeated output is logged once', () => {
+  const logged: unknown[] = [];
+  const outputs = createProgramOutputs({ ...silentLogger, warn: (_, fields) => void logged.push(fields) });
+  const other = { ...RUN, hostname: 'agent-2' };
+  for (const run of [RUN, RUN, other]) outputs.note(run, 'no answer');
+  expect(logged).toEqual([RUN, other].map((run) => ({ ...run, output: 'no answer' })));
+  outputs.note(RUN, null);
+  expect(outputs.list()).toEqual([{ ...other, output: 'no answer' }]);
+});
+
+test('only a caller with the token, or on the scheduler’s host, sees an output', async () => {
+  const programOutputs = () => [{ ...RUN, output: 'wrong password hunter2' }];
+  const sees = async (token: string | null, from: typeof FAR, headers: Record<string, string> = {}) => {
+    const response = await apiOf(sampleView(), { token, programOutputs }).request(
+      '/v1/view',
+      { headers },
+      from,
+    );
+    expect(response.status).toBe(200);
+    return (await response.text()).includes('hunter2');
+  };
+  expect(await sees('right', FAR, { authorization: 'Bearer right' })).toBe(true);
+  expect(await sees(null, NEAR)).toBe(true);
+  expect(await sees('right', FAR)).toBe(false);
+  expect(await sees('right', FAR, { authorization: 'Bearer wrong' })).toBe(false);
+  expect(await sees(null, FAR, { authorization: 'Bearer null' })).toBe(false);
+  expect(await sees('right', NEAR, { 'x-forwarded-for': '10.9.9.9' })).toBe(false);
+  expect(await sees('right', NEAR, { origin: 'http://page.example' })).toBe(false);
+});
