@@ -1,10 +1,8 @@
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { globSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
 import { withRestored } from '../archive/checks.ts';
@@ -13,6 +11,7 @@ import { runCli } from '../cli/run-cli.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
+import { listening } from '../runtime/surroundings.ts';
 import { until } from '../wait.ts';
 import { keysOf, resultOf, TRIAL_NAME, withClient } from './clients.ts';
 import { loseMajority, outputOf, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
@@ -128,16 +127,37 @@ async function saveSnapshot(binary: EtcdBinary, directory: string): Promise<stri
   return file;
 }
 
-test.for([4, 5, 6])(
+test('--initial-snapshot loads a member’s db file in gzip, but not a file that changes after the check', async (context) => {
+  const binary = releaseOf(context, 6);
+  const trial = await startRecoveryTrial(context);
+  const other = readFileSync(await saveSnapshot(binary, trial.directory));
+  const [db = ''] = globSync(join(trial.directory, 'source-*/**/member/snap/db'));
+  const checked = gzipSync(readFileSync(db));
+  let [next, isRepaired]: [Buffer, boolean] = [checked, false];
+  const { host } = await listening((_, response) => {
+    response.end(next);
+    next = isRepaired ? checked : other;
+  });
+  trial.start('--etcd-binary', binary.path, '--initial-snapshot', `http://${host}/db.gz`);
+  await until('the change to be reported', PHASE_MS_MAX, async () =>
+    (await trial.scheduler().view()).blocked.find(({ message }) => message.includes('has changed since')),
+  );
+  isRepaired = true;
+  await trial.recovered(1);
+  for (const seat of await trial.members()) expect([...(await keysOf(seat))]).toEqual([SNAPSHOT_PAIR]);
+  await until('a warning in the log', PHASE_MS_MAX, () =>
+    readFileSync(join(trial.directory, 'scheduler.log'), 'utf8').includes('The snapshot has no checksum'),
+  );
+});
+
+test.for([4, 5, 6, 7])(
   '--initial-snapshot loads a file or URL of etcd 3.%i, but only at the first start',
   async (minor, context) => {
     const binary = releaseOf(context, minor);
     const trial = await startRecoveryTrial(context);
     const file = await saveSnapshot(binary, trial.directory);
-    const server = createServer((_, response) => response.end(readFileSync(file))).listen(0, '127.0.0.1');
-    context.onTestFinished(() => void server.close());
-    await once(server, 'listening');
-    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/snapshot.db`;
+    const { host } = await listening((_, response) => response.end(readFileSync(file)));
+    const url = `http://${host}/snapshot.db`;
     const args = ['--etcd-binary', binary.path, '--initial-snapshot', minor === 5 ? url : file];
     trial.start(...args);
     expect((await trial.recovered(1)).kind).toBe('initial-snapshot');

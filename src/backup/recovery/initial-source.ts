@@ -1,18 +1,26 @@
+import { crc32 } from 'node:zlib';
+import type { EtcdBackend } from '../backend/backend.ts';
+import { recordsUpTo } from '../backend/key-list.ts';
 import { checkedDatabase } from '../backend/snapshot-file.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
 import { openBolt } from '../bolt/reader.ts';
+import { checkFileSize, lacksHash } from '../restore/snapshot-check.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { fromHead, openHistory } from './backup-source.ts';
 import type { BuildPorts, SnapshotStream } from './build-ports.ts';
 import { type AddNote, committedData, type SourceData } from './source-data.ts';
 import { checkSize, checkVersion } from './suitability.ts';
-import { UnusableSourceError } from './unusable-source.ts';
 import { WorkingCopy } from './working-copy.ts';
-
-const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 
 /** Loads the snapshot file or the other cluster's archive that `--initial-snapshot` names. */
 export async function fromInitialSnapshot(ports: BuildPorts, note: AddNote): Promise<SourceData> {
+  const data = await load(ports, note);
+  if (!(await hasKeys(data.copy.backend)))
+    note('The snapshot has no keys. Check that it was taken from the right cluster.');
+  return data;
+}
+
+async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
   const snapshot = await ports.initialSnapshot();
   if (snapshot.kind === 'archive') {
     const history = await openHistory(snapshot.store, null, ports, note);
@@ -20,17 +28,24 @@ export async function fromInitialSnapshot(ports: BuildPorts, note: AddNote): Pro
     return await fromHead(history, ports);
   }
   const file = await download(snapshot, ports);
-  await checkSnapshot(file);
+  // Open the database first, so that a truncated or unrelated file is not reported as having a wrong hash.
+  checkSize((await openBolt(file)).sizeBytes, ports.quotaBytes);
+  if (lacksHash(file.sizeBytes)) note(NO_HASH_NOTE);
+  else await checkedDatabase(file);
   const copy = await WorkingCopy.open(file, ports);
   await checkVersion(copy.backend, ports.etcdVersion);
   return committedData(copy);
 }
 
+const NO_HASH_NOTE =
+  'The snapshot has no checksum, like any copy of member/snap/db. Its structure is sound, but altered keys and values ' +
+  'cannot be detected, and writes that were only in the member’s write-ahead log are missing.';
+
 async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts): Promise<EditableFile> {
   const file = await ports.emptyFile();
   for await (const part of bytes) {
     ports.signal.throwIfAborted();
-    checkSize(Math.max(sizeBytes ?? 0, file.sizeBytes + part.length), ports.quotaBytes);
+    checkFileSize(Math.max(sizeBytes ?? 0, file.sizeBytes + part.length), ports.quotaBytes);
     await file.writeAt(part, file.sizeBytes);
     ports.onProgress({ step: 'reading the snapshot', doneBytes: file.sizeBytes, totalBytes: sizeBytes });
   }
@@ -41,20 +56,12 @@ async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts)
   );
 }
 
-async function checkSnapshot(file: EditableFile): Promise<void> {
-  if (file.sizeBytes === 0) {
-    throw new UnusableSourceError('damaged', 'the snapshot file is empty', {
-      hint: 'Create the file with `etcdctl snapshot save`.',
-    });
+async function hasKeys(backend: EtcdBackend): Promise<boolean> {
+  // Checksums stand in for the keys, because the supervisor has no room for millions of keys.
+  const present = new Set<number>();
+  for await (const { key, isDeleted } of recordsUpTo(backend, backend.revision)) {
+    if (isDeleted) present.delete(crc32(key) | 0);
+    else present.add(crc32(key) | 0);
   }
-  const magic = Buffer.alloc(GZIP_MAGIC.length);
-  await file.readAt(magic, 0);
-  if (magic.equals(GZIP_MAGIC)) {
-    throw new UnusableSourceError('unsuitable', 'the snapshot file is compressed with gzip', {
-      hint: 'Decompress it with gunzip, and pass the result to --initial-snapshot.',
-    });
-  }
-  // Open the database first, so that a truncated or unrelated file is not reported as merely lacking its hash.
-  await openBolt(file);
-  await checkedDatabase(file);
+  return present.size > 0;
 }

@@ -1,44 +1,102 @@
 import { HASH_BYTES } from '../backend/snapshot-file.ts';
-import { decodeMeta, META_BYTES, PAGE_HEADER_BYTES } from '../bolt/format.ts';
+import { BoltError } from '../bolt/bolt-error.ts';
+import { META_PAGES, PAGE_SIZES } from '../bolt/format.ts';
+import { openBolt } from '../bolt/reader.ts';
+import { ArchiveError } from '../errors.ts';
 import { createHashCheck } from '../log/full.ts';
 import { checkSize } from '../recovery/suitability.ts';
 import { UnusableSourceError } from '../recovery/unusable-source.ts';
+import { ContentReader } from '../store/content-reader.ts';
+import { unpacked } from '../store/unpack.ts';
 
-const HEAD_BYTES = PAGE_HEADER_BYTES + META_BYTES;
-/** The first bytes of a compressed file, in hexadecimal. */
-const COMPRESSORS = { gzip: '1f8b', zstd: '28b52ffd', xz: 'fd377a585a', bzip2: '425a68', zip: '504b0304' };
+/* Reads the file of `--initial-snapshot` as a stream, because the scheduler may have no room to store it. */
 
-/** Checks a file from `etcdctl snapshot save` without storing it. Returns its size, or rejects if it is unusable. */
-export async function checkSnapshotStream(
-  bytes: AsyncIterable<Uint8Array>,
+/** Identifies the unpacked content of a file. */
+export interface CheckedSnapshot {
+  readonly sizeBytes: number;
+  readonly sha256: string;
+}
+
+const HEAD_BYTES = META_PAGES * Math.max(...PAGE_SIZES);
+/** bbolt grows its file by 16 MiB and a page at a time, so a member's db file is larger than the database in it. */
+const SPARE_BYTES_MAX = 17 * 2 ** 20;
+/** Files that people mistake for a snapshot, with an offset and the bytes that they have there, in hexadecimal. */
+const OTHER_FORMATS: readonly (readonly [problem: string, offset: number, magic: string])[] = [
+  ['is compressed with zstd; decompress it first', 0, '28b52ffd'],
+  ['is compressed with xz; decompress it first', 0, 'fd377a585a'],
+  ['is compressed with bzip2; decompress it first', 0, '425a68'],
+  ['is compressed twice; decompress it first', 0, '1f8b'],
+  ['is a tar file; extract the snapshot first', 257, '7573746172'],
+];
+
+/** Whether a file of this size consists of whole pages, as a member's db file does. A snapshot ends with a hash. */
+export const lacksHash = (sizeBytes: number): boolean => sizeBytes % Math.min(...PAGE_SIZES) === 0;
+
+/** Rejects a file that is too large to hold a database within the quota. */
+export function checkFileSize(sizeBytes: number, quotaBytes: number): void {
+  if (sizeBytes > quotaBytes + SPARE_BYTES_MAX) checkSize(sizeBytes, quotaBytes);
+}
+
+/** Checks all that can be checked without random access. The member that builds the data file checks the structure. */
+export async function checkSnapshotFile(
+  file: AsyncIterable<Uint8Array>,
   quotaBytes: number,
-): Promise<number> {
-  const hashes = createHashCheck('the file');
-  let head = Buffer.alloc(0);
-  for await (const part of bytes) {
-    head = Buffer.concat([head, part.subarray(0, HEAD_BYTES - head.length)]);
-    hashes.update(part);
-    if (head.length === HEAD_BYTES && decodeMeta(head) === null) break;
-    checkSize(hashes.sizeBytes, quotaBytes);
+): Promise<CheckedSnapshot> {
+  const content = new ContentReader(unpacked(file));
+  try {
+    const databaseBytes = await databaseBytesOf(await content.peek(HEAD_BYTES));
+    checkSize(databaseBytes, quotaBytes);
+    const hashes = createHashCheck('the file');
+    for await (const part of content.parts()) {
+      hashes.update(part);
+      checkFileSize(hashes.sizeBytes, quotaBytes);
+    }
+    const { sizeBytes } = hashes;
+    const neededBytes = databaseBytes + (lacksHash(sizeBytes) ? 0 : HASH_BYTES);
+    if (sizeBytes < neededBytes)
+      throw unsuitable(`is truncated: it has ${sizeBytes} of ${neededBytes} bytes`);
+    if (!lacksHash(sizeBytes)) hashes.assertSealed();
+    return { sizeBytes, sha256: hashes.sha256() };
+  } finally {
+    await content.close();
   }
-  const problem = problemOf(head, hashes.sizeBytes);
-  if (problem !== null) throw new UnusableSourceError('unsuitable', `the file ${problem}`);
-  hashes.assertSealed();
-  return hashes.sizeBytes;
 }
 
-function problemOf(head: Buffer, sizeBytes: number): string | null {
-  if (sizeBytes === 0) return 'is empty';
-  const meta = decodeMeta(head);
-  if (meta === null) {
-    const [name] =
-      Object.entries(COMPRESSORS).find(([, magic]) => head.toString('hex').startsWith(magic)) ?? [];
-    return name === undefined ? 'is not an etcd snapshot' : `is compressed with ${name}`;
+/** Yields the unpacked content of a file. Throws before it ends unless the content is the one that was checked. */
+export async function* readSnapshotFile(
+  file: AsyncIterable<Uint8Array>,
+  checked: CheckedSnapshot,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const hashes = createHashCheck('the file');
+  try {
+    for await (const part of unpacked(file)) {
+      hashes.update(part);
+      if (hashes.sizeBytes > checked.sizeBytes) break;
+      yield part;
+    }
+    if (hashes.sha256() === checked.sha256) return;
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
   }
-  const { highWater, pageSizeBytes } = meta;
-  const databaseBytes = highWater * pageSizeBytes;
-  if (sizeBytes >= databaseBytes && sizeBytes % pageSizeBytes === 0)
-    return 'has no checksum, so it was probably copied from a data directory';
-  const expectedBytes = databaseBytes + HASH_BYTES;
-  return sizeBytes < expectedBytes ? `is truncated: it has ${sizeBytes} of ${expectedBytes} bytes` : null;
+  throw unsuitable(
+    'of --initial-snapshot has changed since the scheduler checked it; put the checked file back, ' +
+      'or restart the scheduler to use the new one',
+  );
 }
+
+/** Returns the size that the database has according to its meta pages. */
+async function databaseBytesOf(head: Buffer): Promise<number> {
+  if (head.length === 0) throw unsuitable('is empty');
+  const readAt = (target: Uint8Array, offset: number): Promise<number> =>
+    Promise.resolve(head.subarray(offset).copy(target));
+  try {
+    return (await openBolt({ sizeBytes: Number.MAX_SAFE_INTEGER, readAt })).sizeBytes;
+  } catch (error) {
+    if (!(error instanceof BoltError)) throw error;
+    const found = OTHER_FORMATS.find(([, offset, magic]) => head.toString('hex', offset).startsWith(magic));
+    throw unsuitable(found?.[0] ?? 'is not an etcd snapshot');
+  }
+}
+
+const unsuitable = (problem: string): UnusableSourceError =>
+  new UnusableSourceError('unsuitable', `the file ${problem}`);

@@ -12,12 +12,7 @@ export class ContentReader {
   /** Reads the next `bytesMax` bytes. Returns fewer bytes only at the end of the stream. */
   async read(bytesMax: number): Promise<Uint8Array> {
     const parts: Uint8Array[] = [];
-    for (let left = bytesMax; left > 0; ) {
-      const part = await this.#next(left);
-      if (part === null) break;
-      parts.push(part);
-      left -= part.byteLength;
-    }
+    for await (const part of this.parts(bytesMax)) parts.push(part);
     return parts.length === 1 && parts[0] !== undefined ? parts[0] : Buffer.concat(parts);
   }
 
@@ -31,6 +26,28 @@ export class ContentReader {
       filled += part.byteLength;
     }
     return filled;
+  }
+
+  /** Returns the next `bytesMax` bytes without consuming them. */
+  async peek(bytesMax: number): Promise<Buffer> {
+    const bytes = Buffer.from(await this.read(bytesMax));
+    this.unread(bytes);
+    return bytes;
+  }
+
+  /** Puts bytes back, so that they are read next. */
+  unread(bytes: Uint8Array): void {
+    this.#rest = Buffer.concat([bytes, this.#rest]);
+  }
+
+  /** Yields the next `bytesMax` bytes, in the stream's own chunks. */
+  async *parts(bytesMax = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array, void, undefined> {
+    for (let left = bytesMax; left > 0; ) {
+      const part = await this.#next(left);
+      if (part === null) return;
+      left -= part.byteLength;
+      yield part;
+    }
   }
 
   /**

@@ -48,6 +48,8 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
       // Parsing puts the report's properties in the same order as in `known`, so the JSON strings can be compared.
       const entry = JSON.stringify(reportSchema.parse(report));
       if (signal.aborted || known.get(report.id) === entry) continue;
+      for (const note of known.has(report.id) ? [] : (report.result?.file.notes ?? []))
+        log.warn('check the data that the new epoch starts with', { recovery: report.id, note });
       await store.append('recoveries', entry).catch((error: unknown) => {
         if (!(error instanceof StateStoreError && error.code === 'too-large')) throw error;
         log.warn('a recovery report is too large for the state log', { recovery: report.id });

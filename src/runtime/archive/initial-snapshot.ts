@@ -1,15 +1,19 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { resolve } from 'node:path';
 import { unescape as percentDecoded } from 'node:querystring';
 import { ArchiveError } from '../../backup/errors.ts';
 import { openArchive } from '../../backup/log/archive.ts';
 import { checkSize } from '../../backup/recovery/suitability.ts';
 import { UnusableSourceError } from '../../backup/recovery/unusable-source.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
-import { checkSnapshotStream } from '../../backup/restore/snapshot-check.ts';
+import {
+  type CheckedSnapshot,
+  checkSnapshotFile,
+  readSnapshotFile,
+} from '../../backup/restore/snapshot-check.ts';
 import { boundedStore, boundedStream } from '../../backup/store/bounded-store.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
+import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import { describeError } from '../../base/errors.ts';
 import { hideCredentials } from '../../base/hide-credentials.ts';
 import { type Clock, type HttpTransport, HttpTransportError } from '../../base/ports.ts';
@@ -26,6 +30,8 @@ const REDIRECTS_MAX = 5;
 const KEY_OPTION = '--initial-snapshot-key-file';
 const KEY_CODES: ReadonlySet<ArchiveError['code']> = new Set(['encrypted', 'not-encrypted', 'wrong-key']);
 
+type ReadFile = (signal: AbortSignal) => AsyncIterable<Uint8Array>;
+
 /** Does not read the snapshot yet, because `--initial-snapshot` may stay set long after the snapshot is deleted. */
 export function initialSnapshotOf(
   options: SchedulerOptions,
@@ -34,32 +40,40 @@ export function initialSnapshotOf(
   const { initialSnapshot: location, initialSnapshotKeyFile: keyFile } = options;
   if (location === null) return null;
   const place = isHttpUrl(location) ? placeOfUrl(new URL(location)) : location;
-  /** The size of the snapshot file, once it has been checked. */
-  let sizeBytes: number | null = null;
+  const limit = { place, clock, callMsMax: STALL_MS };
+  let checked: CheckedSnapshot | null = null;
 
-  const fileOf = (read: (signal: AbortSignal) => AsyncIterable<Uint8Array>): RecoverySource => ({
-    kind: 'file',
-    sizeBytes,
-    read: (signal) => boundedStream({ place, clock, callMsMax: STALL_MS }, signal, read),
-  });
-  const open = async (signal: AbortSignal): Promise<RecoverySource> => {
-    if (isHttpUrl(location)) return fileOf((within) => download(transport, new URL(location), within));
-    const found = isInS3(location) ? null : await stat(resolve(location));
-    if (found?.isFile() === true)
-      return fileOf(() => createReadStream(location, { highWaterMark: CHUNK_BYTES }));
+  /** Returns `null` if the location is an archive. */
+  const findFile = async (): Promise<ReadFile | null> => {
+    if (isHttpUrl(location)) return (signal) => download(transport, new URL(location), signal);
+    if (isInS3(location) || !(await stat(location)).isFile()) return null;
+    return () => createReadStream(location, { highWaterMark: CHUNK_BYTES });
+  };
+  const openStore = async (signal: AbortSignal): Promise<ArchiveStore> => {
     const plain = await openArchiveStore(placeOf(location, options), { readOnly: true }, signal);
     const store = keyFile === null ? plain : sealedStore(plain, await readArchiveKey(KEY_OPTION, keyFile));
-    return { kind: 'archive', store: boundedStore(store, clock, STALL_MS) };
+    return boundedStore(store, clock, STALL_MS);
+  };
+  const checkFile = async (file: ReadFile, signal: AbortSignal): Promise<CheckedSnapshot> => {
+    checked = await checkSnapshotFile(boundedStream(limit, signal, file), options.quotaBytes);
+    return checked;
+  };
+  const open = async (signal: AbortSignal): Promise<RecoverySource> => {
+    const file = await findFile();
+    if (file === null) return { kind: 'archive', store: await openStore(signal) };
+    const expected = checked ?? (await checkFile(file, signal));
+    return {
+      kind: 'file',
+      sizeBytes: expected.sizeBytes,
+      read: (reading) => readSnapshotFile(boundedStream(limit, reading, file), expected),
+    };
   };
   const check = async (signal: AbortSignal): Promise<void> => {
-    const source = await open(signal);
-    if (source.kind === 'archive') {
-      const archive = await openArchive(source.store, { archiveId: null, owner: null }, signal);
-      const { fulls } = await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
-      checkSize(fulls[0]?.document.sizeBytes ?? 0, options.quotaBytes);
-      return;
-    }
-    sizeBytes = await checkSnapshotStream(source.read(signal), options.quotaBytes);
+    const file = await findFile();
+    if (file !== null) return void (await checkFile(file, signal));
+    const archive = await openArchive(await openStore(signal), { archiveId: null, owner: null }, signal);
+    const { fulls } = await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
+    checkSize(fulls[0]?.document.sizeBytes ?? 0, options.quotaBytes);
   };
   return {
     place,
@@ -78,7 +92,7 @@ function unusable(place: string, error: unknown): OptionsError {
   const hint =
     error instanceof ArchiveError && KEY_CODES.has(error.code)
       ? `Set ${KEY_OPTION} to that archive’s key file. If the archive is not encrypted, remove the option.`
-      : 'Specify a complete, uncompressed file from `etcdctl snapshot save`, or an archive with a full backup.';
+      : 'Specify a file from `etcdctl snapshot save` or a copy of member/snap/db (plain, gzip or zip), or an archive with a full backup.';
   return new OptionsError([
     { code: 'bad-value', where: '--initial-snapshot', message, hint: ownHint ?? hint },
   ]);

@@ -1,5 +1,5 @@
-import { gzipSync } from 'node:zlib';
 import { beforeEach, describe, expect, test } from 'vitest';
+import { tombstoneOf } from '../../../src/backup/backend/key-value.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import { parseTarget } from '../../../src/backup/restore/restore-target.ts';
 import { restoreBySplice } from '../../../src/backup/restore/splice-restore.ts';
@@ -129,16 +129,31 @@ describe('an initial snapshot', () => {
   });
 
   test.for<[string, Buffer, BuildInputs?]>([
-    ['is empty', Buffer.alloc(0)],
-    ['compressed with gzip', gzipSync(GOOD)],
     ['no valid bbolt meta page', Buffer.from('<html>')],
     ['has only 9000 of', GOOD.subarray(0, 9000)],
-    ['does not end with an integrity hash', GOOD.subarray(0, -32)],
+    ['the database is corrupt', Buffer.from(GOOD.subarray(0, -32)).fill(0, 8192)],
     ['computed hash is', Buffer.from(GOOD).fill(7, 9000, 9009)],
     ['exceeds the quota', GOOD, { quotaBytes: 8192 }],
     ['from etcd 3.5, but the members run etcd 3.4.23', GOOD, { etcdVersion: '3.4.23' }],
   ])('is rejected with "%s"', async ([text, bytes, more]) => {
     await expect(load(bytes, more)).rejects.toMatchObject({ ...unusable(text), hint: expect.any(String) });
+  });
+
+  test('may be a member’s db file, and the notes say what was not checked', async () => {
+    const { bytes, notes } = await load(Buffer.concat([GOOD.subarray(0, -32), Buffer.alloc(2 ** 20)]));
+    expect(await hashOf(bytes)).toBe(await hashOf(GOOD));
+    expect(bytes.length).toBeLessThan(2 ** 20);
+    expect(notes).toEqual([expect.stringContaining('altered keys and values cannot be detected')]);
+    expect((await load(GOOD)).notes).toEqual([]);
+  });
+
+  test('without keys gets a note', async () => {
+    const record = tombstoneOf(Buffer.from('key-2'));
+    const deletion = { revision: 3n, subRevision: 0, key: 'key-2', isDelete: true, record };
+    for (const records of [[], [...puts(2, 2), deletion]]) {
+      const { notes } = await load(await snapshotOf(records));
+      expect(notes).toEqual([expect.stringContaining('has no keys')]);
+    }
   });
 
   test('is downloaded again after an interruption', async () => {

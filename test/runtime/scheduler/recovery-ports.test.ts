@@ -1,40 +1,12 @@
-import { once } from 'node:events';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { createServer, type RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { buffer } from 'node:stream/consumers';
-import { gzipSync } from 'node:zlib';
+import { readFile } from 'node:fs/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
-import { describeError, hintOf } from '../../../src/base/errors.ts';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
-import { openDirectoryArchiveStore } from '../../../src/runtime/archive/directory-archive-store.ts';
-import { initialSnapshotOf } from '../../../src/runtime/archive/initial-snapshot.ts';
 import { archiveAccessOf } from '../../../src/runtime/archive/scheduler-archive.ts';
-import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { fenceCommandOf } from '../../../src/runtime/scheduler/fence-command.ts';
 import { probePort } from '../../../src/runtime/scheduler/port-probe.ts';
-import { createFakeMember } from '../../backup/fake-member.ts';
-import { sampleBackup } from '../../backup/sample-backup.ts';
-import { keyOf } from '../../backup/sample-key.ts';
 import { never } from '../../backup/sample-log.ts';
 import { clock } from '../../wait.ts';
-
-async function listening(handler: RequestListener) {
-  const server = createServer(handler).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const close = (): void => server.close().closeAllConnections();
-  onTestFinished(close);
-  return { host: `127.0.0.1:${(server.address() as AddressInfo).port}`, close };
-}
-
-async function fileWith(content: string | Buffer): Promise<string> {
-  const directory = await mkdtemp(`${tmpdir()}/recovery-ports-`);
-  onTestFinished(async () => await rm(directory, { recursive: true }));
-  await writeFile(`${directory}/file`, content, { mode: 0o700 });
-  return `${directory}/file`;
-}
+import { fileWith, listening } from '../surroundings.ts';
 
 test('a probe tells the states of a port apart', async () => {
   const { host, close } = await listening(({ url, socket }, response) => {
@@ -75,64 +47,6 @@ describe('--fence-command', () => {
     await expect((await fenceCommandOf(program, 50))(host, never)).rejects.toThrow(
       'did not finish within 50ms',
     );
-  });
-});
-
-describe('--initial-snapshot', () => {
-  async function check(location: string, ...more: string[]) {
-    const argv = ['--master=127.0.0.1:5050', '--initial-snapshot', location, ...more];
-    const { options } = resolveOptions({ argv, environment: {}, file: null });
-    const transport = createHttpTransport();
-    onTestFinished(transport.close);
-    return await initialSnapshotOf(options, { transport, clock })
-      ?.check(never)
-      .then(
-        () => 'usable',
-        (error: unknown) => `${describeError(error)} ${hintOf(error, '')}`,
-      );
-  }
-
-  test('accepts only a complete snapshot file', async () => {
-    const bytes = await buffer(createFakeMember().snapshot());
-    expect(await check(await fileWith(bytes))).toBe('usable');
-    const causes = {
-      'is empty': '',
-      'is not an etcd snapshot': '<html>Please log in</html>',
-      'is compressed with gzip': gzipSync(bytes),
-      'is truncated: it has 8192 of': bytes.subarray(0, 8192),
-      'copied from a data directory': bytes.subarray(0, -32),
-      'valid checksum': Buffer.from(bytes).fill(7, 9000, 9010),
-      'Raise --quota-backend-bytes': Buffer.concat([bytes], 17 * 2 ** 20),
-    };
-    for (const [cause, content] of Object.entries(causes))
-      expect(await check(await fileWith(content), '--quota-backend-bytes=16MiB')).toContain(cause);
-    expect(await check(`${await fileWith('')}.gone`)).toContain('no such file');
-  });
-
-  test('follows redirects, and keeps credentials out of messages and away from other servers', async () => {
-    const bytes = await buffer(createFakeMember().snapshot());
-    const logins: unknown[] = [];
-    const second = await listening(({ headers }, response) => {
-      logins.push(headers.authorization);
-      response.end(bytes);
-    });
-    const first = await listening(({ headers }, response) => {
-      logins.push(headers.authorization);
-      response.writeHead(302, { location: `http://${second.host}/b?sig=secret` }).end();
-    });
-    const url = `http://ann:secret%40@${first.host}/a?sig=secret`;
-    expect(await check(url)).toBe('usable');
-    expect(logins).toEqual([`Basic ${btoa('ann:secret@')}`, undefined]);
-    second.close();
-    expect(await check(url)).toMatch(/^(?!.*secret).*cannot connect/);
-  });
-
-  test('needs the key of an encrypted archive', async () => {
-    const keyFile = await fileWith('ab'.repeat(32));
-    const directory = `${keyFile}.archive`;
-    await sampleBackup(sealedStore(await openDirectoryArchiveStore(directory), keyOf('ab'.repeat(32))));
-    expect(await check(directory)).toContain('Set --initial-snapshot-key-file');
-    expect(await check(directory, '--initial-snapshot-key-file', keyFile)).toBe('usable');
   });
 });
 
