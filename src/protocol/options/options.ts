@@ -188,7 +188,8 @@ export const OPTIONS = {
     name: 'listen',
     kind: hostKind,
     initial: '0.0.0.0',
-    about: 'IP address on which the HTTP API listens.',
+    about:
+      'IP address on which the HTTP API listens. 0.0.0.0 includes IPv6 if --hostname is an IPv6 address.',
     changes: 'restart',
   }),
   port: option({

@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { isLoopback, withoutBrackets } from '../../base/http-address.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 
-/** The timeout for resolving a master's host name. */
+/** The timeout for resolving a host name. */
 const LOOKUP_TIMEOUT_MS = 5_000;
 /** The wildcard addresses. They are never advertised, because clients cannot connect to them. */
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
@@ -17,6 +17,26 @@ const OTHER_MACHINES = ['198.51.100.1', '2001:db8::1'] as const;
 /** Returns the local address that this machine uses to reach a host, or `null` if there is no route. */
 export type RouteTo = (host: string) => Promise<string | null>;
 
+interface Server {
+  readonly hostname?: string | null;
+  readonly listen: string;
+  readonly masterUrls: readonly string[];
+}
+
+/** Returns the address to listen on, and the {@link advertisedHost} at which the server then responds. */
+export async function serverAddressOf(
+  server: Server,
+): Promise<{ readonly listen: string; readonly host: string }> {
+  // Debian resolves the machine's name to 127.0.1.1. Other machines cannot reach a server that listens there, so do not
+  // advertise the name.
+  const bound = isLoopback(server.listen) ? null : (await resolve(server.listen))?.address;
+  const listen = bound != null && isLoopback(bound) ? bound : server.listen;
+  const host = await advertisedHost({ ...server, listen });
+  // 0.0.0.0 stands for every interface, but accepts only IPv4. `::` accepts both kinds of address.
+  const needsIpv6 = listen === '0.0.0.0' && (await resolve(host))?.family === 6;
+  return { listen: needsIpv6 ? '::' : listen, host };
+}
+
 /**
  * Chooses the address at which agents can reach a server on this machine, in this order of preference:
  *
@@ -26,14 +46,7 @@ export type RouteTo = (host: string) => Promise<string | null>;
  *    a loopback address, the default route is used instead, since agents may be on other machines.
  * 4. The host name of this machine.
  */
-export async function advertisedHost(
-  server: {
-    readonly hostname?: string | null;
-    readonly listen: string;
-    readonly masterUrls: readonly string[];
-  },
-  routeTo: RouteTo = systemRouteTo,
-): Promise<string> {
+export async function advertisedHost(server: Server, routeTo: RouteTo = systemRouteTo): Promise<string> {
   const configured = [server.hostname, server.listen].find(
     (host) => host != null && !WILDCARDS.includes(host),
   );

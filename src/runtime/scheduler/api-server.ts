@@ -15,7 +15,7 @@ const REQUEST_TIMEOUT_MS = 30_000;
 const CHECK_MS = 1_000;
 /** How long an idle connection stays open. */
 const KEEP_ALIVE_MS = 5_000;
-const CONNECTIONS_MAX = 1_000;
+export const API_CONNECTIONS_MAX = 1_000;
 /** The grace period for in-flight requests when the server is closed. */
 const CLOSE_TIMEOUT_MS = 3_000;
 
@@ -35,7 +35,7 @@ export async function startApiServer(
     flags = SCHEDULER_FLAGS,
     ...address
   }: { readonly listen: string; readonly port: number; readonly flags?: ListenFlags },
-  connectionsMax = CONNECTIONS_MAX,
+  connectionsMax = API_CONNECTIONS_MAX,
 ): Promise<ApiServer> {
   const listener = getRequestListener(async (request, bindings) => {
     const { incoming, outgoing } = bindings as HttpBindings;

@@ -19,13 +19,14 @@ import { rotateLogs } from '../log/log-rotation.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
+import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { readSecret } from '../machine/secret-file.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
-import { advertisedHost } from './advertised-host.ts';
+import { serverAddressOf } from './advertised-host.ts';
 import { createApiFront } from './api-front.ts';
-import { type ApiServer, startApiServer } from './api-server.ts';
+import { API_CONNECTIONS_MAX, type ApiServer, startApiServer } from './api-server.ts';
 import { readConfigFile } from './config-file.ts';
 import { fenceCommandOf } from './fence-command.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
@@ -165,11 +166,12 @@ async function serve(
     programOutputs: parts.outputs.list,
     build: `${VERSION} (${BUILD_ID})`,
   });
-  const server = await startApiServer(front.app, { listen: options.listen, port: options.port });
+  const { listen, host } = await serverAddressOf(options);
+  const connectionsMax = fitConnections(API_CONNECTIONS_MAX, readOpenFilesLimit(), log);
+  const server = await startApiServer(front.app, { listen, port: options.port }, connectionsMax);
   try {
-    const host = await advertisedHost(options);
     const baseUrl = urlOf({ host, port: server.port });
-    log.info('api listens', { address: options.listen, port: server.port, url: baseUrl });
+    log.info('api listens', { address: listen, port: server.port, url: baseUrl });
     const leadership = state.election?.(baseUrl) ?? null;
     front.setAddress(baseUrl, leadership);
     const member = await prepareMemberArtifact(options, etcd, baseUrl, signal);
