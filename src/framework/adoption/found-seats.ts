@@ -182,7 +182,8 @@ function locationOf({
   FoundSeat,
   'agentId' | 'agentAddress' | 'hostname' | 'host' | 'zone' | 'region'
 > {
-  const address = pid?.split('@')[1];
+  // An IPv6 address is stored without brackets, as in offers.
+  const address = pid?.split('@')[1]?.replace(/[[\]]/g, '');
   return {
     agentId: info.id.value,
     agentAddress: address,
