@@ -19,6 +19,23 @@ const taskEndSchema = z.strictObject({
 });
 export type TaskEnd = z.infer<typeof taskEndSchema>;
 
+/** Data of an earlier epoch on a volume. It is kept until `src/reconcile/destruction.ts` permits its destruction. */
+const oldDataSchema = z.strictObject({
+  /** The epoch that wrote the data, or `null` if that is unknown. */
+  origin: z.strictObject({ epoch: z.number().int().min(1), clusterId: etcdId }).nullable(),
+  /** The end of the data's log, or `null` if no log entry has been read. */
+  last: logPosition.nullable(),
+  /** The epoch that is proven to have begun with all of this data, or `null` if there is no such proof. */
+  containedIn: z.number().int().min(1).nullable(),
+  discardedBy: operatorName.nullable(),
+});
+export type OldData = z.infer<typeof oldDataSchema>;
+
+/** Describes a volume that may hold data of earlier epochs about which nothing is known. */
+export function unknownOldData(): OldData[] {
+  return [{ origin: null, last: null, containedIn: null, discardedBy: null }];
+}
+
 /**
  * A seat is the reservation for a slot on one agent, with its volume and ports. If the member is relaunched there,
  * the seat gets a new task. If the member is replaced, the slot gets a new seat.
@@ -77,6 +94,8 @@ export const seatSchema = z.strictObject({
       floor: logPosition.nullable(),
     })
     .nullable(),
+  /** What the volume holds, or may hold, from earlier epochs, oldest first. Absent if it holds nothing of that kind. */
+  oldData: z.array(oldDataSchema).min(1).optional(),
   /** How long the task has been observed to be unreachable, measured with the monotonic clock. */
   absentMs: z.number().min(0),
   /**
@@ -108,6 +127,13 @@ export const seatSchema = z.strictObject({
         'surplus',
       ]),
       message: z.string().min(1),
+      /**
+       * Set if etcd or a quorum has confirmed that the member's data is permanently unusable.
+       * - `removed`: the member no longer belongs to the cluster.
+       * - `cut`: the log lacks entries that the member had reported.
+       * - `differs`: a majority of the voters has other data.
+       */
+      proof: z.enum(['removed', 'cut', 'differs']).optional(),
     })
     .nullable(),
   /** Set while an operator has paused the member. etcd is stopped, but the reservation and data are kept. */
