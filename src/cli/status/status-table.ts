@@ -56,6 +56,12 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
     headline,
     ...summary.map((line) => paintLine(line, paint, SUMMARY_LABEL_WIDTH)),
     ...membersAndWork,
+    ...section(
+      'output of failed programs',
+      (view.programOutputs ?? []).map(
+        ({ option, hostname, output }) => `  ${option} for ${hostname}: ${output}`,
+      ),
+    ),
     '',
     endpointsLine(view),
     ...(explainsWarnings
