@@ -8,7 +8,7 @@ import { outlookOf } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
-import { relaunchWaitMs } from '../members/timeouts.ts';
+import { isLaunching, relaunchWaitMs } from '../members/timeouts.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -147,7 +147,7 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
   const { data } = seat;
   if (status === null) {
     wakeWithin(pass, BUSY_WAKE_MS);
-    if (evidenceOf(pass, seat.task)?.kind === 'alive') {
+    if (evidenceOf(pass, seat.task)?.kind === 'alive' && !isLaunching(pass, seat)) {
       block(
         pass,
         'supervisor-silent',

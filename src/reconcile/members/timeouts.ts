@@ -1,5 +1,5 @@
 import { backoffMs } from '../../base/backoff.ts';
-import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { needsDownload } from './failing-launches.ts';
 
 /** Whether the seat has been unavailable for longer than `--unreachable-timeout` or `--volume-timeout`. */
@@ -14,6 +14,23 @@ export function hasTimedOut({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): b
  */
 export function isAwaited(pass: Pass, seat: DraftSeat): boolean {
   return freshStatus(pass, seat) !== null || (seat.lost === null && !hasTimedOut(pass, seat));
+}
+
+/** Mesos sends no update while a task downloads. The scheduler asks, and has its answer within this time. */
+const UNREPORTED_MS_MAX = 15_000;
+
+/**
+ * Whether the seat's task is within `--launch-timeout`, and its supervisor has not responded yet. Such a task is slow,
+ * not dead. Nothing may kill it for its silence, or stop waiting for it.
+ */
+export function isLaunching(pass: Pass, seat: DraftSeat): boolean {
+  const view = viewOf(pass, seat);
+  if (seat.taskEnd !== null || view?.status?.task === seat.task) return false;
+  const evidence = evidenceOf(pass, seat.task);
+  if (evidence !== undefined && evidence.kind !== 'alive') return false;
+  const limitMs = Math.min(pass.spec.launchTimeoutMs, evidence === undefined ? UNREPORTED_MS_MAX : Infinity);
+  // The failed polls limit the wait if the task was launched by a scheduler whose clock is ahead.
+  return Math.max(pass.seen.wallMs - seat.launchedAtMs, view?.failingMs ?? 0) < limitMs;
 }
 
 /** Maximum relaunch backoff. The shorter limit applies while the cluster has no quorum. */

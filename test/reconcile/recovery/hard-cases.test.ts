@@ -59,7 +59,7 @@ describe('with sandbox storage', () => {
   function sandboxWorld(): RecoveryWorld {
     const world = new RecoveryWorld({ hasArchive: true, reseedTimeoutMs: 20_000 });
     changeSeats(world, () => ({ storage: 'sandbox' }));
-    world.silentMs = 100_000;
+    world.silentMs = world.spec.launchTimeoutMs;
     return world;
   }
 

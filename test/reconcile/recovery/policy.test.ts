@@ -76,7 +76,7 @@ describe('evidence', () => {
     const world = new RecoveryWorld();
     const { task } = world.seat('etcd-0');
     world.member('etcd-0').up = false;
-    world.silentMs = 60_000;
+    world.silentMs = world.spec.launchTimeoutMs;
     world.loseAgents('etcd-1', 'etcd-2');
     world.untilEpoch(2);
     expect(world.story.filter((line) => /^(kill|relaunch|read-log)/.test(line))).toEqual([
