@@ -11,7 +11,7 @@ import {
 } from './recovery.ts';
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 
-export const RECORD_SCHEMA_VERSION = 5 as const;
+export const RECORD_SCHEMA_VERSION = 6 as const;
 
 /** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
 const archiveRecordSchema = z.strictObject({
@@ -91,6 +91,11 @@ const epochSchema = z.strictObject({
   /** The initial members of the cluster. The list is fixed once the phase is `go`. */
   members: z.array(z.strictObject({ slot: slotName, seat: z.string(), peerUrl: z.string() })),
   clusterId: etcdId.nullable(),
+  /**
+   * The voters that a quorum last confirmed, each by its seat ID, or by its member ID if it had no seat. Absent until a
+   * quorum has confirmed them.
+   */
+  voters: z.array(z.string().min(1)).max(32).optional(),
 });
 export type Epoch = z.infer<typeof epochSchema>;
 

@@ -3,6 +3,20 @@ import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifie
 import { archivePointSchema, dataFileSchema, examinationSchema, logReadingSchema } from '../recovery/jobs.ts';
 import { seatSchema } from './seat.ts';
 
+/** Evidence that a member has been part of no quorum since `atMs`. */
+const stopSchema = z.strictObject({
+  /**
+   * - `leaderless`: its supervisor reports that etcd is not running or has no leader.
+   * - `ended`: the task has ended, or somebody has vouched that the host is off.
+   * - `off`: the power check has found the host switched off.
+   */
+  kind: z.enum(['leaderless', 'ended', 'off']),
+  /** The task that the evidence is about, or `null` for a voter without a seat. */
+  task: z.string().min(1).nullable(),
+  atMs: wallMs,
+});
+export type Stop = z.infer<typeof stopSchema>;
+
 /** What the scheduler knew when the quorum disappeared. It is used to calculate how many writes may be lost. */
 export const outageSchema = z.strictObject({
   id: z.string().min(1),
@@ -26,6 +40,8 @@ export const outageSchema = z.strictObject({
   knownRevision: uint64Text,
   /** The tasks whose hosts are switched off, according to the fence command or an operator. */
   vouched: z.array(z.strictObject({ task: z.string().min(1), by: operatorName })).max(32),
+  /** The members that are known to be part of no quorum, keyed like the epoch's voters. */
+  stopped: z.record(z.string(), stopSchema).optional(),
   /** The duration of the outage. */
   waitedMs: z.number().min(0),
   /** How long all remaining members have been running without finding a leader. */
@@ -112,6 +128,12 @@ export const lossSchema = z.discriminatedUnion('kind', [
 ]);
 export type WriteLoss = z.infer<typeof lossSchema>;
 
+/**
+ * The period of lost writes if the hosts stopped when they fell silent. It is absent unless it is shorter than the
+ * proven bound, and it never decides anything (invariant E2).
+ */
+export const estimateSchema = z.number().min(0).optional();
+
 /** The number of reports that the cluster record keeps. */
 export const REPORTS_MAX = 8;
 
@@ -151,6 +173,7 @@ export const reportSchema = z.strictObject({
        */
       servedUntilMs: wallMs,
       loss: lossSchema,
+      estimateMs: estimateSchema,
       file: dataFileSchema,
     })
     .nullable(),
@@ -167,6 +190,8 @@ export const reportSchema = z.strictObject({
         kept: z.boolean(),
         message: z.string().min(1),
         found: examinationSchema.nullable(),
+        /** When the member last had a quorum. Absent if its supervisor has restarted since then. */
+        quorumAtMs: wallMs.optional(),
       }),
     )
     .max(32),

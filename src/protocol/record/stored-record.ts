@@ -4,11 +4,8 @@ import {
   type ClusterRecord,
   noRecoveryFields,
   RECORD_SCHEMA_VERSION,
-  type RecoveryFields,
   recordSchema,
-  seatsOf,
 } from './cluster-record.ts';
-import type { Seat } from './seat.ts';
 
 /** The maximum size of a serialized cluster record. */
 export const RECORD_BYTES_MAX = 256 * 1024;
@@ -50,11 +47,12 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
 }
 
 /**
- * Serializes the record in the oldest schema that can represent it. This allows a rollback to the previous release as
- * long as no newer feature is in use. Throws a {@link RecordError} if the record is too large.
+ * Serializes the record in the previous release's schema if possible. This allows a rollback as long as no newer
+ * feature is in use. Throws a {@link RecordError} if the record is too large.
  */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
-  const stored = inOldestSchema(recordSchema.parse(record));
+  const checked = recordSchema.parse(record);
+  const stored = needsSchema6(checked) ? checked : inSchema5(checked);
   const bytes = new TextEncoder().encode(`${JSON.stringify(stored)}\n`);
   if (bytes.byteLength > RECORD_BYTES_MAX) {
     throw new RecordError(
@@ -65,14 +63,9 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
   return bytes;
 }
 
-/*
- * Records in older schemas are upgraded when they are read. Writes use an older schema whenever possible, so that the
- * previous release can still read the record after a rollback.
- */
-
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
-  const upgrades = [from1, from2, from3, from4];
+  const upgrades = [from1, from2, from3, from4, from5];
   if (!isObject(json) || typeof version !== 'number' || upgrades[version - 1] === undefined) return json;
   return upgrades.slice(version - 1).reduce((record, upgrade) => upgrade(record), json);
 }
@@ -128,50 +121,31 @@ function from4(old: Fields): Fields {
   return { ...old, schemaVersion: 5, ...noRecoveryFields() };
 }
 
-type Schema4 = Omit<ClusterRecord, keyof RecoveryFields>;
-
-/** Converts a record to the oldest schema that can represent it, by reversing the upgrades above. */
-function inOldestSchema(record: ClusterRecord): Fields {
-  const {
-    authentication,
-    outage,
-    recovery,
-    recoveries,
-    oldDisks,
-    keptOldData,
-    automaticAtMs: _,
-    ...rest
-  } = record;
-  const isRecovering = outage !== null || recovery !== null;
-  const hasRecovered =
-    recoveries.length + oldDisks.length + keptOldData.length > 0 || record.epoch.source.kind === 'restored';
-  return authentication || isRecovering || hasRecovered ? record : inSchema4OrOlder(rest);
+/** Upgrades a record from schema 5 to schema 6, which only adds optional fields. */
+function from5(old: Fields): Fields {
+  return { ...old, schemaVersion: 6 };
 }
 
-function inSchema4OrOlder(record: Schema4): Fields {
-  if (record.cancelledUninstall !== null) return { ...record, schemaVersion: 4 };
-  const { cancelledUninstall: _, ...rest } = record;
-  const { withoutSeatMs, ...epoch } = record.epoch;
-  const waitedMs = epoch.phase === 'formed' ? withoutSeatMs : epoch.waitedMs;
-  const asSchema3 = { ...rest, epoch: { ...epoch, waitedMs } };
-  return inSchema2(asSchema3) ?? { ...asSchema3, schemaVersion: 3 };
+/** Whether the record holds something that schema 5 has no room for, and that a scheduler cannot find out again. */
+function needsSchema6({ epoch, seats, outage, recoveries }: ClusterRecord): boolean {
+  return (
+    (epoch.voters ?? []).some((voter) => seats.every(({ id }) => id !== voter)) ||
+    Object.values(outage?.stopped ?? {}).some(({ kind }) => kind !== 'leaderless') ||
+    recoveries.some(
+      ({ result, lateDisks }) =>
+        result?.estimateMs !== undefined || lateDisks.some(({ quorumAtMs }) => quorumAtMs !== undefined),
+    )
+  );
 }
 
-function inSchema2(record: Omit<Schema4, 'cancelledUninstall' | 'epoch'>): Fields | null {
-  const { sizeOption, scaling, disruption, rollout, plans, space, archive, upgradeFull, ...rest } = record;
-  const isAtRest =
-    [sizeOption, scaling, disruption, rollout, space, archive, upgradeFull].every((part) => part === null) &&
-    plans.paused.length + plans.forced.length === 0;
-  if (
-    !isAtRest ||
-    seatsOf({ ...record, oldDisks: [] }).some((seat) => seat.paused !== null || isNewLoss(seat))
-  )
-    return null;
-  return { ...withSeats(rest, ({ paused: _, ...seat }) => seat), schemaVersion: 2 };
-}
-
-function isNewLoss({ lost }: Seat): boolean {
-  return lost?.cause === 'moved' || lost?.cause === 'surplus';
+function inSchema5(record: ClusterRecord): Fields {
+  const { epoch, outage } = record;
+  return {
+    ...record,
+    schemaVersion: 5,
+    epoch: { ...epoch, voters: undefined },
+    outage: outage && { ...outage, stopped: undefined },
+  };
 }
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { etcdOptions } from '../../../src/protocol/launch.ts';
 import { RECORD_SCHEMA_VERSION } from '../../../src/protocol/record/cluster-record.ts';
-import type { Rollout } from '../../../src/protocol/record/open-changes.ts';
 import { parseRecord, serializeRecord } from '../../../src/protocol/record/stored-record.ts';
 import { record, seat } from '../../framework/fixtures.ts';
 
@@ -52,24 +50,6 @@ function asSchema1(): Record<string, unknown> {
   };
 }
 
-const ROLLOUT: Rollout = {
-  id: 'rollout-1',
-  target: {
-    artifact: 'checkout',
-    etcd: etcdOptions.parse({}),
-    resources: { cpus: 1, memMb: 512, diskMb: 1024 },
-  },
-  scope: 'all',
-  by: 'alice',
-  openedAtMs: 1,
-  canary: 'held',
-  forced: false,
-  step: { slot: 'etcd-0', seat: 'seat-1', waitedMs: 5 },
-  noRoom: [],
-  steadyMs: 0,
-  failed: { slot: 'etcd-0', message: 'it did not serve', atMs: 2 },
-};
-
 describe('a stored record', () => {
   it('is the same after writing and reading', () => {
     const written = record({ seats: [seat()] });
@@ -90,39 +70,13 @@ describe('a stored record', () => {
     expect(parseRecord(bytesOf(asSchema2()))).toEqual(record({ seats: [seat()] }));
   });
 
-  it('is written in the oldest schema that can contain it', () => {
-    const at = (changes: Parameters<typeof record>[0]): unknown =>
-      JSON.parse(new TextDecoder().decode(serializeRecord(record(changes))));
-    expect(at({ seats: [seat()] })).toEqual(asSchema2());
-    const leaving = seat({ lost: { cause: 'moved', message: 'm' } });
-    const paused = { by: 'alice', atMs: 1 };
-    for (const changes of [
-      { sizeOption: 5 },
-      { scaling: { from: 5, by: 'alice', atMs: 1, waitedMs: 0, standInMs: 0 } },
-      { seats: [seat({ paused })] },
-      { leaving: [{ seat: leaving, reason: 'r', sinceMs: 1 }] },
-      { rollout: ROLLOUT },
-      {
-        space: {
-          round: null,
-          relief: null,
-          hashes: null,
-          disarm: { alarm: 'NOSPACE' as const, by: 'alice', waitedMs: 0 },
-        },
-      },
-      { archive: { id: 'archive-1', place: '/mnt/archive', made: false } },
-      { upgradeFull: { rollout: 'rollout-1', etcd: '3.5.30', atMs: 1 } },
-      { plans: { paused: [{ plan: 'recovery' as const, ...paused }], forced: [] } },
-    ]) {
-      expect(at(changes)).toMatchObject({ schemaVersion: 3 });
-      expect(at(changes)).not.toHaveProperty('cancelledUninstall');
-      expect(parseRecord(serializeRecord(record(changes)))).toEqual(record(changes));
-    }
-    // Without this field, an older release would treat SDK_UNINSTALL as a new request.
-    const cancelled = { cancelledUninstall: paused };
-    expect(at(cancelled)).toMatchObject({ schemaVersion: 4 });
-    expect(parseRecord(serializeRecord(record(cancelled)))).toEqual(record(cancelled));
-    expect(at({ authentication: true })).toMatchObject({ schemaVersion: 5, authentication: true });
+  it('is written in the previous release’s schema, unless that would lose evidence', () => {
+    const withVoters = (...voters: string[]) =>
+      record({ seats: [seat()], epoch: { ...record().epoch, voters } });
+    const stored = JSON.parse(new TextDecoder().decode(serializeRecord(withVoters(seat().id))));
+    expect(stored).toEqual({ ...record({ seats: [seat()] }), schemaVersion: 5 });
+    const withoutSeat = withVoters(seat().id, 'a1');
+    expect(parseRecord(serializeRecord(withoutSeat))).toEqual(withoutSeat);
   });
 
   it('remembers the kept old data of an adopted cluster, which has no recovery reports', () => {
@@ -130,16 +84,12 @@ describe('a stored record', () => {
     expect(parseRecord(serializeRecord(adopted))).toEqual(adopted);
   });
 
-  it('stores withoutSeatMs in the waitedMs field that earlier releases use', () => {
-    const formed = { ...record().epoch, phase: 'formed' as const, clusterId: 'c1' };
-    const waiting = record({ epoch: { ...formed, withoutSeatMs: 7 } });
-    const bytes = serializeRecord(waiting);
-    const { epoch } = JSON.parse(new TextDecoder().decode(bytes));
-    expect(epoch).toMatchObject({ waitedMs: 7 });
-    expect(epoch).not.toHaveProperty('withoutSeatMs');
-    expect(parseRecord(bytes)).toEqual(waiting);
-    const preparing = record({ epoch: { ...record().epoch, waitedMs: 7 } });
-    expect(parseRecord(serializeRecord(preparing))).toEqual(preparing);
+  it('with schema 2 has withoutSeatMs in the waitedMs of a formed epoch', () => {
+    const old = asSchema2();
+    const epochIn = (phase: string) =>
+      parseRecord(bytesOf({ ...old, epoch: { ...(old['epoch'] as object), phase, waitedMs: 7 } })).epoch;
+    expect(epochIn('formed')).toMatchObject({ waitedMs: 0, withoutSeatMs: 7 });
+    expect(epochIn('preparing')).toMatchObject({ waitedMs: 7, withoutSeatMs: 0 });
   });
 
   it.each([
