@@ -111,7 +111,14 @@ export const recoverySchema = z.strictObject({
   failedSeats: z.array(z.string().min(1)).max(16),
   times: stepTimesSchema,
   /** The seat that builds the data file, and whether it uses its own disk. */
-  builder: z.strictObject({ seat: z.string().min(1), fromDisk: z.boolean() }).nullable(),
+  builder: z
+    .strictObject({
+      seat: z.string().min(1),
+      fromDisk: z.boolean(),
+      /** Set if the builder uses its data of this earlier epoch. `fromDisk` is then `false`, as no current log counts. */
+      earlierEpoch: z.number().int().min(1).optional(),
+    })
+    .nullable(),
   file: dataFileSchema.nullable(),
   /** The seats of the new epoch's initial members. They are chosen at the end of the `fetch` step. */
   founders: z.array(z.string().min(1)).max(16),

@@ -6,6 +6,7 @@ import {
   RECORD_SCHEMA_VERSION,
   recordSchema,
 } from './cluster-record.ts';
+import { seatsFromSchema5, seatsToSchema5 } from './schema-5-seats.ts';
 
 /** The maximum size of a serialized cluster record. */
 export const RECORD_BYTES_MAX = 256 * 1024;
@@ -43,7 +44,7 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
       { hint: CORRUPT_HINT },
     );
   }
-  return parsed.data;
+  return version === RECORD_SCHEMA_VERSION ? parsed.data : seatsFromSchema5(parsed.data);
 }
 
 /**
@@ -127,8 +128,13 @@ function from5(old: Fields): Fields {
 }
 
 /** Whether the record holds something that schema 5 has no room for, and that a scheduler cannot find out again. */
-function needsSchema6({ epoch, seats, outage, recoveries }: ClusterRecord): boolean {
+function needsSchema6(record: ClusterRecord): boolean {
+  const { epoch, seats, outage, recovery, recoveries } = record;
+  // Parsing puts the properties in the schema's order, so the JSON strings can be compared.
+  const readBack = recordSchema.parse(seatsFromSchema5(seatsToSchema5(record)));
   return (
+    JSON.stringify(readBack) !== JSON.stringify(record) ||
+    recovery?.builder?.earlierEpoch !== undefined ||
     (epoch.voters ?? []).some((voter) => seats.every(({ id }) => id !== voter)) ||
     Object.values(outage?.stopped ?? {}).some(({ kind }) => kind !== 'leaderless') ||
     recoveries.some(
@@ -141,7 +147,7 @@ function needsSchema6({ epoch, seats, outage, recoveries }: ClusterRecord): bool
 function inSchema5(record: ClusterRecord): Fields {
   const { epoch, outage } = record;
   return {
-    ...record,
+    ...seatsToSchema5(record),
     schemaVersion: 5,
     epoch: { ...epoch, voters: undefined },
     outage: outage && { ...outage, stopped: undefined },

@@ -1,0 +1,49 @@
+import type { ClusterRecord } from './cluster-record.ts';
+import { type Seat, unknownOldData } from './seat.ts';
+
+/* Converts the seats from and to schema 5, which has neither `seat.oldData` nor `seat.lost.proof`. */
+
+/** Schema 5 stated a proof in the first words of the message. */
+const PROOFS = [
+  ['etcd says that this member was removed from its cluster', 'removed'],
+  ['the cluster does not list its member any more', 'removed'],
+  ['the cluster that was adopted does not list it', 'removed'],
+  ['its log lacks what its member had reported', 'cut'],
+  ['its data differs from that of', 'differs'],
+] as const;
+
+/** Schema 5 stored no proof that old data was recovered, so a disk that it called `recovered` is examined again. */
+export function seatsFromSchema5(record: ClusterRecord): ClusterRecord {
+  const holders = new Set([...record.keptOldData, ...record.oldDisks.map(({ seat }) => seat.id)]);
+  const oldDisks = record.oldDisks.map((disk) =>
+    disk.state === 'recovered' ? { ...disk, state: 'unread' as const } : disk,
+  );
+  return withSeats({ ...record, oldDisks }, (seat) => {
+    const { lost } = seat;
+    const proof = PROOFS.find(([words]) => lost?.cause === 'data' && lost.message.startsWith(words))?.[1];
+    return {
+      ...seat,
+      ...(holders.has(seat.id) ? { oldData: unknownOldData() } : {}),
+      lost: lost === null || proof === undefined ? lost : { ...lost, proof },
+    };
+  });
+}
+
+/** Nothing is lost if {@link seatsFromSchema5} turns the result into `record` again. */
+export function seatsToSchema5(record: ClusterRecord): ClusterRecord {
+  return withSeats(record, ({ oldData: _, lost, ...seat }) => ({
+    ...seat,
+    lost: lost === null ? null : { cause: lost.cause, message: lost.message },
+  }));
+}
+
+function withSeats(record: ClusterRecord, change: (seat: Seat) => Seat): ClusterRecord {
+  const changed = <T extends { seat: Seat }>(entry: T): T => ({ ...entry, seat: change(entry.seat) });
+  const { seats, leaving, oldDisks } = record;
+  return {
+    ...record,
+    seats: seats.map(change),
+    leaving: leaving.map(changed),
+    oldDisks: oldDisks.map(changed),
+  };
+}
