@@ -1,5 +1,6 @@
 import type { Outage } from '../../protocol/record/recovery.ts';
 import { abandonSeat } from '../losses.ts';
+import { isLaunching } from '../members/timeouts.ts';
 import { block, type DraftSeat, evidenceOf, type Pass, viewOf } from '../pass.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 
@@ -30,14 +31,14 @@ export function fenceHosts(pass: Pass, due: readonly MemberFate[]): string {
   return messages.join('; ');
 }
 
-/** How long a supervisor may be unresponsive before it is killed. A supervisor that is starting gets more time. */
+/** How long a supervisor may be unresponsive before it is killed. It gets more time if this scheduler never reached it. */
 const SILENT_MS_MAX = 10_000;
-const STARTING_MS_MAX = 60_000;
+const UNSEEN_MS_MAX = 60_000;
 
 /** Kills the tasks of unresponsive supervisors. Call this only if there can be no quorum even with their members. */
 export function killSilent(pass: Pass, fates: readonly MemberFate[]): void {
   for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) {
-    if (mayRestart(pass, seat)) killIfSilent(pass, seat);
+    if (!isLaunching(pass, seat) && mayRestart(pass, seat)) killIfSilent(pass, seat);
   }
 }
 
@@ -53,8 +54,9 @@ export function mayRestart(pass: Pass, seat: DraftSeat): boolean {
 
 export function killIfSilent(pass: Pass, seat: DraftSeat): void {
   const view = viewOf(pass, seat);
-  const limitMs = view?.status?.task === seat.task ? SILENT_MS_MAX : STARTING_MS_MAX;
-  if ((view?.failingMs ?? 0) >= limitMs) killTask(pass, seat, 'the supervisor is not responding');
+  const limitMs = view?.status?.task === seat.task ? SILENT_MS_MAX : UNSEEN_MS_MAX;
+  if ((view?.failingMs ?? 0) >= limitMs && !isLaunching(pass, seat))
+    killTask(pass, seat, 'the supervisor is not responding');
 }
 
 /** Members that start together can block each other's startup corruption check for 14 s, so this must be longer. */

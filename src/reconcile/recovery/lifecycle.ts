@@ -5,6 +5,7 @@ import {
   type RecoveryStep,
 } from '../../protocol/record/recovery.ts';
 import { tokenOf } from '../cluster/formation.ts';
+import { isLaunching } from '../members/timeouts.ts';
 import type { Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
 import { reportOfForgottenVoters } from './forgotten-voters.ts';
@@ -113,9 +114,16 @@ export function closeRecovery(
 /** The lower limit for a step's stall timeout. It is long enough to relaunch a killed supervisor. */
 const STALL_MS_MIN = 60_000;
 
-/** Adds the time since the last pass to `stalledMs`, and returns whether the current step has stalled for too long. */
-export function countStall({ spec, seen }: Pass, recovery: Recovery): boolean {
-  if (seen.mesos.subscribed || recovery.kind === 'restore') recovery.stalledMs += seen.elapsedMs;
+/**
+ * Adds the time since the last pass to `stalledMs`, and returns whether the current step has stalled for too long. The
+ * launch of a member that the recovery cannot do without does not count, because `--launch-timeout` limits it.
+ */
+export function countStall(pass: Pass, recovery: Recovery): boolean {
+  const { spec, seen, record } = pass;
+  const hasSurvivor = recovery.members.some(({ missing }) => !missing);
+  const needed = record.seats.filter(({ data }) => data?.started === true || !hasSurvivor);
+  const isCounted = seen.mesos.subscribed || recovery.kind === 'restore';
+  if (isCounted && !needed.some((seat) => isLaunching(pass, seat))) recovery.stalledMs += seen.elapsedMs;
   return recovery.stalledMs >= Math.max(STALL_MS_MIN, spec.recovery.prepareTimeoutMs);
 }
 

@@ -1,4 +1,5 @@
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import { isLaunching } from '../members/timeouts.ts';
 import { block, type Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
 import { archiveEndOf } from './sources.ts';
@@ -12,6 +13,9 @@ export type StepResult = Situation | { readonly state: 'cancelled'; readonly mes
 
 export const recovering = (message: string): Situation => ({ state: 'recovering', message });
 export const cancelled = (message: string): StepResult => ({ state: 'cancelled', message });
+
+/** The recovery waits for a launch as it does for a silent member, but the operator must not take the host for dead. */
+const LAUNCHING = { fate: 'ended', evidence: 'a new task is starting (see --launch-timeout)' } as const;
 
 /** Shows the situation to operators. */
 export function publishSituation(
@@ -34,12 +38,11 @@ export function publishSituation(
     knownRevision: knownRevisionOf(pass),
     authentication,
     archiveRead: archiveEndOf(pass) !== null,
-    members: fates.map(({ seat: { slot, hostname, agentId }, fate, evidence }) => ({
-      slot,
-      hostname,
-      agentId,
-      fate,
-      evidence,
+    members: fates.map(({ seat, fate, evidence }) => ({
+      slot: seat.slot,
+      hostname: seat.hostname,
+      agentId: seat.agentId,
+      ...(fate === 'silent' && isLaunching(pass, seat) ? LAUNCHING : { fate, evidence }),
     })),
     choices: choicesOf(pass, fates),
   };
