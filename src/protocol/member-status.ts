@@ -52,6 +52,11 @@ const probeSchema = z.object({
    * read on the same connection. `null` if the read timed out (no quorum) or the member is a learner.
    */
   confirmedMembers: z.array(etcdMemberSchema).readonly().nullable(),
+  /**
+   * How long ago this etcd process last completed a linearizable read, even one that was too slow for
+   * `confirmedMembers`. Absent if it has completed none, or if the supervisor is of an earlier release.
+   */
+  readAgeMs: z.number().min(0).optional(),
   /** This member's local copy of the member list, which may be stale. */
   localMembers: z.array(etcdMemberSchema).readonly(),
 });

@@ -1,0 +1,100 @@
+import type { MemberStatus } from './member-status.ts';
+
+/*
+ * The rule for whether a voter is serving. The scheduler and the proxy both apply it. Naming a leader proves nothing,
+ * because a member whose disk hangs keeps naming its last one. Only a linearizable read does.
+ */
+
+/** A member is failing once it has not completed a linearizable read for this long. */
+export const FAILING_MS = 5_000;
+/** A member that was blamed must pass its reads for this long, so that a disk that comes and goes causes no flapping. */
+const PROBATION_MS = 10_000;
+
+/** What a member's status says about its linearizable reads. */
+export interface ReadReport {
+  /** Identifies the etcd process. `null` if there is none, or if it is a learner, which refuses these reads. */
+  readonly process: string | null;
+  /** Whether etcd is defragmenting, which blocks all reads. */
+  readonly isBusy: boolean;
+  /** How long ago a read last passed, or `null` if the status shows none. */
+  readonly passAgeMs: number | null;
+  readonly appliedIndex: string | null;
+}
+
+export interface Serving {
+  /** No read has passed for {@link FAILING_MS}. Without a quorum this is true of every member. */
+  readonly isFailing: boolean;
+  /** The member was failing while another one passed, and has not completed its probation. The fault is its own. */
+  readonly isBlamed: boolean;
+  /** The member is failing, and is not applying entries either. A member that is merely slow is never stuck. */
+  readonly isStuck: boolean;
+}
+
+export function readReportOf(status: MemberStatus): ReadReport {
+  const { task, phase, etcd, probe, busy } = status;
+  return {
+    process: phase !== 'running' || probe?.isLearner === true ? null : `${task}/${etcd?.pid}`,
+    isBusy: busy !== null,
+    passAgeMs: passAgeOf(status),
+    appliedIndex: probe?.raftAppliedIndex ?? null,
+  };
+}
+
+function passAgeOf({ probe, needsUser }: MemberStatus): number | null {
+  if (probe === null) return needsUser?.quorum === true ? 0 : null;
+  // The supervisors of earlier releases only say whether their latest read passed within a second.
+  const hasPassed = probe.confirmedMembers !== null || needsUser?.quorum === true;
+  return probe.readAgeMs ?? (hasPassed ? probe.ageMs : null);
+}
+
+const NEVER = Number.NEGATIVE_INFINITY;
+
+/** Follows the reads of one member. Times are monotonic. */
+export class ServingJudge {
+  #process: string | null | undefined;
+  /** The last time at which a read passed or could not be expected to. An unknown member has to pass one first. */
+  #excusedAtMs = NEVER;
+  /** The first and last pass of the latest period in which the member was not failing. */
+  #run = { firstMs: NEVER, lastMs: NEVER };
+  #hasServed = false;
+  #applied: { readonly index: string | null; readonly atMs: number } = { index: null, atMs: NEVER };
+  #verdict: Serving = { isFailing: false, isBlamed: false, isStuck: false };
+
+  /** The verdict as of the latest report. */
+  get verdict(): Serving {
+    return this.#verdict;
+  }
+
+  /** @param others the judges of the other members of the same cluster */
+  note(report: ReadReport, atMs: number, others: readonly ServingJudge[]): void {
+    const { process, isBusy, passAgeMs, appliedIndex } = report;
+    const isNew = process === null || (this.#process !== undefined && process !== this.#process);
+    if (isNew) this.#hasServed = false;
+    if (isNew || isBusy) this.#excusedAtMs = atMs;
+    const hasPassed = passAgeMs !== null && passAgeMs < FAILING_MS && atMs - passAgeMs > this.#excusedAtMs;
+    if (hasPassed) this.#notePass(atMs - passAgeMs);
+    if (appliedIndex !== null && appliedIndex !== this.#applied.index)
+      this.#applied = { index: appliedIndex, atMs: this.#applied.index === null ? NEVER : atMs };
+
+    const runs = others.map((other) => other.#run);
+    const isFailing = atMs - this.#excusedAtMs >= FAILING_MS;
+    const isOutdone = runs.some((run) => run.lastMs - Math.max(run.firstMs, this.#excusedAtMs) >= FAILING_MS);
+    // A slow start needs no probation. Nor can a cluster do without the only member that passes.
+    const isNeeded = !runs.some(({ lastMs }) => atMs - lastMs < FAILING_MS);
+    const hasProved = !this.#hasServed || isNeeded || this.#run.lastMs - this.#run.firstMs >= PROBATION_MS;
+    const isCleared = isNew || (hasPassed && hasProved);
+    this.#verdict = {
+      isFailing,
+      isBlamed: (isFailing && isOutdone) || (this.#verdict.isBlamed && !isCleared),
+      isStuck: isFailing && atMs - this.#applied.atMs >= FAILING_MS,
+    };
+    this.#process = process;
+    this.#hasServed ||= process !== null && passAgeMs !== null;
+  }
+
+  #notePass(atMs: number): void {
+    const isUnbroken = atMs - this.#run.lastMs < FAILING_MS;
+    this.#run = { firstMs: isUnbroken ? this.#run.firstMs : atMs, lastMs: atMs };
+    this.#excusedAtMs = atMs;
+  }
+}
