@@ -182,7 +182,7 @@ export const MUTANTS: readonly Mutant[] = [
     about: 'a seat that is awaiting release is forgotten as soon as its task has ended',
     replace: {
       ...unknownReservationsKept,
-      'src/reconcile/cluster/running-members.ts': {
+      'src/reconcile/cluster/release.ts': {
         releaseLeavingSeats: (original) => (pass, membership) => {
           const { record, seen } = pass;
           record.leaving = record.leaving.filter(
@@ -228,7 +228,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'name-outlives-member',
     about: 'the name task of a removed member is forgotten, and never killed',
     replace: {
-      'src/reconcile/cluster/running-members.ts': {
+      'src/reconcile/cluster/release.ts': {
         releaseLeavingSeats: (original) => (pass, membership) => {
           for (const { seat } of pass.record.leaving) seat.nameTask = null;
           original(pass, membership);

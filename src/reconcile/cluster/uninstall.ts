@@ -3,7 +3,7 @@ import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { unknownTasks } from '../members/unknown-tasks.ts';
 import { block, type DraftSeat, evidenceOf, type Pass, releaseOldDisk, retire, wakeWithin } from '../pass.ts';
-import { releaseLeavingSeats } from './running-members.ts';
+import { releaseLeavingSeats } from './release.ts';
 
 /*
  * An uninstall has three stages. First, an operator confirms that the data may be destroyed. Next, the members are
