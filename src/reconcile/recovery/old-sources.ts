@@ -1,0 +1,77 @@
+import { compareUint64 } from '../../protocol/identifiers.ts';
+import type { LogPosition } from '../../protocol/member-status.ts';
+import { seatsOf } from '../../protocol/record/cluster-record.ts';
+import type { OldData, Seat } from '../../protocol/record/seat.ts';
+import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
+import { evidenceOf, nameOf, type Pass } from '../pass.ts';
+import { archiveEndOf, compareLogs, isRejected } from './sources.ts';
+
+/* If no disk of the current epoch is left, a disk of an earlier epoch may have more than the archive. */
+
+export interface EarlierDisk {
+  readonly seat: Seat;
+  readonly origin: NonNullable<OldData['origin']>;
+  readonly last: LogPosition;
+}
+
+/** Returns the old data that a recovery could start from during this outage, newest first. */
+export function earlierDisksOf(pass: Pass): readonly EarlierDisk[] {
+  return unarchivedDataOf(pass)
+    .flatMap(({ seat, data: { origin, last } }) =>
+      origin === null || last === null ? [] : [{ seat, origin, last }],
+    )
+    .toSorted((left, right) => right.origin.epoch - left.origin.epoch || compareLogs(right.last, left.last));
+}
+
+/** Returns the best earlier disk that has not been rejected, and whose supervisor runs or is about to be launched. */
+export function bestEarlierDisk(pass: Pass): EarlierDisk | undefined {
+  return earlierDisksOf(pass).find(
+    (disk) =>
+      !isRejected(pass.record.recovery, sourceIdOf(disk)) &&
+      (evidenceOf(pass, disk.seat.task)?.kind === 'alive' ||
+        pass.seen.mesos.offered.get(disk.seat.id)?.complete === true),
+  );
+}
+
+/** Identifies the disk in `recovery.rejected`. The seat's own ID stands for its data of the current epoch. */
+export function sourceIdOf({ seat, origin }: EarlierDisk): string {
+  return `${seat.id}/epoch-${origin.epoch}`;
+}
+
+/** The choices that an earlier disk adds. They lose all writes of the later epochs, so they always need approval. */
+export function earlierDiskChoices(pass: Pass): readonly RecoveryChoice[] {
+  const disk = bestEarlierDisk(pass);
+  if (disk === undefined) return [];
+  const keeps = `the disk of ${nameOf(disk.seat)}, which holds epoch ${disk.origin.epoch}`;
+  const loss = { kind: 'possible', boundMs: null } as const;
+  const alone = { source: 'disks', keeps, loss } as const;
+  if (archiveEndOf(pass) === null) return [alone];
+  return [
+    { source: 'all', keeps: `${keeps}, plus the archive’s later revisions of that epoch`, loss },
+    alone,
+  ];
+}
+
+/** Names the volumes whose old data may be newer than the archive, even if they are out of reach. */
+export function describeEarlierDisks(pass: Pass): string | null {
+  const names = unarchivedDataOf(pass).map(({ seat, data: { origin } }) =>
+    origin === null ? nameOf(seat) : `${nameOf(seat)} (epoch ${origin.epoch})`,
+  );
+  return names.length === 0 ? null : `Disks with data of an earlier epoch: ${[...new Set(names)].join(', ')}`;
+}
+
+function unarchivedDataOf(pass: Pass): readonly { readonly seat: Seat; readonly data: OldData }[] {
+  if (pass.record.outage === null) return [];
+  return seatsOf(pass.record)
+    .filter(({ agentId }) => !pass.seen.mesos.agentsGone.has(agentId))
+    .flatMap((seat) => (seat.oldData ?? []).map((data) => ({ seat, data })))
+    .filter(({ data }) => data.discardedBy === null && !isSuperseded(pass, data.origin?.epoch ?? 0));
+}
+
+/** Whether the archive can restore a later epoch. Until that epoch has a full backup, it may only offer its parent. */
+function isSuperseded(pass: Pass, epoch: number): boolean {
+  const end = archiveEndOf(pass);
+  if (end?.restorable == null || end.newestEpoch <= epoch) return false;
+  const next = pass.record.recoveries.find(({ result }) => result?.epoch === epoch + 1)?.result;
+  return compareUint64(end.restorable.revision, next?.file.headRevision ?? '0') >= 0;
+}
