@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { tarballId, writePin } from '../../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
-import { PROVEN } from '../../../src/reconcile/losses.ts';
 import { mayHaveForgottenVoters } from '../../../src/reconcile/recovery/forgotten-voters.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
@@ -182,7 +181,11 @@ test('a disk with a damaged log is kept, even if its intact part is behind the s
 describe('a disk that is known to be corrupt', () => {
   function worldWithCorruptSeat(size: number, ...lostSlots: readonly string[]): RecoveryWorld {
     const world = new RecoveryWorld({ size });
-    const lost = { cause: 'data', message: `${PROVEN.differs} 2 of 3 voters at revision 100` } as const;
+    const lost = {
+      cause: 'data',
+      message: 'its data differs from that of 2 of 3 voters',
+      proof: 'differs',
+    } as const;
     changeSeats(world, ({ id }) => (id === 'seat-1' ? { lost } : {}));
     world.loseAgents(...lostSlots);
     return world;
