@@ -55,6 +55,7 @@ export function createStatusBoard(clock: Clock): StatusBoard {
 /** Blanks out the probe fields that change constantly while etcd is handling writes. */
 const WITHOUT_MOVING = {
   ageMs: undefined,
+  readAgeMs: undefined,
   raftIndex: undefined,
   raftAppliedIndex: undefined,
   revision: undefined,

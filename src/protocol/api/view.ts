@@ -48,7 +48,7 @@ const memberViewSchema = z.object({
   paused: z.object({ by: z.string(), atMs: wallMs }).nullable().default(null),
   etcdVersion: z.string().nullable(),
   leader: z.boolean(),
-  /** Whether etcd responded in the last few seconds and indicated that the cluster has a leader. */
+  /** Whether the member is serving: it has a leader and intact data, and completes linearizable reads. */
   healthy: z.boolean(),
   /** etcd's revision, or `null` if etcd is not responding. This is a string because JSON numbers lose precision. */
   revision: z.string().nullable(),
