@@ -32,6 +32,8 @@ const APART = [
   'proxy/cluster',
   'kubernetes',
   'real-mesos',
+  'compatibility',
+  'manual',
 ];
 const below = (folder: string): string => `test/${folder}/**/*.test.ts`;
 
@@ -54,8 +56,6 @@ const ON_REAL_MESOS: Project = {
     CRASH,
     // This file tests `etcd-mesos local` itself.
     'test/e2e/local-up.test.ts',
-    // This file runs the previous etcd-mesos release, which cannot subscribe to Apache Mesos.
-    'test/operations/compatibility.test.ts',
   ],
   timeoutMs: 600_000,
 };
@@ -73,6 +73,8 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   crash: { include: [CRASH], timeoutMs: 900_000 },
   mesos: { include: [below('production')], exclude: [QUOTA], timeoutMs: 300_000 },
   operations: { include: [below('operations')], timeoutMs: 600_000 },
+  compatibility: { include: [below('compatibility')], timeoutMs: 600_000 },
+  manual: { include: [below('manual')], timeoutMs: 1_800_000 },
   docker: { include: [below('docker')], timeoutMs: 600_000 },
   package: {
     include: [below('package')],

@@ -80,6 +80,7 @@ const STAGES: readonly Stage[] = [
   withProcesses('e2e', 20, 4),
   withProcesses('contract', 10, 4),
   withProcesses('etcd', 10, 4),
+  withProcesses('compatibility', 15),
   { ...withProcesses('real-mesos', 10), obstacle: whyNoMesos },
   { ...withProcesses('real-mesos-posix', 90, 4), obstacle: whyNoMesos, onlyNamed: true },
   { ...withProcesses('real-mesos-linux', 90, 4), obstacle: whyNoLinuxIsolation, onlyNamed: true },
@@ -96,6 +97,7 @@ const STAGES: readonly Stage[] = [
   { ...withProcesses('k8s-real-mesos', 30, 1), obstacle: whyNoMesos, onlyNamed: true },
   { ...tests('wal-fuzz', 30, 1), onlyNamed: true },
   { ...withProcesses('package-start', 30), onlyNamed: true },
+  { ...withProcesses('manual', 60, 1), onlyNamed: true },
   { ...withProcesses('docker', 60, 1), onlyNamed: true },
 ];
 

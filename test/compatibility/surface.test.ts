@@ -15,9 +15,7 @@ const RELEASED = linesOf(readFileSync(join(import.meta.dirname, 'released-surfac
 const READ_MS_MAX = 120_000;
 
 /** Released guarantees that were dropped because they were wrong or harmful, each mapped to the reason. */
-const CORRECTED: Readonly<Record<string, string>> = {
-  'scheduler flag etcdctl-bin: is accepted': 'wrongly listed as retired; it is an alias of --etcdctl-binary',
-};
+const CORRECTED: Readonly<Record<string, string>> = {};
 
 let present: ReadonlySet<string> = new Set();
 beforeAll(async () => {

@@ -1,19 +1,13 @@
 import { expect, test } from 'vitest';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
-import { skipUnless } from '../needs.ts';
-import { RELEASE, releasedProgram } from '../operations/released-program.ts';
+import { FIRST, releasedProgram } from '../compatibility/released-program.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { statusOf } from './clients.ts';
 import { loseMajority, startRecoveryTrial } from './trial.ts';
 
-test('members of the previous release recover with their own etcd version, and can be updated afterwards', async (context) => {
+test('members of the first release recover with their own etcd version, and can be updated afterwards', async (context) => {
   const [older, newer] = [releaseOf(context, 4), releaseOf(context, 5)];
-  const released = (await releasedProgram()) ?? '';
-  skipUnless(
-    context,
-    released !== '',
-    `release ${RELEASE} is not in the Git history; run git fetch --unshallow`,
-  );
+  const released = await releasedProgram(context, FIRST);
   // The release can subscribe only to its own local Mesos.
   const trial = await startRecoveryTrial(context, { program: [process.execPath, released] });
   const versions = async (): Promise<readonly string[]> =>

@@ -33,6 +33,9 @@ export function orderKeyFileIn(stateDir: string): string {
   return `${stateDir.replace(/\/+$/, '')}/order-key.pem`;
 }
 
+/** Amazon's default region, which most other S3 servers also accept. */
+export const S3_REGION_DEFAULT = 'us-east-1';
+
 export function isS3(archive: string | null): boolean {
   return archive !== null && /^s3:\/\//i.test(archive);
 }

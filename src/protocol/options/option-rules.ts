@@ -2,7 +2,7 @@ import { formatDuration } from '../../base/duration.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { ARCHIVE_OPTIONS, type ArchiveOptionKey } from './archive-options.ts';
 import { diskAndMemoryProblems } from './disk-and-memory.ts';
-import { groupRoleOf, isS3 } from './option-defaults.ts';
+import { groupRoleOf, isS3, S3_REGION_DEFAULT } from './option-defaults.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
 
@@ -233,8 +233,12 @@ function archiveProblems(given: GivenOptions): readonly OptionProblem[] {
   const { archive, archiveSegmentIntervalMs, initialSnapshot } = given;
   const isForSnapshot = (key: ArchiveOptionKey): boolean =>
     key.startsWith('archiveS3') && initialSnapshot !== null && isS3(initialSnapshot);
+  // A default that is spelled out asks for nothing. Generated configurations list every option.
+  const isDefault = (key: ArchiveOptionKey): boolean =>
+    given[key] === ARCHIVE_OPTIONS[key].initial ||
+    (key === 'archiveS3Region' && given[key] === S3_REGION_DEFAULT);
   const changed = (Object.keys(ARCHIVE_OPTIONS) as ArchiveOptionKey[]).filter(
-    (key) => key !== 'archive' && !isForSnapshot(key) && given[key] !== ARCHIVE_OPTIONS[key].initial,
+    (key) => key !== 'archive' && !isForSnapshot(key) && !isDefault(key),
   );
   const useless = (keys: readonly ArchiveOptionKey[], why: string, hint: string): readonly OptionProblem[] =>
     keys.map((key) => {

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { FIRST, type Release } from './released-program.ts';
 
 /* Records the CLI output and API responses of a build, so that two releases can be compared. */
 
@@ -14,8 +15,8 @@ const RESPONSE_MS_MAX = 120_000;
 interface Answer {
   /** HTTP status or exit code. */
   readonly status: number;
-  /** The parsed response, or `null` if it is not JSON. */
-  readonly json: unknown;
+  /** The body of the response, or what the command printed into a pipe. */
+  readonly text: string;
 }
 export interface Answers {
   /** The responses, keyed by `GET /path` or by command line. */
@@ -24,12 +25,17 @@ export interface Answers {
   readonly metrics: readonly string[];
 }
 
-/** Commands without side effects. Each command is read-only, a no-op, or rejected by the scheduler. */
+/** Commands that leave the cluster as it is. `ARCHIVE` names the archive, and the others get the scheduler's URL. */
 const HARMLESS_COMMANDS = [
+  'status',
   'status --json',
   'endpoints',
+  'endpoints client',
+  'endpoints peer',
   'endpoints etcd-servers',
+  'pod list',
   'pod list --json',
+  'pod status',
   'pod status --json',
   'pod info etcd-0',
   'plan list',
@@ -37,9 +43,24 @@ const HARMLESS_COMMANDS = [
   'plan resume recovery',
   'scale 3',
   'scale 4',
+  'space',
+  'space --json',
+  'alarm list',
   'debug offers --json',
+  'recovery list',
+  'recovery list --json',
+  'backup now',
+  'backup now --json',
   'backup status --json',
+  'backup list ARCHIVE',
+  'backup list --json ARCHIVE',
 ];
+
+/** What prints addresses or names for other programs to use. Its output must stay the same, byte for byte. */
+const EXACT = /^(endpoints|GET \/v1\/endpoints|GET \/members|pod list)/;
+
+/** Output that differs from a release's on purpose. docs/update.md lists it among the upgrade steps. */
+const CHANGED: Readonly<Record<string, readonly string[]>> = { [FIRST.name]: ['endpoints'] };
 
 /** Commands that fail. `SCHEDULER` is replaced by a scheduler command whose master does not exist. */
 const FAILING_COMMANDS = [
@@ -80,7 +101,7 @@ export async function exitCodes(program: string): Promise<Readonly<Record<string
 }
 
 /** Fetches every GET route of the scheduler at `url`, and runs `program`'s commands against that scheduler. */
-export async function observeApi(url: string, program: string): Promise<Answers> {
+export async function observeApi(url: string, program: string, archive: string): Promise<Answers> {
   const { routes } = (await (await fetch(url)).json()) as {
     readonly routes: readonly { readonly method: string; readonly path: string }[];
   };
@@ -88,31 +109,59 @@ export async function observeApi(url: string, program: string): Promise<Answers>
   for (const { path } of routes.filter(({ method }) => method === 'GET')) {
     const filled = path.replace(':plan', 'deploy').replace(':slot', 'etcd-0').replace(':name', 'client');
     const response = await fetch(`${url}${filled}`, { signal: AbortSignal.timeout(RESPONSE_MS_MAX) });
-    answers.set(`GET ${path}`, { status: response.status, json: jsonOf(await response.text()) });
+    answers.set(`GET ${path}`, { status: response.status, text: await response.text() });
   }
-  for (const line of HARMLESS_COMMANDS) answers.set(line, await run(program, `${line} --scheduler=${url}`));
+  for (const line of HARMLESS_COMMANDS) {
+    const whole = line.includes('ARCHIVE')
+      ? line.replace('ARCHIVE', `--archive=${archive}`)
+      : `${line} --scheduler=${url}`;
+    const answer = await run(program, whole);
+    // Exit code 2 means that this release does not have the command.
+    if (answer.status !== 2) answers.set(line, answer);
+  }
   const metrics = await (await fetch(`${url}/v1/metrics/prometheus`)).text();
   return { answers, metrics: metrics.split('\n').filter((line) => line.startsWith('# TYPE')) };
 }
 
-/** Checks that every response still has the same status and all its fields. Additional fields are allowed. */
-export function expectCompatible(before: Answers, now: Answers): void {
-  for (const [request, { status, json }] of before.answers) {
-    const answer = now.answers.get(request);
-    expect(answer?.status, request).toBe(status);
-    expect(missingFields(json, answer?.json), request).toEqual([]);
+/**
+ * Checks that every response has the same status. JSON must keep its fields and their types, and text its lines. More
+ * fields, lines and columns are allowed.
+ */
+export function expectCompatible(before: Answers, now: Answers, release: Release): void {
+  for (const [request, { status, text }] of before.answers) {
+    const { status: statusNow, text: textNow = '' } = now.answers.get(request) ?? {};
+    expect.soft(statusNow, request).toBe(status);
+    if (CHANGED[release.name]?.includes(request) === true) continue;
+    const json = jsonOf(text);
+    if (json !== undefined) expect.soft(missingFields(json, jsonOf(textNow)), request).toEqual([]);
+    else if (EXACT.test(request)) expect.soft(textNow, request).toBe(text);
+    // The sentences of the first release were reworded before the second.
+    else if (release !== FIRST && !request.includes('/metrics'))
+      expect.soft(missingLines(text, textNow), `${request} printed:\n${textNow}`).toEqual([]);
   }
   expect(now.metrics).toEqual(expect.arrayContaining([...before.metrics]));
 }
 
-/** Lists the fields of `before` that are missing from `now`. Empty arrays and `null` values are skipped. */
+/** A word with a digit or a slash, a size, a role, or the rest of a line that tells of the latest event. */
+const VALUE = /(?<=^ {2}(last \w+|log:) ).*|\S*[\d/]\S*( [KMG]?i?B)?|\b(leader|voter)\b/g;
+
+/** Lists the lines of `before` that begin no line of `now`, apart from their values. */
+function missingLines(before: string, now: string): readonly string[] {
+  const shapesOf = (text: string): readonly string[] =>
+    text.split('\n').map((line) => line.replace(VALUE, '#').replace(/\s+/g, ' ').trim());
+  const shapes = shapesOf(now);
+  return shapesOf(before).filter((shape) => !shapes.some((other) => other.startsWith(shape)));
+}
+
+/** Lists the fields of `before` that `now` lacks or has with another type. Empty arrays and `null` values are skipped. */
 function missingFields(before: unknown, now: unknown, path = ''): readonly string[] {
   if (Array.isArray(before) && Array.isArray(now)) {
     return before.length > 0 && now.length > 0 ? missingFields(before[0], now[0], `${path}[]`) : [];
   }
   // The keys inside each counter depend on which events have occurred, so they are not compared.
-  if (!isObject(before) || now === null || /^\.counters\./.test(path)) return [];
-  if (!isObject(now)) return [path];
+  if (before === null || now === null || /^\.counters\./.test(path)) return [];
+  if (typeof before !== typeof now || Array.isArray(before) !== Array.isArray(now)) return [path];
+  if (!isObject(before) || !isObject(now)) return [];
   return Object.entries(before).flatMap(([name, inner]) =>
     name in now ? missingFields(inner, now[name], `${path}.${name}`) : [`${path}.${name}`],
   );
@@ -129,17 +178,18 @@ async function run(program: string, line: string): Promise<Answer> {
       env: { PATH: process.env['PATH'] ?? '' },
     } as const;
     execFile(process.execPath, [program, ...line.split(' ')], options, (error, stdout) => {
-      if (error === null) resolve({ status: 0, json: jsonOf(stdout) });
-      else if (typeof error.code === 'number') resolve({ status: error.code, json: jsonOf(stdout) });
+      if (error === null) resolve({ status: 0, text: stdout });
+      else if (typeof error.code === 'number') resolve({ status: error.code, text: stdout });
       else reject(error);
     });
   });
 }
 
+/** Returns `undefined` if the text is not JSON. */
 function jsonOf(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    return null;
+    return undefined;
   }
 }

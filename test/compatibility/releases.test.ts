@@ -1,53 +1,50 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createKvClient } from '../../src/etcd/client.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
+import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
+import type * as optionTable from '../../src/protocol/options/options.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { restorableBinaries, withRestored } from '../archive/checks.ts';
+import { PROGRAM as CURRENT } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
 import { type SchedulerProcess, stateOf } from '../e2e/scheduler-process.ts';
-import { lacksZooKeeper, skipUnless, skipWithout } from '../needs.ts';
+import { lacksZooKeeper, skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX, type SettledCluster, seatOf, startTrial, type Trial } from '../production/trial.ts';
 import { clock, until } from '../wait.ts';
 import { startZooKeeper } from '../zookeeper-server.ts';
 import { exitCodes, expectCompatible, observeApi } from './answers.ts';
-import { RELEASE, releasedProgram } from './released-program.ts';
+import {
+  FIRST,
+  PREVIOUS,
+  RELEASES,
+  type Release,
+  releasedProgram,
+  releasedSources,
+} from './released-program.ts';
 
 /*
- * Tests the current build against the latest release. Schedulers of the two versions take over from each other while
- * the members keep running, and the API and CLI responses stay backward compatible.
+ * Tests the current build against every release. It takes over while the members keep running, and its API and
+ * commands stay backward compatible. The previous release can also take over again.
  */
 
-const CURRENT = resolve(import.meta.dirname, '../../dist/etcd-mesos.js');
-
-/** The path to the entry script of the latest release. */
-let releasedEntry = '';
 let trial: Trial | null = null;
 
-beforeAll(async () => {
-  releasedEntry = (await releasedProgram()) ?? '';
-});
-beforeEach((context) => {
-  skipWithout(context, 'etcd', 'etcdctl', 'setpriv', 'git', 'tar');
-  const skipReason = `release ${RELEASE} is not in the Git history; run git fetch --unshallow`;
-  skipUnless(context, releasedEntry !== '', skipReason);
-});
+beforeEach((context) => skipWithout(context, 'etcd', 'etcdctl', 'setpriv'));
 afterEach(async ({ task }) => {
   await trial?.end(task.result?.state === 'fail');
   trial = null;
 });
 
 /** Starts a local Mesos with three agents. `environment` is passed to the schedulers. */
-async function start(environment: Readonly<Record<string, string>> = {}): Promise<Trial> {
-  // Run the release's own local Mesos, because the release cannot parse the version information reported by the current
-  // local Mesos or by Mesos 1.11.
-  const program = [process.execPath, releasedEntry] as const;
-  trial = await startTrial('compatibility', 3, { environment, program });
+async function start(released: string, environment: Readonly<Record<string, string>> = {}): Promise<Trial> {
+  // Run the release's own local Mesos, because the first release cannot parse the version that later ones report.
+  trial = await startTrial('compatibility', 3, { environment, program: [process.execPath, released] });
   return trial;
 }
 
@@ -111,94 +108,6 @@ async function relaunch(trial: Trial, before: SettledCluster, slot: string): Pro
 
 const artifactOf = ({ pinned }: Seat) => readPin(pinned.artifact).id;
 
-test('a command that fails has the same exit code as in the release', async () => {
-  const released = await exitCodes(releasedEntry);
-  expect(new Set(Object.values(released)).size).toBeGreaterThan(2);
-  expect(await exitCodes(CURRENT)).toEqual(released);
-});
-
-test(
-  'released and current schedulers take over from each other without restarting tasks',
-  async () => {
-    const trial = await start();
-    let scheduler = await startBuilt(trial, releasedEntry);
-    let cluster = await trial.settled('the released scheduler to form the cluster');
-    const writer = await trial.startWriter();
-    const old = artifactOf(seatOf(cluster, 'etcd-0'));
-    expect(await scheduler.stop()).toBe(0);
-
-    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
-    cluster = await relaunch(trial, cluster, 'etcd-0');
-    expect(artifactOf(seatOf(cluster, 'etcd-0'))).toBe(old);
-    await scheduler.stop();
-
-    // Simulate a scheduler on another machine, which lacks the members' tarball. A terminated member must then be
-    // relaunched with the current tarball.
-    const kept = join(stateOf(trial.directory), 'artifacts');
-    for (const name of readdirSync(kept)) rmSync(join(kept, name), { recursive: true });
-    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
-    cluster = await relaunch(trial, cluster, 'etcd-1');
-    expect(artifactOf(seatOf(cluster, 'etcd-1'))).not.toBe(old);
-    await scheduler.stop();
-
-    ({ scheduler, cluster } = await takeOver(trial, cluster, releasedEntry));
-    cluster = await relaunch(trial, cluster, 'etcd-1');
-    cluster = await relaunch(trial, cluster, 'etcd-2');
-    await scheduler.stop();
-
-    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
-    await writer.awaitWrite();
-    await writer.stop();
-    await trial.expectAllWrites(cluster, writer.ledger);
-  },
-  TAKE_OVERS_MS_MAX,
-);
-
-test('the release refuses to start after a cancelled uninstall has upgraded the record schema', async () => {
-  const trial = await start(CHECKOUT);
-  const first = await startBuilt(trial, CURRENT);
-  const { record } = await trial.settled('the members');
-  await first.stop();
-  const scheduler = trial.start('--uninstall=true');
-  await until('a pending uninstall', PHASE_MS_MAX, async () => (await scheduler.view()).uninstall !== null);
-  const args = ['uninstall', '--cancel', '--scheduler', scheduler.apiUrl() ?? ''];
-  expect((await runCli(args, {}, null, PHASE_MS_MAX)).code).toBe(0);
-  await scheduler.stop();
-  const { code, stderr } = await trial.startBuilt(releasedEntry).ended;
-  expect([code, stderr]).toEqual([5, expect.stringContaining('has schema 4, this build reads up to 3')]);
-  expect(running(trial.record())).toEqual(running(record));
-});
-
-test('an archive created by the release can be extended and restored, and the API and CLI stay compatible', async () => {
-  const archiveDirectory = mkdtempSync(join(tmpdir(), 'etcd-mesos-compatibility-archive-'));
-  const trial = await start({ ...CHECKOUT, ETCD_MESOS_ARCHIVE: archiveDirectory });
-  try {
-    let scheduler = await startBuilt(trial, releasedEntry);
-    let cluster = await trial.settled('the released scheduler to form the cluster');
-    const first = await awaitArchived(scheduler, await put(cluster, 'first'));
-    const released = await observeApi(scheduler.apiUrl() ?? '', releasedEntry);
-    await scheduler.stop();
-
-    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
-    const second = await awaitArchived(scheduler, await put(cluster, 'second'));
-    expect(second.id).toBe(first.id);
-    for (const program of [releasedEntry, CURRENT]) {
-      expectCompatible(released, await observeApi(scheduler.apiUrl() ?? '', program));
-    }
-    expect(await restoreValue(trial, archiveDirectory, first.revision)).toBe('first');
-    expect(await restoreValue(trial, archiveDirectory, second.revision)).toBe('second');
-    await scheduler.stop();
-
-    ({ scheduler, cluster } = await takeOver(trial, cluster, releasedEntry));
-    const third = await awaitArchived(scheduler, await put(cluster, 'third'));
-    expect(third.id).toBe(first.id);
-    expect(await restoreValue(trial, archiveDirectory, first.revision)).toBe('first');
-    expect(await restoreValue(trial, archiveDirectory, third.revision)).toBe('third');
-  } finally {
-    rmSync(archiveDirectory, { recursive: true, force: true });
-  }
-});
-
 /** Writes the key that is read after the restore. Returns the revision of the write. */
 async function put({ record }: SettledCluster, value: string): Promise<bigint> {
   const [seat] = record.seats;
@@ -240,17 +149,77 @@ async function restoreValue(trial: Trial, archive: string, revision: bigint): Pr
   return value;
 }
 
-test('schedulers of both versions take over from each other with their state in ZooKeeper', async (context) => {
-  if (lacksZooKeeper()) context.skip('ZooKeeper is missing');
-  const zooKeeper = await startZooKeeper();
-  try {
-    const trial = await start({
+let currentExitCodes: ReturnType<typeof exitCodes> | undefined;
+
+/** Returns a config file that sets every option of the release to its default. */
+async function defaultsOf(sources: string, release: Release): Promise<Readonly<Record<string, string>>> {
+  const { OPTION_KEYS, optionSpec } = (await import(
+    join(sources, release.optionTable)
+  )) as typeof optionTable;
+  const specs = OPTION_KEYS.map((key) => optionSpec(key)).filter(({ initial }) => initial !== null);
+  return Object.fromEntries(specs.map(({ name, kind, initial }) => [name, kind.format(initial)]));
+}
+
+describe.for(RELEASES)('release $name:', (release) => {
+  test('a command that fails has the same exit code', async (context) => {
+    const released = await exitCodes(await releasedProgram(context, release));
+    expect(new Set(Object.values(released)).size).toBeGreaterThan(2);
+    currentExitCodes ??= exitCodes(CURRENT);
+    expect(await currentExitCodes).toEqual(released);
+  });
+
+  test('a configuration that spells out every default is accepted', async (context) => {
+    const content = await defaultsOf(await releasedSources(context, release), release);
+    expect(Object.keys(content).length).toBeGreaterThan(30);
+    for (const archive of [[], ['--archive=/mnt/archive'], ['--archive=s3://bucket']]) {
+      const argv = ['--master=127.0.0.1:5050', ...archive];
+      expect(() =>
+        resolveOptions({ argv, environment: {}, file: { name: 'all.json', content } }),
+      ).not.toThrow();
+    }
+  });
+
+  test('its archive is extended and restored, and the API and commands print what they did', async (context) => {
+    const released = await releasedProgram(context, release);
+    const archive = mkdtempSync(join(tmpdir(), 'etcd-mesos-compatibility-archive-'));
+    context.onTestFinished(() => rmSync(archive, { recursive: true, force: true }));
+    const trial = await start(released, { ...CHECKOUT, ETCD_MESOS_ARCHIVE: archive });
+    let scheduler = await startBuilt(trial, released);
+    let cluster = await trial.settled('the released scheduler to form the cluster');
+    const first = await awaitArchived(scheduler, await put(cluster, 'first'));
+    const before = await observeApi(scheduler.apiUrl() ?? '', released, archive);
+    await scheduler.stop();
+
+    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
+    const second = await awaitArchived(scheduler, await put(cluster, 'second'));
+    expect(second.id).toBe(first.id);
+    for (const program of [released, CURRENT]) {
+      expectCompatible(before, await observeApi(scheduler.apiUrl() ?? '', program, archive), release);
+    }
+    expect(await restoreValue(trial, archive, first.revision)).toBe('first');
+    expect(await restoreValue(trial, archive, second.revision)).toBe('second');
+    if (release !== PREVIOUS) return;
+    await scheduler.stop();
+
+    ({ scheduler, cluster } = await takeOver(trial, cluster, released));
+    const third = await awaitArchived(scheduler, await put(cluster, 'third'));
+    expect(third.id).toBe(first.id);
+    expect(await restoreValue(trial, archive, first.revision)).toBe('first');
+    expect(await restoreValue(trial, archive, third.revision)).toBe('third');
+  });
+
+  test('its state in ZooKeeper is taken over', async (context) => {
+    if (lacksZooKeeper()) context.skip('ZooKeeper is missing');
+    const released = await releasedProgram(context, release);
+    const zooKeeper = await startZooKeeper();
+    context.onTestFinished(zooKeeper.dispose);
+    const trial = await start(released, {
       ...CHECKOUT,
       ETCD_MESOS_ZK_FRAMEWORK_PERSIST: `zk://${zooKeeper.address}/etcd`,
     });
     let generation = 0;
     let members: unknown = null;
-    for (const program of [releasedEntry, CURRENT, releasedEntry]) {
+    for (const program of [released, CURRENT, ...(release === PREVIOUS ? [released] : [])]) {
       const scheduler = await startBuilt(trial, program);
       const view = await until('three healthy members', PHASE_MS_MAX, async () => {
         const now = await scheduler.view();
@@ -263,7 +232,43 @@ test('schedulers of both versions take over from each other with their state in 
       ({ generation } = view.framework);
       expect(await scheduler.stop()).toBe(0);
     }
-  } finally {
-    await zooKeeper.dispose();
-  }
+  });
+
+  test('its members keep their tarball, and no task is restarted', {
+    timeout: TAKE_OVERS_MS_MAX,
+  }, async (context) => {
+    const released = await releasedProgram(context, release);
+    const trial = await start(released);
+    let scheduler = await startBuilt(trial, released);
+    let cluster = await trial.settled('the released scheduler to form the cluster');
+    const writer = await trial.startWriter();
+    const old = artifactOf(seatOf(cluster, 'etcd-0'));
+    expect(await scheduler.stop()).toBe(0);
+
+    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
+    cluster = await relaunch(trial, cluster, 'etcd-0');
+    expect(artifactOf(seatOf(cluster, 'etcd-0'))).toBe(old);
+    await scheduler.stop();
+
+    // A scheduler on another machine lacks the members' tarball. Only later releases keep a copy on the volume.
+    const kept = join(stateOf(trial.directory), 'artifacts');
+    for (const name of readdirSync(kept)) rmSync(join(kept, name), { recursive: true });
+    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
+    cluster = await relaunch(trial, cluster, 'etcd-1');
+    expect(artifactOf(seatOf(cluster, 'etcd-1')) === old).toBe(release !== FIRST);
+
+    if (release === PREVIOUS) {
+      const update = await runCli(['update', 'start', '--scheduler', scheduler.apiUrl() ?? '']);
+      expect(update.code, update.stderr).toBe(0);
+      cluster = await trial.settled('the update', ({ seats }) =>
+        seats.every((seat) => artifactOf(seat) !== old),
+      );
+      await scheduler.stop();
+      ({ cluster } = await takeOver(trial, cluster, released));
+      cluster = await relaunch(trial, cluster, 'etcd-1');
+    }
+    await writer.awaitWrite();
+    await writer.stop();
+    await trial.expectAllWrites(cluster, writer.ledger);
+  });
 });

@@ -1,0 +1,57 @@
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
+import type { TestContext } from 'vitest';
+import { skipUnless, skipWithout } from '../needs.ts';
+
+const run = promisify(execFile);
+const ROOT = resolve(import.meta.dirname, '../..');
+
+export interface Release {
+  /** The name in docs/update.md: the release's last commit. */
+  readonly name: string;
+  /** The path of the table of scheduler options. */
+  readonly optionTable: string;
+}
+
+export const FIRST: Release = { name: '8230d15', optionTable: 'src/protocol/options.ts' };
+/** The only release that a cluster can be rolled back to. */
+export const PREVIOUS: Release = { name: '8c785a3a', optionTable: 'src/protocol/options/options.ts' };
+export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
+
+/** Builds a release and returns its entry script. */
+export async function releasedProgram(context: TestContext, release: Release): Promise<string> {
+  const directory = await releasedSources(context, release);
+  // The build script does nothing if its output is up to date.
+  await run(process.execPath, [join(directory, 'scripts/build.ts')]);
+  return join(directory, 'dist/etcd-mesos.js');
+}
+
+/** Extracts a release from the Git history into `.cache/`. Skips the test without it, as in a shallow clone. */
+export async function releasedSources(context: TestContext, { name }: Release): Promise<string> {
+  const directory = join(ROOT, `.cache/release-${name}`);
+  if (existsSync(directory)) return directory;
+  skipWithout(context, 'git', 'tar');
+  const git = async (...args: readonly string[]) => await run('git', ['-C', ROOT, ...args]);
+  const isKnown = await git('cat-file', '-e', `${name}^{commit}`).then(
+    () => true,
+    () => false,
+  );
+  skipUnless(context, isKnown, `release ${name} is not in the Git history; run git fetch --unshallow`);
+  mkdirSync(join(ROOT, '.cache'), { recursive: true });
+  // Extract under a temporary name, so that an interruption leaves no incomplete folder.
+  const draft = mkdtempSync(`${directory}-`);
+  try {
+    const archive = join(draft, 'sources.tar');
+    await git('archive', '--output', archive, name);
+    await run('tar', ['-x', '-f', archive, '-C', draft]);
+    rmSync(archive);
+    symlinkSync(join(ROOT, 'node_modules'), join(draft, 'node_modules'));
+    renameSync(draft, directory);
+  } catch (error) {
+    rmSync(draft, { recursive: true, force: true });
+    throw error;
+  }
+  return directory;
+}
