@@ -79,12 +79,14 @@ export async function startControlPlane(
       app.portDefinitions.map(({ name }, at) => [`PORT_${name.toUpperCase()}`, String(ports[at])]),
     ),
     PATH: [dirname(PROGRAM), dirname(process.execPath), '/usr/bin:/bin'].join(':'),
+    MESOS_SANDBOX: sandbox,
     LIBPROCESS_IP: '127.0.0.1',
     ETCD_MESOS_DNS_SERVERS: dnsServer,
   };
   const log = openSync(join(sandbox, 'output'), 'a');
   const task = spawn('sh', ['-c', app.cmd], {
-    cwd: sandbox,
+    // Mesos starts the task in the image's working directory, not in the sandbox.
+    cwd: '/',
     env,
     stdio: ['ignore', log, log],
     detached: true,
