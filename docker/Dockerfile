@@ -14,16 +14,7 @@ RUN npm ci --ignore-scripts
 COPY LICENSE ./
 COPY scripts scripts
 COPY src src
-# The compile cache is valid only for the user who wrote it. The launcher is replaced because it needs a shell.
-RUN node scripts/build.ts \
- && rm -r dist/.compile-cache \
- && cp dist/etcd-mesos.js dist/etcd-mesos \
- && find dist -name '*.map' -delete \
- && install -D --mode=644 LICENSE /out/licenses/etcd-mesos/LICENSE \
- && mv dist /out/lib \
- && mkdir /out/bin \
- && ln -s ../lib/etcd-mesos /out/bin/etcd-mesos \
- && ln -s "$(command -v node)" /out/bin/node
+RUN node scripts/build.ts && node scripts/image-files.ts /out
 
 FROM ${BASE_IMAGE} AS etcd
 USER 0

@@ -5,12 +5,13 @@ import { machine } from 'node:os';
 import path from 'node:path';
 import { build } from 'esbuild';
 import { VERSION } from '../src/base/build.ts';
+import { SECCOMP_SHIMS } from '../src/runtime/artifact/seccomp-shim.ts';
 import { BUNDLE } from './bundle.ts';
 import { bundledLicenses } from './bundle-licenses.ts';
 
 /*
- * Bundles src/ into dist/: `etcd-mesos.js` with a chunk for each command, source maps, Node.js, and the
- * launcher `etcd-mesos`. dist/ needs no node_modules, so that it also runs in a member's sandbox and in an image.
+ * Bundles src/ into dist/: `etcd-mesos.js` with a chunk for each command, source maps, Node.js, the seccomp shims
+ * and the launcher `etcd-mesos`. dist/ needs no node_modules, so that it also runs in a sandbox and in an image.
  *
  *     node scripts/build.ts [--force]      does nothing if dist/ was built from these sources, unless --force is given
  */
@@ -58,6 +59,9 @@ async function bundle(): Promise<void> {
   const launcher = path.join(freshDirectory, 'etcd-mesos');
   await copyFile(path.join(root, LAUNCHER), launcher);
   for (const program of [launcher, `${launcher}.js`]) await chmod(program, 0o755);
+  for (const [name, shim] of SECCOMP_SHIMS) {
+    await writeFile(path.join(freshDirectory, `seccomp-shim-${name}`), shim, { mode: 0o755 });
+  }
   await packNode();
   await writeFile(
     path.join(freshDirectory, 'package.json'),

@@ -7,6 +7,8 @@ export const TARBALL_LAYOUT = {
   /** This path and the following ones are relative to the program's directory. */
   manifest: 'MANIFEST.json',
   node: 'bin/node',
+  /** Tarballs of earlier releases lack this file. */
+  shim: 'bin/seccomp-shim',
   etcd: 'bin/etcd',
   entry: 'lib/etcd-mesos.js',
 } as const;

@@ -27,9 +27,13 @@ const SHARES_DISK = `[ "$(stat -c %d .)" = "$(stat -c %d ${VOLUME_PATH}/)" ]`;
  * Prefers OpenSSL, which is four times as fast as sha256sum on some distributions. The two tools give identical output.
  */
 const DEFINE_SUMS = 'sums() { openssl dgst -sha256 -r "$@" 2>/dev/null || sha256sum -b "$@"; }';
+/** `test -x` is always false under the seccomp profile of DC/OS, which refuses `faccessat2`. */
+const IS_ETCD_EXECUTABLE = `[ $((0$(stat -c %a ${ON_VOLUME}/${TARBALL_LAYOUT.etcd}) & 0100)) -ne 0 ]`;
+/** Without these options, root's tar changes the mode of directories with `fchmodat2`, which that profile also refuses. */
+const UNPACK = 'tar --no-same-owner --no-same-permissions';
 /** Creates a link in the sandbox to the program on the volume. Fails if the volume is mounted with `noexec`. */
-const LINK = `[ -x ${ON_VOLUME}/${TARBALL_LAYOUT.etcd} ] && ${ON_VOLUME}/${TARBALL_LAYOUT.node} --version >/dev/null && ln -s ${ON_VOLUME} ${IN_SANDBOX}`;
-const UNPACK_IN_SANDBOX = `{ rm -rf ${ON_VOLUME}; tar -xf ${TARBALL}; } || exit ${TASK_EXIT.cannotUnpack}`;
+const LINK = `${IS_ETCD_EXECUTABLE} && ${ON_VOLUME}/${TARBALL_LAYOUT.node} --version >/dev/null && ln -s ${ON_VOLUME} ${IN_SANDBOX}`;
+const UNPACK_IN_SANDBOX = `{ rm -rf ${ON_VOLUME}; ${UNPACK} -xf ${TARBALL}; } || exit ${TASK_EXIT.cannotUnpack}`;
 /**
  * Deletes the sandbox's large files when the task terminates, because Mesos keeps old sandboxes for days. The cleanup
  * waits in the background on a pipe, which closes when the task's last process exits.
@@ -92,20 +96,40 @@ export function mixedCommandOf(
       cleanUpAtTheEnd(TARBALL, ETCD_TARBALL),
       ...tarballs.flatMap(({ tarball, name, path }) => [
         verifyDownload(tarball, name),
-        `tar -xf ${name} ${path} && rm ${name} || exit ${TASK_EXIT.cannotUnpack}`,
+        `${UNPACK} -xf ${name} ${path} && rm ${name} || exit ${TASK_EXIT.cannotUnpack}`,
       ]),
       startSupervisor(supervisor, nodeOptions),
     ].join('\n'),
   };
 }
 
+/** Starts Node.js through the seccomp shim, unless the artifact comes from a release that has none. */
 export function startSupervisor(
   artifact: MixedArtifact['supervisor'] | VolumeCopy,
   nodeOptions: string,
 ): string {
-  return artifact.kind === 'checkout'
-    ? `exec ${quote(artifact.node)} ${nodeOptions} ${quote(artifact.entry)} run-member`
-    : `exec ./${IN_SANDBOX}/${TARBALL_LAYOUT.node} ${nodeOptions} ./${IN_SANDBOX}/${TARBALL_LAYOUT.entry} run-member`;
+  const { node, entry, shim } = programsOf(artifact);
+  return [
+    `set -- ${node} ${nodeOptions} ${entry} run-member`,
+    `shim=${shim}`,
+    'if [ -f "$shim" ]; then exec "$shim" "$1" "$@"; else exec "$@"; fi',
+  ].join('\n');
+}
+
+/** Returns each path as one word for the shell. */
+function programsOf(
+  artifact: MixedArtifact['supervisor'] | VolumeCopy,
+): Readonly<Record<'node' | 'entry' | 'shim', string>> {
+  if (artifact.kind === 'checkout') {
+    const shim = `${quote(artifact.entry.replace(/[^/]*$/, 'seccomp-shim-'))}$(uname -m)`;
+    return { node: quote(artifact.node), entry: quote(artifact.entry), shim };
+  }
+  const { node, entry, shim } = TARBALL_LAYOUT;
+  return {
+    node: `./${IN_SANDBOX}/${node}`,
+    entry: `./${IN_SANDBOX}/${entry}`,
+    shim: `./${IN_SANDBOX}/${shim}`,
+  };
 }
 
 function download({ uri }: TarballArtifact, name: string): NonNullable<CommandInfo['uris']>[number] {
@@ -132,7 +156,7 @@ function unpackOnVolume({ data }: Seat): string {
     `{ ${SHARES_DISK} || { ${HAS_FREE_SPACE}; }; }`,
     `mkdir ${ON_VOLUME}`,
     // -b makes tar copy 1 MiB at a time instead of 10 KiB.
-    `tar -b 2048 -xf ${TARBALL} -C ${ON_VOLUME} --strip-components=1`,
+    `${UNPACK} -b 2048 -xf ${TARBALL} -C ${ON_VOLUME} --strip-components=1`,
     LINK,
   ].join(' && ');
 }

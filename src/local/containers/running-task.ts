@@ -86,7 +86,8 @@ function spawnCommand({ spec, sandbox, environment }: PreparedTask, stdout: numb
     // Give the task its own session, so that all of its processes can be found by session ID.
     detached: true,
   };
-  if (command.shell !== false) return spawn('/bin/sh', ['-c', command.value ?? ''], options);
+  // Like Mesos, look for the shell in the task's PATH.
+  if (command.shell !== false) return spawn('sh', ['-c', command.value ?? ''], options);
   // In Mesos, the argument list includes argv[0].
   const [argv0, ...args] = command.arguments ?? [];
   return spawn(command.value ?? '', args, argv0 === undefined ? options : { ...options, argv0 });

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { access, constants, glob, readFile, stat } from 'node:fs/promises';
+import { machine } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { BUILD_ID } from '../../base/build.ts';
@@ -9,6 +10,7 @@ import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { describeMissing, findExecutable } from '../machine/executables.ts';
 import { fileChunks } from '../machine/file-hash.ts';
 import type { ArtifactManifest } from './manifest.ts';
+import { SECCOMP_SHIMS } from './seccomp-shim.ts';
 import { strippedBinary } from './stripped-binary.ts';
 import type { TarFile } from './tar-stream.ts';
 
@@ -70,13 +72,19 @@ export async function readContents(parts: ArtifactParts): Promise<ArtifactConten
   const [nodeVersion, etcdVersion, files] = await Promise.all([
     checkNode(node),
     checkEtcd(etcd),
-    Promise.all([...sources.keys()].sort().map((name) => sourceFile(name, sources.get(name) ?? ''))),
+    Promise.all([...sources].map(([name, source]) => sourceFile(name, source))),
     run(etcdctl, ['version']),
   ]);
   return {
     versions: { name: 'etcd-mesos', ...build, node: nodeVersion, etcd: etcdVersion, runsFromVolume: true },
-    files,
+    files: [...files, ...shimFiles()].toSorted((left, right) => (left.path < right.path ? -1 : 1)),
   };
+}
+
+function shimFiles(): readonly TarFile[] {
+  const shim = SECCOMP_SHIMS.get(machine());
+  if (shim === undefined) return [];
+  return [{ path: TARBALL_LAYOUT.shim, isExecutable: true, sizeBytes: shim.length, read: () => [shim] }];
 }
 
 async function sourceFile(name: string, source: string): Promise<TarFile> {

@@ -49,7 +49,7 @@ const STAGING = 'staging-';
  * Packs node, etcd-mesos, etcd and etcdctl into `etcd-mesos-<version>-<sha256>.tar` or `.tar.gz`:
  *
  *     etcd-mesos/MANIFEST.json    versions, size and sha256 of every file
- *     etcd-mesos/bin/             node, etcd, etcdctl
+ *     etcd-mesos/bin/             node, etcd, etcdctl, seccomp-shim
  *     etcd-mesos/lib/             etcd-mesos.js and its chunks
  *
  * The build is reproducible, because files are sorted and their timestamps and owners are cleared. A cached tarball is

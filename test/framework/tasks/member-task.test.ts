@@ -52,8 +52,8 @@ describe('the task of a member', () => {
 
   it('quotes paths for the shell', () => {
     const artifact = { kind: 'checkout', node: "/o'pt/my node", entry: '/x;y', etcdBinary: 'etcd' } as const;
-    expect(memberTaskInfoOf(input({ artifact })).command?.value).toBe(
-      `exec '/o'\\''pt/my node' --max-old-space-size=64 --max-semi-space-size=1 '/x;y' run-member`,
+    expect(memberTaskInfoOf(input({ artifact })).command?.value).toContain(
+      `set -- '/o'\\''pt/my node' --max-old-space-size=64 --max-semi-space-size=1 '/x;y' run-member\n`,
     );
   });
 });

@@ -16,6 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, type TestContext, test } from 'vitest';
+import { quote } from '../../../src/base/shell-quote.ts';
 import type { TarballArtifact, VolumeCopy } from '../../../src/framework/config.ts';
 import {
   type MixedArtifact,
@@ -25,8 +26,10 @@ import {
 import { writePin } from '../../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { buildArtifact } from '../../../src/runtime/artifact/artifact.ts';
-import { findProgram } from '../../needs.ts';
+import { PROGRAM } from '../../built-program.ts';
+import { findProgram, skipUnless } from '../../needs.ts';
 import { fakeParts, writeScript } from '../../runtime/artifact/fake-parts.ts';
+import { HAS_SECCOMP, UNDER_SECCOMP } from '../../seccomp.ts';
 import { openSmallDisk, type SmallDisk } from '../../small-disk.ts';
 import { until } from '../../wait.ts';
 import { seat } from '../fixtures.ts';
@@ -194,6 +197,35 @@ describe('the program on the volume', () => {
     await expect(writeFile(join(volume, 'filler'), Buffer.alloc(2 ** 21))).rejects.toThrow('ENOSPC');
     expect(await relaunch(artifact)).toBe('volume');
   });
+});
+
+describe('under the seccomp profile of DC/OS', () => {
+  /** A shell's `test -x` succeeds only behind the shim. */
+  const supervisor = `[ -x /bin/sh ] && ${REPORT_PLACE}`;
+  const confined = (shell: string) =>
+    writeScript(join(top, 'confined'), `exec ${UNDER_SECCOMP.map(quote).join(' ')} ${shell} "$@"`);
+  beforeEach((context) => skipUnless(context, ...HAS_SECCOMP));
+
+  test.for(['sh', 'bash'])('%s launches and relaunches the program from the volume', async (name) => {
+    const [artifact, shell] = [await tarball({ supervisor }), await confined(name)];
+    expect(await launch(artifact, NEW_SEAT, shell)).toBe('volume');
+    expect(await relaunch(artifact, shell)).toBe('volume');
+  });
+
+  test('a checkout runs', async () => {
+    const node = await writeScript(join(top, 'installed node'), supervisor);
+    const checkout = { kind: 'checkout', node, entry: PROGRAM, etcdBinary: 'etcd' } as const;
+    const mixed = { kind: 'mixed', supervisor: checkout, etcd: await tarball() } as const;
+    expect(await launch(mixed, NEW_SEAT, await confined('sh'))).toBe('sandbox');
+  });
+});
+
+test('the tarball of an earlier release, which has no seccomp shim, still runs', async () => {
+  const uri = join(top, 'earlier.tar');
+  await run('tar', ['-xf', (await tarball()).uri, '--exclude=seccomp-shim'], { cwd: top });
+  await run('tar', ['-cf', uri, 'etcd-mesos'], { cwd: top });
+  const sha256 = (await run('sha256sum', [uri])).stdout.slice(0, 64);
+  expect(await launch({ kind: 'uri', uri, sha256, filesSha256: undefined })).toBe('sandbox');
 });
 
 describe('the program runs from the sandbox, and the volume stays empty,', () => {

@@ -3,16 +3,19 @@ import { chmod, cp, glob, mkdir, mkdtemp, readFile, rm, symlink, writeFile } fro
 import { tmpdir, userInfo } from 'node:os';
 import path from 'node:path';
 import { expect, type TestContext } from 'vitest';
+import { quote } from '../../../src/base/shell-quote.ts';
 import type { LocalAgentOptions, LocalCluster } from '../../../src/local/cluster/local-cluster.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
-import { PROGRAM } from '../../built-program.ts';
 import { type SchedulerProcess, watchScheduler } from '../../e2e/scheduler-process.ts';
 import { agentNames } from '../../e2e/small-agents.ts';
 import { isRealMesos, startMesos } from '../../mesos-under-test.ts';
 import { lacksZooKeeper, skipUnless, skipWithout } from '../../needs.ts';
+import { writeScript } from '../../runtime/artifact/fake-parts.ts';
+import { UNDER_SECCOMP } from '../../seccomp.ts';
 import { clock, freePorts, until } from '../../wait.ts';
 import { startZooKeeper } from '../../zookeeper-server.ts';
 import type { MarathonApp } from '../cosmos.ts';
+import { buildImageStandIn, type ImageStandIn } from './image-stand-in.ts';
 
 export const WAIT_MS_MAX = 200_000;
 export const AGENT = { cpus: 4, memMb: 8192, diskMb: 16_384 } as const;
@@ -21,15 +24,19 @@ const POLL_MS = 250;
 /** Packing the tarball takes several CPU seconds, so only the first scheduler of a test file has to do it. */
 const tarballCache: Record<string, Buffer> = {};
 
-/** The parts of DC/OS that a rendered app needs. Everything is stopped when the test ends. */
+/**
+ * The parts of DC/OS that a rendered app needs. Apps and the members' tasks run under its seccomp profile. The agents
+ * cannot run images, so members use the tarball. Everything is stopped when the test ends.
+ */
 export interface TestDcos {
   readonly mesos: LocalCluster;
+  readonly image: ImageStandIn;
   readonly directory: string;
   /** The directory that stands in for the secret store. */
   readonly secretsDirectory: string;
   addSecrets(secrets: Readonly<Record<string, string>>): Promise<void>;
   /**
-   * Starts one task of the app in a new sandbox, without a container, and waits until it passes Marathon's checks.
+   * Starts one task of the app from the image with a new sandbox, and waits until it passes Marathon's checks.
    * @param caFile the CA bundle that DC/OS Enterprise would provide
    */
   deploy(app: MarathonApp, caFile?: string): Promise<SchedulerProcess>;
@@ -44,19 +51,24 @@ export async function startTestDcos(
   const directory = await mkdtemp(path.join(tmpdir(), 'etcd-mesos-package-'));
   context.onTestFinished(async () => await rm(directory, { recursive: true, force: true }));
   await chmod(directory, 0o755);
+  const image = await buildImageStandIn(context, path.join(directory, 'image'));
   const zooKeeper = await startZooKeeper();
   context.onTestFinished(async () => await zooKeeper.dispose());
-  const mesos = await startMesos({
-    directory: path.join(directory, 'mesos'),
-    zookeeper: `zk://${zooKeeper.address}/mesos`,
-    agents,
-    // No agent fails in these tests, so a slow agent should not be marked unreachable.
-    agentPingTimeoutMs: 15_000,
-  });
+  const mesos = await startMesos(
+    {
+      directory: path.join(directory, 'mesos'),
+      zookeeper: `zk://${zooKeeper.address}/mesos`,
+      agents,
+      // No agent fails in these tests, so a slow agent should not be marked unreachable.
+      agentPingTimeoutMs: 15_000,
+    },
+    await withConfinedShell(directory),
+  );
   context.onTestFinished(async () => await mesos.close());
   const secretsDirectory = path.join(directory, 'secrets');
   return {
     mesos,
+    image,
     directory,
     secretsDirectory,
     addSecrets: async (secrets) => await writeFiles(secretsDirectory, secrets),
@@ -66,12 +78,13 @@ export async function startTestDcos(
       await provideVolumes(app, sandbox, secretsDirectory);
       await writeFiles(sandbox, tarballCache);
       const [port = 0] = await freePorts(1);
-      const env = { ...withZooKeeper(app.env, zooKeeper.address), ...taskVariables(app, sandbox, port) };
-      const child = spawn(process.execPath, [PROGRAM, ...app.args], {
-        cwd: sandbox,
-        env,
-        stdio: ['ignore', 'pipe', 'pipe'],
-      });
+      const env = {
+        ...image.environment,
+        ...withZooKeeper(app.env, zooKeeper.address),
+        ...taskVariables(app, sandbox, port),
+      };
+      const [program, ...args] = [...image.enter, ...image.entrypoint, ...app.args];
+      const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
       const scheduler = watchScheduler(child, sandbox);
       context.onTestFinished(async () => await scheduler.kill());
       await awaitView('the scheduler serves its API', scheduler, () => true);
@@ -82,6 +95,14 @@ export async function startTestDcos(
       return scheduler;
     },
   };
+}
+
+/** Returns an environment for agents whose `sh`, which starts every task, runs under the seccomp profile. */
+async function withConfinedShell(directory: string): Promise<NodeJS.ProcessEnv> {
+  const folder = path.join(directory, 'bin');
+  await mkdir(folder);
+  await writeScript(path.join(folder, 'sh'), `exec ${UNDER_SECCOMP.map(quote).join(' ')} /bin/sh "$@"`);
+  return { ...process.env, PATH: `${folder}:${process.env['PATH']}` };
 }
 
 export async function awaitMembers(scheduler: SchedulerProcess, voters = 3): Promise<PublishedView> {
@@ -142,7 +163,6 @@ function withZooKeeper(env: MarathonApp['env'], address: string): MarathonApp['e
 
 function taskVariables({ id }: MarathonApp, sandbox: string, port: number): NodeJS.ProcessEnv {
   return {
-    PATH: process.env['PATH'],
     MESOS_SANDBOX: sandbox,
     MESOS_ALLOCATION_ROLE: 'slave_public',
     MARATHON_APP_ID: path.posix.join('/', id),

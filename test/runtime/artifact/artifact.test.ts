@@ -49,6 +49,7 @@ describe('buildArtifact', () => {
       'etcd-mesos/bin/etcd',
       'etcd-mesos/bin/etcdctl',
       'etcd-mesos/bin/node',
+      'etcd-mesos/bin/seccomp-shim',
       'etcd-mesos/lib/',
       'etcd-mesos/lib/chunks/',
       'etcd-mesos/lib/chunks/main.js',
@@ -63,7 +64,7 @@ describe('buildArtifact', () => {
     await run('tar', ['-xf', artifact.path, '-C', folder]);
     const top = path.join(folder, 'etcd-mesos');
     const manifest = JSON.parse(await readFile(path.join(top, 'MANIFEST.json'), 'utf8'));
-    expect(manifest.files).toHaveLength(6);
+    expect(manifest.files).toHaveLength(7);
     for (const file of manifest.files) {
       const { stdout: sum } = await run('sha256sum', [path.join(top, file.path)]);
       expect(sum.slice(0, 64)).toBe(file.sha256);
