@@ -10,7 +10,7 @@ const UNIMPLEMENTED = 12;
 const EMPTY_USER_NAME = 'user name is empty';
 
 /**
- * etcd's errors can be told apart only by their messages (`api/v3rpc/rpctypes/error.go`, identical in 3.4 to 3.6). The
+ * etcd's errors can be told apart only by their messages (`api/v3rpc/rpctypes/error.go`, identical in 3.4 to 3.7). The
  * first matching substring wins, so more specific entries must come first.
  */
 const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [

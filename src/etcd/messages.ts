@@ -10,7 +10,7 @@ import {
   uint64Of,
 } from './protobuf.ts';
 
-/** A unary method with its codec. Field numbers are those of etcd's `api/etcdserverpb/rpc.proto`, 3.4 to 3.6. */
+/** A unary method with its codec. Field numbers are those of etcd's `api/etcdserverpb/rpc.proto`, 3.4 to 3.7. */
 export interface UnaryMethod<Request, Response> {
   readonly path: string;
   readonly encode: (request: Request) => Buffer;
@@ -177,7 +177,7 @@ export const rangeMethod: UnaryMethod<
       })),
 };
 
-/** The record that etcd stores for each change to a key. See `KeyValue` in `api/mvccpb/kv.proto` (3.4 to 3.6). */
+/** The record that etcd stores for each change to a key. See `KeyValue` in `api/mvccpb/kv.proto` (3.4 to 3.7). */
 export interface KeyValueFields {
   readonly key: Uint8Array;
   readonly value: Uint8Array;

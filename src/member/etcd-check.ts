@@ -48,7 +48,7 @@ export async function checkEtcd(
   const { unsupported, warnings } = judgeVersion(version);
   if (unsupported === null) return { version, warnings };
   throw new EtcdBinaryError('refused', unsupported, {
-    hint: 'Run the newest patch release of etcd 3.5 or 3.6.',
+    hint: 'Run the newest patch release of etcd 3.5, 3.6 or 3.7.',
   });
 }
 

@@ -1,4 +1,5 @@
 import type { KeyObject } from 'node:crypto';
+import { NEWEST_MINOR } from '../protocol/etcd-versions.ts';
 import { PROTOCOL_VERSION } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { DataFileRequest } from '../protocol/members-port.ts';
@@ -147,7 +148,12 @@ function draftOf(
     warnings: [...warnings],
     ...etcd.status(),
     ...work.status(),
-    recovery: { ...volume.known.recovery, job: jobs.status(), quorumAgeMs: etcd.quorumAgeMs() },
+    recovery: {
+      ...volume.known.recovery,
+      job: jobs.status(),
+      quorumAgeMs: etcd.quorumAgeMs(),
+      newestMinor: NEWEST_MINOR,
+    },
   };
 }
 

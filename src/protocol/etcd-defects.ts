@@ -162,6 +162,12 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     answer: 'warn',
   },
   {
+    issue: 20547,
+    effect: 'renewing a lease may succeed although the lease has been revoked',
+    affected: { 4: { fixedIn: 38 }, 5: { fixedIn: 23 }, 6: { fixedIn: 5 } },
+    answer: 'warn',
+  },
+  {
     issue: 20071,
     effect: '--force-new-cluster may drop applied entries',
     affected: { 4: {}, 5: { fixedIn: 22 }, 6: { fixedIn: 1 } },

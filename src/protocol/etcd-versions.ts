@@ -22,7 +22,8 @@ export interface VersionVerdict {
 }
 
 const OLDEST_MINOR = 4;
-const NEWEST_MINOR = 6;
+/** The latest etcd minor version that is tested with this release, and whose data a recovery can read. */
+export const NEWEST_MINOR = 7;
 
 /** The etcd binary cannot be used. */
 export class EtcdBinaryError extends CodedError<'not-found' | 'unparsable' | 'refused' | 'not-run'> {}
@@ -34,7 +35,7 @@ export function parseEtcdVersion(output: string): EtcdVersion {
   if (version !== null) return version;
   const shown = JSON.stringify(output.trim().slice(0, 200));
   throw new EtcdBinaryError('unparsable', `unexpected output from etcd --version: ${shown}`, {
-    hint: 'Specify the path to an etcd 3.4, 3.5 or 3.6 binary.',
+    hint: `Specify the path to a binary of etcd 3.${OLDEST_MINOR} to 3.${NEWEST_MINOR}.`,
   });
 }
 
@@ -50,10 +51,8 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
     const unsupported = `etcd ${version.text} is not supported; use 3.${OLDEST_MINOR} to 3.${NEWEST_MINOR}`;
     return { unsupported, refusal: unsupported, warnings: [] };
   }
-  if (version.minor > NEWEST_MINOR) {
-    const warning = `etcd ${version.text} is newer than 3.${NEWEST_MINOR}, the latest version tested with this etcd-mesos release`;
-    return { unsupported: null, refusal: null, warnings: [warning] };
-  }
+  const untested = untestedOf(version.text);
+  if (untested !== null) return { unsupported: null, refusal: null, warnings: [untested] };
   const defects = ETCD_DEFECTS.filter((defect) => affects(defect, version));
   const fatal = defects.filter(({ answer }) => answer === 'refuse');
   return {
@@ -65,10 +64,23 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
   };
 }
 
-/** Returns why new clusters and updates must not use this version. Returns `null` for allowed or unknown versions. */
+/** Describes a serious defect of this version. Returns `null` if it has none or is unknown. */
 export function refusalOf(version: string | null): string | null {
   const parsed = readEtcdVersion(version);
   return parsed === null ? null : judgeVersion(parsed).refusal;
+}
+
+/** Says that the version is newer than the tested ones. Returns `null` for tested or unknown versions. */
+export function untestedOf(version: string | null): string | null {
+  if ((readEtcdVersion(version)?.minor ?? 0) <= NEWEST_MINOR) return null;
+  return `etcd ${version} is newer than 3.${NEWEST_MINOR}, the latest version tested with this etcd-mesos release`;
+}
+
+/** Returns why a new cluster or an update must not use this version, be it defective or untested. */
+export function objectionToUsing(version: string | null, allowsUntested = false): string | null {
+  const untested = allowsUntested ? null : untestedOf(version);
+  if (untested === null) return refusalOf(version);
+  return `${untested}, so the cluster could not be recovered; use etcd 3.${NEWEST_MINOR}, or insist with --allow-untested-etcd`;
 }
 
 /** Describes the known watch bugs in an etcd version. Returns an empty list if the version is unknown. */

@@ -1,6 +1,7 @@
 import type { EtcdOptions } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
+import type { Serving } from '../protocol/serving.ts';
 import type { RecoveryObservation } from './recovery/requests.ts';
 
 /** The configuration that the reconciler needs. It does not change while the scheduler is running. */
@@ -29,6 +30,8 @@ export interface Spec {
   readonly artifact: string;
   /** Set if {@link artifact} is an image and the scheduler has no tarball for agents that cannot run the image. */
   readonly isImageOnly?: boolean;
+  /** Whether new clusters and updates may use an etcd minor version that is newer than the tested ones. */
+  readonly allowsUntestedEtcd?: boolean;
   /** URIs of all tarballs that this scheduler can serve, keyed by SHA-256 in lower-case hex. */
   readonly kept: ReadonlyMap<string, string>;
   readonly etcd: EtcdOptions;
@@ -76,6 +79,8 @@ export type TaskEvidence =
 export interface Stray {
   readonly seat: string;
   readonly slot: string;
+  /** Set if the reservation has a volume and was made in another epoch, so that it may hold that epoch's data. */
+  readonly isOfOtherEpoch?: boolean;
 }
 
 /** A known seat whose reservation is currently being offered. */
@@ -98,6 +103,8 @@ export interface MemberView {
   readonly failingMs: number;
   /** How long the supervisor has continuously reported that etcd is not serving clients, or 0 if etcd is serving. */
   readonly notServingMs: number;
+  /** What the member's linearizable reads show, as of its latest status. Absent if there is no such evidence. */
+  readonly serving?: Serving;
 }
 
 /** An immutable snapshot of the observed state. */

@@ -5,7 +5,7 @@ import { gunzipSync } from 'node:zlib';
 const DATA = join(import.meta.dirname, '..', 'data', 'backend');
 
 /** The etcd versions that have recorded fixtures. See test/data/backend/README.md for how they were recorded. */
-export const RECORDED_VERSIONS = ['3.4.23', '3.5.30', '3.6.16'] as const;
+export const RECORDED_VERSIONS = ['3.4.23', '3.5.30', '3.6.16', '3.7.5'] as const;
 export type RecordedVersion = (typeof RECORDED_VERSIONS)[number];
 
 /** A snapshot as etcd sent it, with its trailing hash. */

@@ -58,6 +58,7 @@ async function clusterVersionsOf(trial: OperationsTrial): Promise<readonly strin
 }
 
 test.for([
+  [7, 6],
   [6, 5],
   [5, 4],
 ] as const)(

@@ -91,6 +91,7 @@ test('new etcd options and resources are applied to every member in place, endin
 test.for([
   [4, 5],
   [5, 6],
+  [6, 7],
 ] as const)(
   'etcd 3.%i is upgraded to 3.%i member by member after a confirmation, and a pause survives a scheduler crash',
   async ([from, to], context) => {
@@ -167,6 +168,7 @@ test.for([
 test.for([
   [4, 5],
   [5, 6],
+  [6, 7],
 ] as const)(
   'with an archive, etcd 3.%i is upgraded to 3.%i only after a full backup, from which it can be restored',
   async ([from, to], context) => {

@@ -27,6 +27,7 @@ function renderDefects(): string {
     '| --- | --- | --- |',
     ...rows,
     '',
+    'A minor version that a row does not name is not affected.',
     '`etcd-mesos status` shows the warnings for the versions that members run. [update.md](../update.md#upgrade-etcd) describes',
     'how to upgrade.',
     '',

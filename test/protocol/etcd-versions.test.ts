@@ -45,12 +45,15 @@ test.for([
 );
 
 test.for([
-  ['3.4.23', [15220, 15271, 15548, 17507, 17529, 17780, 18089, 19179, 20071, 20221, 20418, 20650, 21694]],
+  [
+    '3.4.23',
+    [15220, 15271, 15548, 17507, 17529, 17780, 18089, 19179, 20071, 20221, 20418, 20547, 20650, 21694],
+  ],
   ['3.4.45', [20071, 21694]],
-  ['3.5.16', [18799, 19179, 20071, 20221, 20418, 20650, 20793, 21694]],
+  ['3.5.16', [18799, 19179, 20071, 20221, 20418, 20547, 20650, 20793, 21694]],
   ['3.5.30', [21694]],
   ['3.5.31', []],
-  ['3.6.4', [20418, 20650, 21694]],
+  ['3.6.4', [20418, 20547, 20650, 21694]],
   ['3.6.12', []],
 ] as const)('etcd %s is supported, with warnings for its defects', ([text, issues]) => {
   const { refusal, warnings } = judgeVersion(version(text));
@@ -67,7 +70,7 @@ test('for every refused version there is a fixed one with the same minor version
 });
 
 test('a newer minor version is supported, with a warning', () => {
-  const { refusal, warnings } = judgeVersion(version('3.7.0'));
+  const { refusal, warnings } = judgeVersion(version('3.8.0'));
   expect(refusal).toBeNull();
   expect(warnings).toEqual([expect.stringContaining('newer')]);
 });

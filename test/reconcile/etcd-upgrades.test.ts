@@ -21,6 +21,13 @@ test.for([
   ['a downgrade before the cluster version has changed', step('3.5.30', '3.4.23', '3.4.0')],
   ['a change away from a version with a serious defect', step('3.6.2', '3.6.4', '3.6.0')],
   ['the same version again, even with defects', step('3.6.2', '3.6.2', '3.6.0')],
+  ['an upgrade to 3.7', step('3.6.11', '3.7.5', '3.6.0')],
+  [
+    'an untested version, if the operator insists',
+    { ...step('3.7.5', '3.8.0', '3.7.0'), allowsUntested: true },
+  ],
+  ['the same version again, even if it is untested', step('3.8.0', '3.8.0', '3.8.0')],
+  ['a downgrade from an untested version', step('3.8.0', '3.7.5', '3.8.0')],
   ['a change from an unknown version', step(null, '3.6.16')],
 ] as const)('%s is allowed', ([, of]) => {
   expect(objectionToVersion(of)).toBeNull();
@@ -55,6 +62,8 @@ test.for([
   ['a version with a serious defect', step('3.5.30', '3.6.2', '3.5.0'), 'use 3.6.4 or a later 3.6'],
   ['another version with the same defect', step('3.6.0', '3.6.3', '3.6.0'), 'use 3.6.4 or a later 3.6'],
   ['a downgrade by two minor versions', step('3.7.1', '3.5.36', '3.7.0'), 'first downgrade to 3.6'],
+  ['an upgrade to 3.7 from an early 3.6', step('3.6.10', '3.7.5', '3.6.0'), 'first upgrade to 3.6.11 or'],
+  ['an untested version', step('3.7.5', '3.8.0', '3.7.0'), '--allow-untested-etcd'],
   ['an unknown version', step('3.5.30', null, '3.5.0'), '--artifact-etcd-version'],
 ] as const)('%s is rejected', ([, of, why]) => {
   expect(objectionToVersion(of)).toContain(why);

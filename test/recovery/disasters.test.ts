@@ -13,13 +13,13 @@ const AWAY_MS = Number(process.env['RECOVERY_AWAY_S'] ?? 0) * 1000;
 const AWAY_MS_OF_NEWEST_ETCD = 180_000;
 const MISSED_WRITES = 1_000;
 
-test.for([4, 5, 6])('etcd 3.%i survives one disaster after another', async (minor, context) => {
+test.for([4, 5, 6, 7])('etcd 3.%i survives one disaster after another', async (minor, context) => {
   const { path } = releaseOf(context, minor);
   const trial = await startRecoveryTrial(context);
   const args = ['--etcd-binary', path, '--archive', trial.archive];
   trial.start(...args);
   const clients = await trial.startClients();
-  const awayMs = AWAY_MS || (minor === 6 ? AWAY_MS_OF_NEWEST_ETCD : PAST_RESEED_TIMEOUT_MS);
+  const awayMs = AWAY_MS || (minor === 7 ? AWAY_MS_OF_NEWEST_ETCD : PAST_RESEED_TIMEOUT_MS);
   const interrupted = (): Promise<void> => interrupt(trial, args);
   const disasters = {
     'the majority loses power': () => cutPower(trial, clients, 2),

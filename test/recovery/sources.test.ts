@@ -109,7 +109,7 @@ test('with --storage=sandbox, the survivor’s sandbox is the source', async (co
   await loseMajority(trial, await trial.startClients());
 });
 
-test.for([4, 6])(
+test.for([4, 6, 7])(
   'etcd 3.%i keeps its authentication, unless an operator agrees to lose it',
   async (minor, context) => {
     const { path } = releaseOf(context, minor);

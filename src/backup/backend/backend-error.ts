@@ -2,7 +2,7 @@ import { CodedError } from '../../base/errors.ts';
 
 /** An error while reading or writing an etcd backend file. */
 export class BackendError extends CodedError<
-  /** The database layout differs from that of etcd 3.4 to 3.6. The file may still be intact. */
+  /** The database layout differs from that of etcd 3.4 to 3.7. The file may still be intact. */
   | 'schema-unknown'
   /** A record is invalid. */
   | 'malformed'

@@ -1,11 +1,12 @@
 import { decodeFields, uint64Of } from '../../etcd/protobuf.ts';
+import { NEWEST_MINOR } from '../../protocol/etcd-versions.ts';
 import type { ReadableFile } from '../bolt/file-port.ts';
 import { nameText } from '../bolt/format.ts';
 import { type BoltBucket, type BoltDatabase, openBolt } from '../bolt/reader.ts';
 import { BackendError } from './backend-error.ts';
 import { checkRevisionKey, revisionOf } from './revision-key.ts';
 
-/** The backend buckets of etcd 3.4 to 3.6. */
+/** The backend buckets of etcd 3.4 to 3.7. */
 export const BUCKETS = {
   /** The bucket that holds every stored revision of every key. */
   key: Buffer.from('key'),
@@ -36,8 +37,8 @@ export const META = {
 } as const;
 const KNOWN_META: ReadonlySet<string> = new Set(Object.values(META).map(String));
 
-/** The etcd minor version whose schema the file uses. The `key` bucket has the same format in all three versions. */
-export type BackendSchema = '3.4' | '3.5' | '3.6';
+/** The etcd minor version whose schema the file uses. The `key` bucket has the same format in all known versions. */
+export type BackendSchema = `3.${number}`;
 
 /** An etcd member's data file, which holds the leases, the users and all revisions since the last compaction. */
 export interface EtcdBackend {
@@ -95,6 +96,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
     if (!KNOWN_META.has(name))
       throw unknownSchema(`the "meta" bucket contains the unknown key ${JSON.stringify(name)}`);
   }
+  const schema = schemaOf(meta);
   const scheduled = compactionOf(meta, META.scheduledCompactRevision);
   const finished = compactionOf(meta, META.finishedCompactRevision);
   const compactRevision = scheduled > finished ? scheduled : finished;
@@ -104,7 +106,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   const auth = await pairsOf(buckets.get('auth'), 'auth');
   return {
     database,
-    schema: schemaOf(meta),
+    schema,
     // `compactRevision` can exceed `newest`, because compaction may have removed the newest tombstones.
     revision: newest > compactRevision ? newest : compactRevision,
     compactRevision,
@@ -123,7 +125,10 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   };
 }
 
+export const minorOf = ({ schema }: EtcdBackend): number => Number(schema.split('.')[1]);
+
 const AUTH_REVISION = Buffer.from('authRevision');
+const FIRST_MINOR_WITH_VERSION = 6;
 const COMPACTION_BYTES = 17;
 /** A sanity limit on the number of entries in a metadata bucket. Real buckets have far fewer entries. */
 const SMALL_BUCKET_PAIRS_MAX = 100_000;
@@ -165,11 +170,11 @@ export async function pairsOf(
 
 function schemaOf(meta: ReadonlyMap<string, Buffer>): BackendSchema {
   const version = meta.get(String(META.storageVersion))?.toString();
-  if (version !== undefined && !/^3\.6\.\d+$/.test(version)) {
-    throw unknownSchema(`the storage version is ${JSON.stringify(version)}`);
-  }
-  if (version !== undefined) return '3.6';
-  return meta.has(String(META.term)) || meta.has(String(META.confState)) ? '3.5' : '3.4';
+  if (version === undefined)
+    return meta.has(String(META.term)) || meta.has(String(META.confState)) ? '3.5' : '3.4';
+  const minor = Number(/^3\.(\d+)\.\d+$/.exec(version)?.[1]);
+  if (minor >= FIRST_MINOR_WITH_VERSION && minor <= NEWEST_MINOR) return `3.${minor}`;
+  throw unknownSchema(`the storage version is ${JSON.stringify(version)}`);
 }
 
 function compactionOf(meta: ReadonlyMap<string, Buffer>, key: Buffer): bigint {
@@ -224,9 +229,13 @@ function decoded(bytes: Buffer, bucket: string) {
 const malformed = (what: string): BackendError => new BackendError('malformed', what);
 
 function unknownSchema(what: string): BackendError {
-  return new BackendError('schema-unknown', `the database was not written by etcd 3.4 to 3.6: ${what}`, {
-    hint:
-      'Restore this file with etcdutl, using the etcd version that wrote the file. ' +
-      'A newer etcd-mesos may support this format.',
-  });
+  return new BackendError(
+    'schema-unknown',
+    `the database has a format that is unknown to this release: ${what}`,
+    {
+      hint:
+        'Restore this file with etcdutl, using the etcd version that wrote the file. ' +
+        'A newer etcd-mesos may support this format.',
+    },
+  );
 }

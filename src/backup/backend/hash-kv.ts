@@ -13,7 +13,7 @@ export interface HashKv {
 }
 
 /**
- * Computes the HashKV result that etcd 3.4 to 3.6 would return after compacting at `compactRevision`. The compaction is
+ * Computes the HashKV result that etcd 3.4 to 3.7 would return after compacting at `compactRevision`. The compaction is
  * only simulated. Throws a {@link BackendError} with code `compacted`, `future-revision` or `malformed`.
  * @param at.revision the revision to hash. Defaults to the latest revision.
  * @param at.compactRevision the revision of the simulated compaction, or 0 or -1 for none. The database's last

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { BUCKETS, META, openBackend } from '../backend/backend.ts';
+import { BUCKETS, META, minorOf, openBackend } from '../backend/backend.ts';
 import { writeMeta } from '../backend/copy-buckets.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
 import { BoltWriter } from '../bolt/writer.ts';
@@ -67,11 +67,13 @@ export async function reassignDatabase(file: EditableFile, content: DirectoryCon
   writer.begin(BUCKETS.cluster);
   if (!content.keepsAlarms) writer.begin(BUCKETS.alarm);
   const confState = Buffer.from(`{"voters":[${voters.join(',')}],"auto_leave":false}`);
+  const storageMinor = Math.min(etcdMinor, minorOf(backend));
   await writeMeta(backend, writer, {
     [String(META.consistentIndex)]: uint64(snapshot.index),
     [String(META.term)]: etcdMinor >= 5 ? uint64(snapshot.term) : null,
     [String(META.confState)]: etcdMinor >= 5 ? confState : null,
-    ...(etcdMinor >= 6 ? {} : { [String(META.storageVersion)]: null }),
+    // etcd refuses a newer storage version than its own, but raises an older one by itself.
+    [String(META.storageVersion)]: storageMinor >= 6 ? Buffer.from(`3.${storageMinor}.0`) : null,
   });
   await writer.finish();
 }

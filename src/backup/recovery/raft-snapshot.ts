@@ -21,8 +21,8 @@ export const encodeConfState = (voters: readonly bigint[]): Buffer =>
   encodeFields(voters.map((id) => [1, id] as const));
 
 /**
- * Encodes a `.snap` file. Raft reads the voters from this file. Before version 3.6, etcd also reads the member list
- * from it.
+ * Encodes a `.snap` file. etcd reads the voters from this file before version 3.7, and the member list before 3.6.
+ * Later versions take both from the database.
  */
 export function encodeSnapFile(
   { term, index }: RaftPosition,

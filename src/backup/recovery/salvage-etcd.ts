@@ -1,5 +1,6 @@
 import type { Clock, RunningProcess } from '../../base/ports.ts';
 import { createExitReasonTracker } from '../../etcd/log-line.ts';
+import { minorOf } from '../backend/backend.ts';
 import type { RaftPosition } from '../wal/format.ts';
 import { readEntryData } from '../wal/reader.ts';
 import type { DirectoryContent } from './data-directory.ts';
@@ -16,7 +17,7 @@ import type { SalvagePlan } from './salvage-plan.ts';
 const PEER_URL = 'unix://peer:0';
 const CLIENT_URL = 'unix://client:0';
 const MEMBER = { id: 1n, name: 'salvage', peerUrl: PEER_URL } as const;
-const ABSENT_VOTER = 2n;
+const ABSENT_VOTER = { id: 2n, name: 'absent', peerUrl: 'unix://absent:0' } as const;
 const START: RaftPosition = { term: 1, index: 1 };
 
 const POLL_MS = 5;
@@ -40,10 +41,10 @@ export function salvageContent({ backend }: SalvagePlan): DirectoryContent {
   return {
     clusterId: 1n,
     memberId: MEMBER.id,
-    members: [MEMBER],
-    voters: [MEMBER.id, ABSENT_VOTER],
+    members: [MEMBER, ABSENT_VOTER],
+    voters: [MEMBER.id, ABSENT_VOTER.id],
     snapshot: START,
-    etcdMinor: Number(backend.schema.split('.')[1]),
+    etcdMinor: minorOf(backend),
     // Writes that the old cluster rejected because of an alarm must be rejected again.
     keepsAlarms: true,
     segmentBytes: 0,

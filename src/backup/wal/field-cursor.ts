@@ -24,6 +24,11 @@ export class FieldCursor {
     return this.#varint();
   }
 
+  /** Like {@link integer}, but returns 0 if the field is absent. */
+  optionalInteger(field: number): number {
+    return this.offset < this.end && this.bytes[this.offset] === field << 3 ? this.integer(field) : 0;
+  }
+
   /** Moves to the content of an optional last field, which must fill the rest of the message. */
   enterLast(field: number): void {
     if (this.offset === this.end) return;

@@ -1,6 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 
-/* The layout of etcd's write-ahead log, which is the same in etcd 3.4 to 3.6. See docs/contributing/wal.md. */
+/* The layout of etcd's write-ahead log in etcd 3.4 to 3.7. See docs/contributing/wal.md. */
 
 export const RECORD = { metadata: 1, entry: 2, hardState: 3, crc: 4, snapshot: 5 } as const;
 export const ENTRY = { normal: 0, membership: 1 } as const;

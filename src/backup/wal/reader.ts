@@ -110,7 +110,8 @@ async function scanSegments(
 }
 
 function addEntry(scan: Scan, data: FieldCursor, file: ReadableFile, chunkOffset: number): void {
-  const type = data.integer(1);
+  // etcd 3.7 omits the type of a normal entry.
+  const type = data.optionalInteger(1);
   const term = data.integer(2);
   const index = data.integer(3);
   data.enterLast(4);

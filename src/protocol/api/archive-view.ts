@@ -35,8 +35,10 @@ export const archiveViewSchema = z.object({
       revision: z.string(),
       startedAtMs: wallMs,
       sizeBytes: z.number().min(0),
-      /** When the entire backup was last read back and verified, or `null` if it has never been verified. */
+      /** When the code of a recovery built a database from this backup, or `null` if it has not. */
       verifiedAtMs: wallMs.nullable(),
+      /** Whether the database in the backup has a format that this release does not know. */
+      hasUnknownFormat: z.boolean().optional(),
     })
     .nullable(),
   /** Why a full backup is needed now; `null` if none is needed. */

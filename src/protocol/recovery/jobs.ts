@@ -23,6 +23,13 @@ const sourceSchema = z.discriminatedUnion('kind', [
    * archive's later revisions. Where disk and archive disagree, the archive wins (invariant S6).
    */
   z.object({ kind: z.literal('disk'), addArchive: z.boolean() }),
+  /** Like `disk`, but the data of an earlier epoch that lies beside the member's newest data. */
+  z.object({
+    kind: z.literal('earlier-disk'),
+    addArchive: z.boolean(),
+    epoch: epochNumber,
+    clusterId: etcdId,
+  }),
   z.object({ kind: z.literal('archive'), ...archivePointSchema.shape }),
   /** The snapshot file or archive that `--initial-snapshot` names. */
   z.object({ kind: z.literal('initial-snapshot') }),
@@ -151,6 +158,8 @@ export const recoveryStatusSchema = z.object({
    * current data count. A read that a quorum rejected as unauthenticated also counts as successful.
    */
   quorumAgeMs: z.number().min(0).nullable(),
+  /** The latest etcd minor version whose data this supervisor can read. If absent, that is 3.6. */
+  newestMinor: z.number().int().optional(),
 });
 export type RecoveryStatus = z.infer<typeof recoveryStatusSchema>;
 

@@ -18,6 +18,7 @@ export function objectionToTarget(pass: Pass, target: Target): string | null {
       cluster: clusterVersionOf(pass),
       full: pass.record.upgradeFull,
       isUpdate: true,
+      allowsUntested: pass.spec.allowsUntestedEtcd,
     });
     if (objection !== null) return `${seat.slot}: ${objection}`;
   }

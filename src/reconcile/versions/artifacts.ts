@@ -76,7 +76,8 @@ export function objectionToCurrent(pass: Pass, pinned: Pinned): string | null {
   if (isSameArtifact(pinned.artifact, pass.spec.artifact)) return null;
   const [from, to] = [readPin(pinned.artifact).etcd, readPin(pass.spec.artifact).etcd];
   const step = { from, to, cluster: clusterVersionOf(pass), full: pass.record.upgradeFull, isUpdate: false };
-  return objectionToVersion(step) ?? objectionToSubstitute(pass, from, to);
+  const allowsUntested = pass.spec.allowsUntestedEtcd;
+  return objectionToVersion({ ...step, allowsUntested }) ?? objectionToSubstitute(pass, from, to);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { type EtcdVersion, readEtcdVersion, refusalOf } from '../../protocol/etcd-versions.ts';
+import { type EtcdVersion, objectionToUsing, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { UpgradeFull } from '../../protocol/record/cluster-record.ts';
 
 /**
@@ -12,6 +12,7 @@ import type { UpgradeFull } from '../../protocol/record/cluster-record.ts';
  */
 const OLDEST_PATCH_BELOW: Readonly<Record<number, { readonly patch: number; readonly why: string }>> = {
   6: { patch: 26, why: 'removed members may reappear' },
+  7: { patch: 11, why: 'etcd does not promise a working cluster' },
 };
 
 /** The first etcd 3.4 patch release that can join a 3.5 cluster. */
@@ -45,6 +46,7 @@ export interface EtcdStep {
   readonly full: UpgradeFull | null;
   /** Whether the change is part of a rollout. Only a rollout can prepare the cluster for a downgrade. */
   readonly isUpdate: boolean;
+  readonly allowsUntested?: boolean | undefined;
 }
 
 /** Returns why the version change is not allowed and what to do instead, or `null` if it is allowed. */
@@ -53,8 +55,8 @@ export function objectionToVersion(step: EtcdStep): string | null {
   if (to === null) {
     return 'the etcd version in the tarball is unknown; specify it with --artifact-etcd-version';
   }
-  const refusal = refusalOf(step.to);
-  // Allow a buggy etcd version if the member already runs it, so that etcd-mesos itself can still be updated.
+  const refusal = objectionToUsing(step.to, step.allowsUntested);
+  // Allow a buggy or untested etcd version if the member already runs it, so that etcd-mesos itself can still be updated.
   if (refusal !== null && step.to !== step.from) return refusal;
   if (from === null) return null;
   const cluster = readEtcdVersion(step.cluster) ?? from;

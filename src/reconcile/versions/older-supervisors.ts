@@ -1,5 +1,5 @@
 import { describeArtifact, isSameArtifact, readPin, writePin } from '../../protocol/artifact-pin.ts';
-import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
+import { NEWEST_MINOR, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 
 import { etcdVersionOf } from '../members/membership.ts';
@@ -35,6 +35,15 @@ export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: Memb
     pass.actions.push({ kind: 'kill', task: seat.task, agentId: seat.agentId, graceMs, reason });
   }
   return 'restarting the supervisor with the current release to check the data again';
+}
+
+/** The latest etcd minor version whose data a supervisor can read if it does not say. */
+const NEWEST_MINOR_UNSTATED = 6;
+
+/** Whether the supervisor has no recovery jobs, or cannot read its etcd's data although this release can. */
+export function isTooOldForRecovery({ recovery, program }: MemberStatus): boolean {
+  const minor = Math.min(readEtcdVersion(program)?.minor ?? 0, NEWEST_MINOR);
+  return recovery === undefined || (recovery.newestMinor ?? NEWEST_MINOR_UNSTATED) < minor;
 }
 
 /**
@@ -78,7 +87,7 @@ export function withCurrentSupervisor(
 function hasOutdatedArtifact(pass: Pass, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
   const { id, source, supervisor = id, replacesTask } = readPin(seat.pinned.artifact);
-  if (status?.task !== seat.task || status.recovery !== undefined) return false;
+  if (status?.task !== seat.task || !isTooOldForRecovery(status)) return false;
   return source !== null && replacesTask !== seat.task && supervisor === readPin(pass.spec.artifact).id;
 }
 

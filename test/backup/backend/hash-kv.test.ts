@@ -83,10 +83,10 @@ describe('a backend', () => {
   it.for([
     ['a bucket', { buckets: { keyIndex: [] } }, 'schema-unknown'],
     ['a mark', { meta: { newMark: Buffer.of(1) } }, 'schema-unknown'],
-    ['a version', { meta: { storageVersion: Buffer.from('3.7.0') } }, 'schema-unknown'],
+    ['a version', { meta: { storageVersion: Buffer.from('3.8.0') } }, 'schema-unknown'],
     ['half an index', { meta: { consistent_index: Buffer.of(1) } }, 'malformed'],
     ['a compaction', { meta: { scheduledCompactRev: Buffer.of(1, 2) } }, 'malformed'],
-  ] as const)('with %s that etcd 3.4 to 3.6 never writes is rejected', async ([_, part, code]) => {
+  ] as const)('with %s that etcd 3.4 to 3.7 never writes is rejected', async ([_, part, code]) => {
     await expect(openBackend(await backendFile({ records, ...part }))).rejects.toMatchObject({ code });
   });
 
@@ -97,5 +97,6 @@ describe('a backend', () => {
     expect(await schemaWith({})).toBe('3.4');
     expect(await schemaWith(term)).toBe('3.5');
     expect(await schemaWith({ ...term, storageVersion: Buffer.from('3.6.0') })).toBe('3.6');
+    expect(await schemaWith({ ...term, storageVersion: Buffer.from('3.7.0') })).toBe('3.7');
   });
 });

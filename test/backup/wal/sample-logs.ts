@@ -9,7 +9,7 @@ import { createMemoryFile } from '../memory-file.ts';
 /** The content of a WAL directory by file name. */
 export type Segments = ReadonlyMap<string, Buffer>;
 
-export const RECORDED_LOGS = ['3.4.23', '3.5.16', '3.6.17'] as const;
+export const RECORDED_LOGS = ['3.4.23', '3.5.16', '3.6.17', '3.7.5'] as const;
 export const NEVER = new AbortController().signal;
 const DATA = path.join(import.meta.dirname, '../../data/wal');
 

@@ -31,7 +31,7 @@ async function world(context: TestContext, ...schedulerArgs: readonly string[]) 
   return { trial, proxy, urls, startByName };
 }
 
-test.for([4, 5, 6])(
+test.for([4, 5, 6, 7])(
   'etcd 3.%i: all three members are replaced under load, and no connection breaks a request',
   async (minor, context) => {
     const { trial, proxy, urls } = await world(context, '--etcd-binary', releaseOf(context, minor).path);
