@@ -1,4 +1,4 @@
-import { choiceKind, pathKind, textKind, urlKind } from './option-kinds.ts';
+import { choiceKind, pathKind, switchKind, textKind, urlKind } from './option-kinds.ts';
 import { flag, option } from './option-spec.ts';
 
 /** Matches `[registry[:port]/]repository[:tag][@digest]`. */
@@ -65,6 +65,15 @@ export const ARTIFACT_OPTIONS = {
       'Version of etcd in --artifact-uri or --artifact-image. You must set this to update an existing cluster to ' +
       'an external tarball, or to use an image whose etcd differs from the scheduler’s.',
     changes: 'update',
+  }),
+  allowUntestedEtcd: option({
+    name: 'allow-untested-etcd',
+    kind: switchKind,
+    initial: 'false',
+    about:
+      'Allow new clusters and updates to use an etcd minor version that is newer than the tested ones. ' +
+      'This release cannot recover such a cluster from a lost quorum.',
+    changes: 'restart',
   }),
   artifactFile: option({
     name: 'artifact-file',

@@ -48,6 +48,7 @@ export function schedulerConfigOf(
       compactKeepRevisions: options.compactKeepRevisions,
       artifact: member.name,
       isImageOnly: member.artifact.kind === 'image',
+      allowsUntestedEtcd: options.allowUntestedEtcd === 'true',
       kept: member.kept,
       etcd: { heartbeatIntervalMs, electionTimeoutMs, quotaBytes, snapshotCount },
       resources: { cpus: options.cpus, memMb: options.memMb, diskMb: options.diskMb },
