@@ -6,6 +6,7 @@ import { quorumOf } from '../../reconcile/quorum.ts';
 import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
 import { describeDifference } from '../members/data-comparison.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
+import { formatWarningsOf } from './format-warnings.ts';
 import { recoveryWarningsOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
@@ -18,6 +19,7 @@ export function warningsOf(snapshot: SchedulerSnapshot, members: readonly Publis
     ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
     ...quotaWarningsOf(members, snapshot.uncompactedMs),
     ...defectiveMembersOf(members),
+    ...formatWarningsOf(members, snapshot.archive),
     ...differenceWarnings(snapshot),
     ...archiveWarningsOf(snapshot.archive, snapshot.atMs),
   ];

@@ -1,5 +1,5 @@
 import { isSameArtifact } from '../../protocol/artifact-pin.ts';
-import { refusalOf } from '../../protocol/etcd-versions.ts';
+import { objectionToUsing } from '../../protocol/etcd-versions.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
 import { etcdVersionOf, memberOf, readMembership, witnessesOf } from '../members/membership.ts';
 import {
@@ -57,13 +57,14 @@ function prepareMembers(pass: Pass): void {
 }
 
 /**
- * Before the cluster is bootstrapped, replaces seats whose etcd version has a serious known bug. If the configured
- * tarball contains the same version, a replacement would not help. The cluster is then blocked, and the result is `true`.
+ * Before the cluster is bootstrapped, replaces seats whose etcd version is untested or has a serious known bug. If the
+ * configured tarball contains the same version, a replacement would not help. The cluster is then blocked, and the
+ * result is `true`.
  */
 export function refuseDefectiveEtcd(pass: Pass): boolean {
   let found: string | null = null;
   for (const seat of [...pass.record.seats]) {
-    const refusal = refusalOf(etcdVersionOf(pass, seat));
+    const refusal = objectionToUsing(etcdVersionOf(pass, seat), pass.spec.allowsUntestedEtcd);
     if (refusal === null) continue;
     if (isSameArtifact(seat.pinned.artifact, pass.spec.artifact)) found = refusal;
     else retire(pass, seat, refusal);
