@@ -169,6 +169,7 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   artifactUri: { key: 'artifact.uri' },
   artifactSha256: { key: 'artifact.sha256' },
   artifactEtcdVersion: { key: 'artifact.etcd_version' },
+  allowUntestedEtcd: { key: 'artifact.allow_untested_etcd' },
 
   masterUrls: {
     key: 'mesos.master',

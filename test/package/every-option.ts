@@ -116,6 +116,7 @@ export const EVERY_OPTION = {
       uri: 'https://downloads.example/member.tar.gz',
       sha256: 'a'.repeat(64),
       etcd_version: '3.6.1',
+      allow_untested_etcd: true,
     },
   }),
 };
