@@ -14,6 +14,8 @@ export class ArchiveError extends CodedError<
   | 'other-owner'
   /** A newer scheduler has taken over the archive, so this scheduler must stop writing. */
   | 'fenced'
+  /** A full backup was stored, but it is not proven that a recovery can use it. */
+  | 'unverified'
   /** The archive is encrypted, but no key was provided. */
   | 'encrypted'
   /** A key was provided, but the archive is not encrypted. */

@@ -4,6 +4,7 @@ import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { createSystemIds } from '../../src/runtime/machine/ids.ts';
 import { never } from '../backup/sample-log.ts';
+import { testRestoreInMemory } from '../backup/test-restores.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { clock } from '../wait.ts';
 
@@ -32,6 +33,7 @@ export function archiveEtcd(
       fullSchedule: null,
       retain: null,
       verification: null,
+      testRestore: testRestoreInMemory,
       ...options,
     },
     signal,

@@ -22,6 +22,7 @@ export function createMemoryWorkDirectory(): MemoryWorkDirectory {
         },
         readAt: file.readAt,
         writeAt: file.writeAt,
+        truncate: file.truncate,
         close: async () => {},
         remove: async () => void files.delete(path),
       };

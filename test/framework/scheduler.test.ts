@@ -14,6 +14,7 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import { createOrderKey } from '../../src/protocol/signature.ts';
 import { sampleBackup } from '../backup/sample-backup.ts';
+import { readBackOnly } from '../backup/test-restores.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { createMemoryStore, type MemoryStore } from '../sim/memory-store.ts';
@@ -149,6 +150,7 @@ const archiveOn = (store: ArchiveStore, isThere = () => true): ArchiveAccess => 
   fullSchedule: null,
   retain: null,
   verification: null,
+  testRestore: readBackOnly,
 });
 const isSubscribed = (scheduler: Scheduler) => () => scheduler.snapshot().mesos.subscribed;
 

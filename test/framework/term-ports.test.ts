@@ -5,6 +5,7 @@ import { portsWithin } from '../../src/framework/term-ports.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import { serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import { createOrderKey } from '../../src/protocol/signature.ts';
+import { readBackOnly } from '../backup/test-restores.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { createMemoryStore } from '../sim/memory-store.ts';
@@ -57,6 +58,7 @@ function world() {
       fullSchedule: null,
       retain: null,
       verification: null,
+      testRestore: readBackOnly,
     },
   };
   const over = new AbortController();

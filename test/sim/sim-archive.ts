@@ -10,6 +10,7 @@ import { retain } from '../../src/backup/upkeep/retention.ts';
 import type { Clock } from '../../src/base/ports.ts';
 import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
 import { scheduleOf } from '../../src/protocol/options/schedule.ts';
+import { testRestoreInMemory } from '../backup/test-restores.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from './memory-archive-store.ts';
 import type { ModelEtcd } from './model-etcd.ts';
 import { createModelStreams, type SnapshotBehavior } from './model-stream.ts';
@@ -205,6 +206,7 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
       fullSchedule: scheduleOf('0 * * * *'),
       retain: async (archive, signal) => void (await retain(archive, RETENTION, { clock: own, signal })),
       verification: null,
+      testRestore: testRestoreInMemory,
     }),
     get storage() {
       return storage;

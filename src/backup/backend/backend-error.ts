@@ -17,3 +17,7 @@ export class BackendError extends CodedError<
   /** A revision is missing. */
   | 'gap'
 > {}
+
+/** Whether the error means that a database has an unknown format. Such data must not be called damaged. */
+export const hasUnknownFormat = (error: unknown): error is BackendError =>
+  error instanceof BackendError && error.code === 'schema-unknown';

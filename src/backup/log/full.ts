@@ -3,13 +3,14 @@ import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
 import { openBackend } from '../backend/backend.ts';
-import { BackendError } from '../backend/backend-error.ts';
+import { BackendError, hasUnknownFormat } from '../backend/backend-error.ts';
 import { HASH_BYTES } from '../backend/snapshot-file.ts';
+import { BoltError } from '../bolt/bolt-error.ts';
 import type { ReadableFile } from '../bolt/file-port.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix } from '../format/object-keys.ts';
-import type { ArchiveStore } from '../store/store-port.ts';
+import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
 
 export interface Full {
@@ -137,8 +138,27 @@ async function revisionsIn(database: ReadableFile): Promise<Pick<FullDocument, '
     const { revision, authRevision } = await openBackend(database);
     return { revision: String(revision), authRevision: String(authRevision) };
   } catch (error) {
-    if (!(error instanceof BackendError && error.code === 'schema-unknown')) throw error;
+    if (!hasUnknownFormat(error)) throw error;
     return { revision: null, authRevision: null };
+  }
+}
+
+/** Completes a backup that was stored by a release which did not know its format, if this release does. */
+async function withRevisions(archive: Archive, full: Full, signal: AbortSignal): Promise<Full> {
+  const { name, document } = full;
+  if (document.revision !== null) return full;
+  const key = fullDataKey(document.epoch, name);
+  try {
+    const revisions = await revisionsIn(
+      objectFile(archive.store, key, document.sizeBytes - HASH_BYTES, signal),
+    );
+    return { name, document: { ...document, ...revisions } };
+  } catch (error) {
+    // Whoever reads the whole backup reports the damage.
+    const isMissing = error instanceof ArchiveStoreError && error.code === 'not-found';
+    if (isMissing || isDamage(error) || error instanceof BoltError || error instanceof BackendError)
+      return full;
+    throw error;
   }
 }
 
@@ -163,7 +183,7 @@ export async function scanFulls(archive: Archive, epoch: Epoch, signal: AbortSig
     try {
       const document = await loadDocument(archive, key, fullDocumentSchema, signal);
       assertPlace(key, archive, epoch, name, document);
-      sound.push({ name, document });
+      sound.push(await withRevisions(archive, { name, document }, signal));
     } catch (error) {
       if (isDamage(error)) damaged.push({ name, error });
       // Ignore a backup that was deleted after it was listed.

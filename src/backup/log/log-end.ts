@@ -21,6 +21,29 @@ export interface TornTail {
   readonly damage: string | null;
 }
 
+/** How far a segment has been read. */
+export interface SegmentOffset {
+  readonly sequence: number;
+  readonly readBytes: number;
+}
+
+/** Whether the segment now has a valid frame after the offset. If so, an earlier read only met a write in progress. */
+export async function hasGrown(
+  archive: Archive,
+  epoch: Epoch,
+  { sequence, readBytes }: SegmentOffset,
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    for await (const { sizeBytes } of segmentItems(archive, epoch, sequence, signal)) {
+      if (sizeBytes > readBytes) return true;
+    }
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+  }
+  return false;
+}
+
 /** How many segments to check for a readable header, backwards from the end of the log. */
 export const SEGMENTS_LOOKED_BACK = 16;
 

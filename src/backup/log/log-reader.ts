@@ -4,7 +4,7 @@ import type { Proof, SegmentEnd, SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
 import type { SegmentItem } from '../format/segment.ts';
 import type { Archive, Epoch } from './archive.ts';
-import type { TornTail } from './log-end.ts';
+import type { SegmentOffset, TornTail } from './log-end.ts';
 import { findBounds, type LogBounds, readableSegmentOf } from './log-search.ts';
 import {
   type LogPosition,
@@ -21,7 +21,7 @@ export type LogItem =
   | { readonly kind: 'proof'; readonly proof: Proof; readonly position: LogPosition }
   | { readonly kind: 'end'; readonly end: SegmentEnd; readonly position: LogPosition }
   /** Incomplete or damaged data at the end of the log. If present, this item comes last. */
-  | { readonly kind: 'torn-tail'; readonly tornTail: TornTail };
+  | { readonly kind: 'torn-tail'; readonly tornTail: TornTail; readonly start: SegmentOffset };
 
 export interface ReadLogOptions {
   /** Reading starts at or before the batch that contains this revision. Defaults to the start of the log. */
@@ -235,9 +235,10 @@ async function* withGrowth({
 
 async function* tornTailOf(
   archive: Archive,
-  { key, readBytes, damage }: OpenSegment,
+  { key, sequence, readBytes, damage }: OpenSegment,
   signal: AbortSignal,
 ): AsyncGenerator<LogItem, void, undefined> {
   const bytes = Math.max(0, ((await sizeOf(archive, key, signal)) ?? 0) - readBytes);
-  if (bytes > 0 || damage !== null) yield { kind: 'torn-tail', tornTail: { key, bytes, damage } };
+  if (bytes > 0 || damage !== null)
+    yield { kind: 'torn-tail', tornTail: { key, bytes, damage }, start: { sequence, readBytes } };
 }

@@ -104,17 +104,21 @@ export async function revisionAt(
   return revision;
 }
 
-/** Returns the time at which a revision was archived, or `null` if the revision is not in the log. */
+/** Returns the time at which a revision was archived, or `null` if the log lacks it or is damaged there. */
 export async function timeOf(
   archive: Archive,
   epoch: Epoch,
   options: { readonly revision: bigint; readonly end: LogPosition; readonly signal: AbortSignal },
 ): Promise<number | null> {
   const { revision, end, signal } = options;
-  for await (const item of readLog(archive, epoch, { from: revision, end, signal })) {
-    if (item.kind !== 'batch' || item.position.lastRevision < revision) continue;
-    const wanted = item.batch.revisions.find((one) => one.revision === revision);
-    return wanted === undefined ? item.batch.atMs : receivedAtMs(item.batch, wanted);
+  try {
+    for await (const item of readLog(archive, epoch, { from: revision, end, signal })) {
+      if (item.kind !== 'batch' || item.position.lastRevision < revision) continue;
+      const wanted = item.batch.revisions.find((one) => one.revision === revision);
+      return wanted === undefined ? item.batch.atMs : receivedAtMs(item.batch, wanted);
+    }
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
   }
   return null;
 }

@@ -10,7 +10,7 @@ import { fullDataKey } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, objectFile, verifyFull } from '../log/full.ts';
 import type { Ancestry } from '../restore/ancestry.ts';
-import { changesAfter } from '../restore/archive-source.ts';
+import { changesAfter, type LogNotes } from '../restore/archive-source.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import {
   collectProofs,
@@ -21,7 +21,7 @@ import {
 import { ArchiveStoreError } from '../store/store-port.ts';
 import type { AddNote } from './source-data.ts';
 import { isDataError } from './unusable-source.ts';
-import type { WorkingCopy } from './working-copy.ts';
+import type { Appended, WorkingCopy } from './working-copy.ts';
 
 /**
  * How many revisions back to search for a hash. The search widens in steps, because reading the log can take one
@@ -44,9 +44,11 @@ export class ArchivedHistory {
   readonly archive: Archive;
   readonly ancestry: Ancestry;
   readonly note: AddNote;
+  /** What was found in the parts of the log that have been read. */
+  readonly logNotes: LogNotes = { segments: 0, proofs: createProofCollection() };
+  /** The damage that last ended a read of the log, or `null`. */
+  damage: RestoreError | null = null;
   readonly #signal: AbortSignal;
-  /** The hashes in the parts of the log that have been read. */
-  readonly #proofs = createProofCollection();
 
   constructor(archive: Archive, ancestry: Ancestry, note: AddNote, signal: AbortSignal) {
     this.archive = archive;
@@ -71,7 +73,7 @@ export class ArchivedHistory {
     };
     let last = after;
     try {
-      for await (const batch of changesAfter(source, after, { segments: 0, proofs: this.#proofs })) {
+      for await (const batch of changesAfter(source, after, this.logNotes)) {
         const revisions = batch.revisions.filter(({ revision }) => revision > after && revision <= to);
         if (revisions.length === 0) continue;
         if (revisions[0]?.revision !== last + 1n) break;
@@ -81,18 +83,22 @@ export class ArchivedHistory {
       if (last < to) this.note(`Revision ${last + 1n} is missing from the archive’s log.`);
     } catch (error) {
       if (!(error instanceof RestoreError)) throw error;
+      this.damage = error;
       this.note(`The archive is damaged: ${error.message}.`);
     }
   }
 
   /** Appends the logged revisions up to `to`, or as many as can be read. */
-  async extend(copy: WorkingCopy, to: bigint): Promise<void> {
-    if (to <= copy.backend.revision) return;
-    const unknownLeases = await copy.append(this.changes(copy.backend.revision, to));
-    if (unknownLeases === 0) return;
-    this.note(
-      `The archive has no TTL for ${countOf(unknownLeases, 'lease')}, so ${UNKNOWN_LEASE_TTL_SECONDS} seconds was used.`,
-    );
+  async extend(copy: WorkingCopy, to: bigint): Promise<Appended> {
+    if (to <= copy.backend.revision) return { events: 0, unknownLeases: [] };
+    const appended = await copy.append(this.changes(copy.backend.revision, to));
+    const { length } = appended.unknownLeases;
+    if (length > 0) {
+      this.note(
+        `The archive has no TTL for ${countOf(length, 'lease')}, so ${UNKNOWN_LEASE_TTL_SECONDS} seconds was used.`,
+      );
+    }
+    return appended;
   }
 
   /** Compares the data with the newest recorded hash. Returns `null` if no hash is comparable. */
@@ -141,10 +147,11 @@ export class ArchivedHistory {
   async #newestProof({ revision, compactRevision }: EtcdBackend): Promise<Proof | null> {
     const [first, to] = [compactRevision + 1n, earlierOf(revision, this.ancestry.head)];
     if (to < first) return null;
+    const { proofs } = this.logNotes;
     for (const distance of PROOF_SEARCH_REVISIONS) {
       const from = laterOf(first, to - distance);
-      await collectProofs(this.#proofs, this.archive, this.ancestry, { from, to, signal: this.#signal });
-      const found = this.#proofs.within(first, to);
+      await collectProofs(proofs, this.archive, this.ancestry, { from, to, signal: this.#signal });
+      const found = proofs.within(first, to);
       if (found.length === 0 && from > first) continue;
       // Skip hashes that were computed before the last compaction, because they cover records that no longer exist.
       return found.findLast((proof) => BigInt(proof.compactRevision) >= compactRevision) ?? null;

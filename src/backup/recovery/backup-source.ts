@@ -1,5 +1,7 @@
 import { describeError, hintOf } from '../../base/errors.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
+import type { EtcdBackend } from '../backend/backend.ts';
+import { hasUnknownFormat } from '../backend/backend-error.ts';
 import { openArchive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import { findAncestry } from '../restore/ancestry.ts';
@@ -13,7 +15,7 @@ import type { BuildPorts } from './build-ports.ts';
 import { type AddNote, committedData, type SourceData } from './source-data.ts';
 import { checkVersion } from './suitability.ts';
 import { isDataError, UnusableSourceError } from './unusable-source.ts';
-import { WorkingCopy } from './working-copy.ts';
+import { type Appended, WorkingCopy } from './working-copy.ts';
 
 /** The archive is read through the scheduler, which has already checked the archive's ID and owner. */
 const ANY_ARCHIVE = { archiveId: null, owner: null } as const;
@@ -23,6 +25,16 @@ const VERIFY_HINT = 'Run `etcd-mesos backup verify` to see what can be restored.
 interface Candidate {
   readonly full: Full;
   readonly to: bigint;
+}
+
+/** What it takes to build a database from a backup. Without `etcdVersion`, data of any known version is accepted. */
+export type BackupPorts = Pick<BuildPorts, 'emptyFile' | 'onProgress' | 'signal'> &
+  Partial<Pick<BuildPorts, 'etcdVersion'>>;
+
+export interface LoadedBackup extends Appended {
+  readonly copy: WorkingCopy;
+  /** The revisions of the full backup, before the log was appended. */
+  readonly base: Pick<EtcdBackend, 'revision' | 'compactRevision'>;
 }
 
 /** @param epoch the epoch number, or `null` for the latest epoch */
@@ -98,7 +110,7 @@ export async function fromBackups(
   for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
     const { full, to } = next;
     try {
-      const data = await restore(history, next, atLeast, ports);
+      const data = await fromCandidate(history, next, atLeast, ports);
       for (const { name, error } of damaged) if (name > full.name) history.noteSkipped(name, error.message);
       return data;
     } catch (error) {
@@ -117,7 +129,7 @@ export async function fromBackups(
   const cause = firstError ?? damaged.at(-1)?.error;
   const why = cause === undefined ? 'there is no full backup' : describeError(cause);
   throw new UnusableSourceError(
-    'damaged',
+    hasUnknownFormat(cause) ? 'unsuitable' : 'damaged',
     `epoch ${epoch.document.epoch} of the archive cannot be restored: ${why}`,
     {
       hint: cause instanceof UnusableSourceError ? hintOf(cause, VERIFY_HINT) : VERIFY_HINT,
@@ -125,19 +137,31 @@ export async function fromBackups(
   );
 }
 
-async function restore(
+/** Copies a full backup to the work file, checks it, and appends the log as far as it can be read. */
+export async function loadBackup(
   history: ArchivedHistory,
   { full, to }: Candidate,
-  atLeast: bigint,
-  ports: BuildPorts,
-): Promise<SourceData> {
+  ports: BackupPorts,
+): Promise<LoadedBackup> {
   const file = await ports.emptyFile();
   const onProgress = ({ step, done, total }: RestoreProgress): void =>
     ports.onProgress({ step, doneBytes: done, totalBytes: total });
   await copyFull({ archive: history.archive, onProgress, signal: ports.signal }, full, file);
   const copy = await WorkingCopy.open(file, ports);
-  await checkVersion(copy.backend, ports.etcdVersion);
-  await history.extend(copy, to);
+  const base = copy.backend;
+  if (ports.etcdVersion !== undefined) await checkVersion(base, ports.etcdVersion);
+  return { ...(await history.extend(copy, to)), copy, base };
+}
+
+/** Restores one candidate. Rejects unless the data reaches revision `atLeast` and matches the recorded hash. */
+export async function fromCandidate(
+  history: ArchivedHistory,
+  candidate: Candidate,
+  atLeast: bigint,
+  ports: BackupPorts,
+): Promise<SourceData> {
+  const { to } = candidate;
+  const { copy } = await loadBackup(history, candidate, ports);
   const { revision } = copy.backend;
   if (revision < atLeast)
     throw new UnusableSourceError('damaged', `the log cannot be read beyond revision ${revision}`);

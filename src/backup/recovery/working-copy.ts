@@ -4,7 +4,7 @@ import { checkStructure } from '../backend/check-structure.ts';
 import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
 import { hashKv } from '../backend/hash-kv.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
-import { appendChanges, raiseRevision, type SpliceBatch } from '../backend/splice.ts';
+import { appendChanges, raiseRevision, type SpliceBatch, type SpliceResult } from '../backend/splice.ts';
 import type { EditableFile, ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import type { FreePages } from '../bolt/free-pages.ts';
 import { BoltWriter } from '../bolt/writer.ts';
@@ -13,6 +13,7 @@ import { type AuthState, writeAuthState } from './auth-state.ts';
 import type { ExaminePorts } from './build-ports.ts';
 
 type JobControl = Pick<ExaminePorts, 'onProgress' | 'signal'>;
+export type Appended = Pick<SpliceResult, 'events' | 'unknownLeases'>;
 
 /**
  * The backend in a job's work file. Edits fill the file's free pages first, because etcd's quota applies to the size of
@@ -42,8 +43,8 @@ export class WorkingCopy {
     return this.#backend;
   }
 
-  /** Appends logged revisions. Returns the number of leases whose TTL is unknown. */
-  async append(batches: AsyncIterable<SpliceBatch>): Promise<number> {
+  /** Appends logged revisions. */
+  async append(batches: AsyncIterable<SpliceBatch>): Promise<Appended> {
     const { onProgress, signal } = this.#job;
     const counted = async function* (): AsyncGenerator<SpliceBatch, void, undefined> {
       let doneBytes = 0;
@@ -53,11 +54,10 @@ export class WorkingCopy {
         yield batch;
       }
     };
-    const { unknownLeases } = await this.#edit(async (writer) => {
+    return await this.#edit(async (writer) => {
       await writer.extend(BUCKETS.key);
       return await appendChanges(writer, { full: this.#backend, batches: counted(), revision: null, signal });
     });
-    return unknownLeases.length;
   }
 
   async replaceAuth(state: AuthState): Promise<void> {

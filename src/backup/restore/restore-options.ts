@@ -18,7 +18,7 @@ export interface RestoreOptions {
 }
 
 export interface RestoreProgress {
-  readonly step: 'reading the full backup' | 'writing the result' | 'comparing hashes';
+  readonly step: string;
   readonly done: number;
   /** The expected final value of `done`, or `null` if unknown. */
   readonly total: number | null;

@@ -1,8 +1,8 @@
 import { describeError } from '../../base/errors.ts';
 import { type EtcdBackend, openBackend } from '../backend/backend.ts';
-import { BackendError } from '../backend/backend-error.ts';
+import { BackendError, hasUnknownFormat } from '../backend/backend-error.ts';
 import { databaseIn } from '../backend/snapshot-file.ts';
-import { splice } from '../backend/splice.ts';
+import { type SpliceResult, splice } from '../backend/splice.ts';
 import { BoltError } from '../bolt/bolt-error.ts';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import { ArchiveError } from '../errors.ts';
@@ -22,23 +22,36 @@ import {
 import { reportOf } from './restore-report.ts';
 import type { WorkFile } from './work-directory.ts';
 
+/** What a {@link SnapshotWriter} has written. */
+export interface Written extends SpliceResult {
+  /** The revisions of the full backup alone. */
+  readonly base: Pick<EtcdBackend, 'revision' | 'compactRevision'>;
+  readonly notes: LogNotes;
+}
+/** Fills an empty file with a snapshot of the plan's revision, made from `full` and the log. */
+type SnapshotWriter = (file: WorkFile, full: Full, options: RestoreOptions) => Promise<Written>;
+
+/** Builds a compact snapshot, by writing a full backup's records and the logged changes into a new database. */
+export async function restoreBySplice(options: RestoreOptions): Promise<RestoredSnapshot> {
+  return await restoreWith(writeCompact, options);
+}
+
 /**
- * Builds a snapshot by writing the logged changes into a copy of a full backup, and checks the result against the
- * recorded hashes. Falls back to the previous full backup if a backup is damaged or a hash does not match. Each
- * backup's checksum is verified before any of its data is used.
+ * Lets `write` build a snapshot from a full backup and the log, and checks the result against the recorded hashes.
+ * Falls back to the previous full backup if a backup is damaged or a hash does not match.
  *
  * Rejects with a {@link RestoreError}: `unreachable` if no full backup is usable or the log is unreadable, or
  * `disproved` on a hash mismatch. Rejects with {@link BackendError} (`schema-unknown`) if the backend schema is
  * unsupported. Temporary files are deleted on failure.
  */
-export async function restoreBySplice(options: RestoreOptions): Promise<RestoredSnapshot> {
+export async function restoreWith(write: SnapshotWriter, options: RestoreOptions): Promise<RestoredSnapshot> {
   const { plan, acceptsMismatch = false } = options;
   const skipped = [...plan.skipped];
   let disproved: { readonly full: Full; readonly proofs: ProofReport } | null = null;
   let unknownSchema: BackendError | null = null;
   for (const full of plan.fulls) {
     try {
-      const { file, report } = await restoreFrom(full, options, skipped);
+      const { file, report } = await restoreFrom(write, full, options, skipped);
       const [first] = report.proofs.disagreeing;
       if (first === undefined) return { file, report };
       await file.remove();
@@ -46,7 +59,7 @@ export async function restoreBySplice(options: RestoreOptions): Promise<Restored
       skipped.push({ full: full.name, why: disagreementText(first) });
     } catch (error) {
       if (!isUnusableFull(error)) throw error;
-      if (error instanceof BackendError && error.code === 'schema-unknown') unknownSchema ??= error;
+      if (hasUnknownFormat(error)) unknownSchema ??= error;
       skipped.push({ full: full.name, why: describeError(error) });
     }
   }
@@ -54,6 +67,7 @@ export async function restoreBySplice(options: RestoreOptions): Promise<Restored
     const { full, proofs } = disproved;
     if (!acceptsMismatch) throw disprovedError(plan, full, proofs);
     return await restoreFrom(
+      write,
       full,
       options,
       skipped.filter((other) => other.full !== full.name),
@@ -70,33 +84,39 @@ export function isUnusableFull(error: unknown): error is ArchiveError | BackendE
 
 /** Restores from one full backup. Hash mismatches are reported in the result rather than thrown. */
 async function restoreFrom(
+  write: SnapshotWriter,
   full: Full,
   options: RestoreOptions,
   skipped: readonly SkippedFull[],
 ): Promise<RestoredSnapshot> {
+  const file = await options.work.newFile('result');
+  try {
+    const written = await write(file, full, options);
+    const proofs = await compareHashes(options, file, written);
+    const found = { fullRevision: written.base.revision, segments: written.notes.segments, skipped, proofs };
+    return { file, report: reportOf(options, full, { method: 'splice', ...found, ...written }) };
+  } catch (error) {
+    await file.remove();
+    throw error;
+  }
+}
+
+async function writeCompact(file: WorkFile, full: Full, options: RestoreOptions): Promise<Written> {
   const { plan, work, raiseBy, signal } = options;
   const source = await work.newFile('full');
-  let file: WorkFile | null = null;
   try {
     await copyFull(options, full, source);
-    const backend = await openBackend(databaseIn(source));
-    file = await work.newFile('result');
+    const base = await openBackend(databaseIn(source));
     const notes: LogNotes = { segments: 0, proofs: createProofCollection() };
     const result = await splice(withProgress(file, full, options), {
-      full: backend,
-      batches: changesAfter(options, backend.revision, notes),
+      full: base,
+      batches: changesAfter(options, base.revision, notes),
       revision: plan.revision,
       signal,
       ...(raiseBy === undefined ? {} : { raiseTo: plan.revision + raiseBy }),
     });
     options.onProgress?.(bytesWritten(file.sizeBytes, file.sizeBytes));
-    const proofs = await compareHashes(options, file, backend, notes);
-    const { segments } = notes;
-    const found = { fullRevision: backend.revision, segments, skipped, proofs };
-    return { file, report: reportOf(options, full, { method: 'splice', ...found, ...result }) };
-  } catch (error) {
-    await file?.remove();
-    throw error;
+    return { ...result, base, notes };
   } finally {
     await source.remove();
   }
@@ -131,8 +151,7 @@ const bytesWritten = (done: number, total: number | null): RestoreProgress => ({
 async function compareHashes(
   { archive, plan, proofsMax, onProgress, signal }: RestoreOptions,
   file: ReadableFile,
-  full: EtcdBackend,
-  { proofs }: LogNotes,
+  { base: full, notes: { proofs } }: Written,
 ): Promise<ProofReport> {
   const { ancestry, revision } = plan;
   const { compactRevision } = full;

@@ -1,4 +1,4 @@
-import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
+import type { EditableFile } from '../bolt/file-port.ts';
 
 /** The scratch directory for a restore, also used by the etcd tools. The caller must delete the directory. */
 export interface WorkDirectory {
@@ -8,7 +8,7 @@ export interface WorkDirectory {
   withDirectory<T>(work: (path: string) => Promise<T>): Promise<T>;
 }
 
-export interface WorkFile extends ReadableFile, WritableFile {
+export interface WorkFile extends EditableFile {
   /** An absolute path. */
   readonly path: string;
   /** Syncs the file to the disk and closes it, so that other programs can use it. */

@@ -38,7 +38,9 @@ export async function findMissing(
     }
     if (next === null) continue;
     const missing = segmentKey(epoch, sequence + 1);
-    if (sequence > 0 && next > sequence + 1 && (await exists(segmentKey(epoch, sequence)))) {
+    // A listing may skip a segment that is created while it runs.
+    const isSkipped = sequence > 0 && next > sequence + 1 && !(await exists(missing));
+    if (isSkipped && (await exists(segmentKey(epoch, sequence)))) {
       const which = next === sequence + 2 ? 'is' : `and all segments up to ${next - 1} are`;
       const problem = `${which} missing, so a restore cannot reach segment ${next} or any later one`;
       problems.push({ object: missing, problem });

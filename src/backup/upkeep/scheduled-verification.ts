@@ -2,12 +2,13 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 import type { Archive } from '../log/archive.ts';
+import { restoreAsRecovery } from '../restore/recovery-restore.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
 import { planRestore } from '../restore/restore-plan.ts';
 import { disagreementText } from '../restore/restore-proofs.ts';
 import type { RestoreReport } from '../restore/restore-report.ts';
-import { isUnusableFull, restoreBySplice } from '../restore/splice-restore.ts';
+import { isUnusableFull } from '../restore/splice-restore.ts';
 
 /** The result of a test restore, in which the restored data is checked against the hashes that members reported. */
 export interface ArchiveVerification {
@@ -80,7 +81,7 @@ export async function verifyNewest(
 ): Promise<ArchiveVerification> {
   try {
     const plan = await planRestore(archive, { kind: 'head' }, options);
-    const { file, report } = await restoreBySplice({ ...options, archive, plan, acceptsMismatch: true });
+    const { file, report } = await restoreAsRecovery({ ...options, archive, plan, acceptsMismatch: true });
     await file.remove();
     const { proofs, passedOver, revision } = report;
     return {

@@ -6,9 +6,9 @@ import { listKeys } from '../backend/key-list.ts';
 import { databaseIn } from '../backend/snapshot-file.ts';
 import type { Archive } from '../log/archive.ts';
 import { type EtcdHost, type EtcdPrograms, withPrivateEtcd } from '../restore/private-etcd.ts';
+import { restoreAsRecovery } from '../restore/recovery-restore.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
 import { onlyReadableBy, planRestore } from '../restore/restore-plan.ts';
-import { restoreBySplice } from '../restore/splice-restore.ts';
 
 /** The result of restoring an archive's newest revision and starting etcd on the restored data. */
 export interface StartCheck {
@@ -32,7 +32,7 @@ export async function startNewest(
   const newest = await planRestore(archive, { kind: 'head' }, { nowMs: host.clock.wallMs(), signal });
   const plan = onlyReadableBy(programs.restore, newest);
   // Accept hash mismatches here, because the preceding archive verification has already reported them.
-  const { file, report } = await restoreBySplice({ ...options, archive, plan, acceptsMismatch: true });
+  const { file, report } = await restoreAsRecovery({ ...options, archive, plan, acceptsMismatch: true });
   const backend = await openBackend(databaseIn(file));
   const expected = {
     hash: (await hashKv(backend)).hash,

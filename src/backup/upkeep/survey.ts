@@ -1,6 +1,6 @@
-import { ArchiveError } from '../errors.ts';
+import { ArchiveError, isDamage } from '../errors.ts';
 import type { EpochDocument, FullDocument } from '../format/documents.ts';
-import { epochKey } from '../format/object-keys.ts';
+import { epochKey, logPrefix } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
 import { scanFulls } from '../log/full.ts';
 import { findLogEnd, type TornTail } from '../log/log-end.ts';
@@ -15,7 +15,7 @@ export interface ArchiveSurvey {
   readonly owner: string;
   /** Oldest first. */
   readonly epochs: readonly EpochSurvey[];
-  /** The epochs that cannot be restored because their `epoch.json` is damaged. */
+  /** The epochs that cannot be restored because their `epoch.json` or the end of their log is damaged. */
   readonly damaged: readonly Problem[];
 }
 export interface EpochSurvey {
@@ -24,7 +24,7 @@ export interface EpochSurvey {
   readonly fulls: readonly FullSurvey[];
   /** The full backups that are unusable because their `full.json` is damaged. */
   readonly damaged: readonly DamageSurvey[];
-  /** `null` if the epoch has no log. */
+  /** `null` if the epoch has no readable log. */
   readonly log: LogSurvey | null;
   /** The restorable revision ranges of this epoch and its ancestors, oldest first. */
   readonly restorable: readonly RangeSurvey[];
@@ -59,29 +59,41 @@ export interface Problem {
   readonly problem: string;
 }
 
-/** Summarizes an archive from its metadata. Rejects with an {@link ArchiveError} if the metadata is inconsistent. */
+/** Summarizes an archive from its metadata. Damage in one epoch does not hide the others. */
 export async function surveyArchive(archive: Archive, signal: AbortSignal): Promise<ArchiveSurvey> {
   const found = await scanEpochs(archive, signal);
   const epochs: EpochSurvey[] = [];
+  const problems = found.damaged.map(damagedEpoch);
   for (const epoch of found.sound) {
-    const log = await surveyLog(archive, epoch, signal);
-    const ancestry = await findAncestry(archive, epoch.document.epoch, signal);
-    const restorable = (await restorableRanges(archive, ancestry, signal)).map((range) => ({
-      ...range,
-      from: String(range.from),
-      to: String(range.to),
-    }));
     const { sound, damaged } = await scanFulls(archive, epoch, signal);
+    const history = await surveyHistory(archive, epoch, signal).catch((error: unknown) => {
+      if (!isDamage(error)) throw error;
+      problems.push({ object: logPrefix(epoch.document.epoch), problem: error.message });
+      return { log: null, restorable: [] };
+    });
     epochs.push({
       document: epoch.document,
       fulls: sound,
       damaged: damaged.map(({ name, error }) => ({ name, problem: error.message })),
-      log,
-      restorable,
+      ...history,
     });
   }
-  const damaged = found.damaged.map(damagedEpoch);
-  return { place: archive.store.place, archiveId: archive.id, owner: archive.owner, epochs, damaged };
+  const { store, id: archiveId, owner } = archive;
+  return { place: store.place, archiveId, owner, epochs, damaged: problems };
+}
+
+async function surveyHistory(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<Pick<EpochSurvey, 'log' | 'restorable'>> {
+  const ancestry = await findAncestry(archive, epoch.document.epoch, signal);
+  const restorable = (await restorableRanges(archive, ancestry, signal)).map((range) => ({
+    ...range,
+    from: String(range.from),
+    to: String(range.to),
+  }));
+  return { log: await surveyLog(archive, epoch, signal), restorable };
 }
 
 async function surveyLog(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<LogSurvey | null> {

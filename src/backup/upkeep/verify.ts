@@ -3,14 +3,17 @@ import type { Gap } from '../format/documents.ts';
 import { ARCHIVE_KEY, epochKey, fullKey, logPrefix } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
 import { type Full, readFull, revisionOf, scanFulls } from '../log/full.ts';
-import type { TornTail } from '../log/log-end.ts';
+import { hasGrown, type SegmentOffset, type TornTail } from '../log/log-end.ts';
 import { readLog } from '../log/log-reader.ts';
+import { findBounds } from '../log/log-search.ts';
+import { sizeOf } from '../log/log-segments.ts';
 import { readReports } from '../log/recovery-reports.ts';
 import { findAncestry } from '../restore/ancestry.ts';
+import { restoreAsRecovery } from '../restore/recovery-restore.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../restore/restore-plan.ts';
 import { disagreementText, type ProofReport } from '../restore/restore-proofs.ts';
-import { isUnusableFull, restoreBySplice } from '../restore/splice-restore.ts';
+import { isUnusableFull } from '../restore/splice-restore.ts';
 import type { WorkDirectory } from '../restore/work-directory.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { LogTally, type TalliedRun } from './log-tally.ts';
@@ -54,6 +57,8 @@ export interface Restorable {
 export interface VerifyOptions {
   /** The directory for test restores. If set, every intact full backup is restored and its hashes are verified. */
   readonly work?: WorkDirectory;
+  /** Waits long enough for a write in progress to finish. By default, an incomplete frame is read again at once. */
+  readonly awaitWriter?: () => Promise<void>;
   readonly onProgress?: (progress: VerifyProgress) => void;
   /** Receives each result as soon as it is known, so that partial results survive if the verification fails later. */
   readonly onFinding?: (finding: Finding) => void;
@@ -91,6 +96,8 @@ export async function verifyArchive(archive: Archive, options: VerifyOptions): P
   return { place, archiveId: archive.id, epochs: verifier.epochs, problems: verifier.problems };
 }
 
+const LOG_READS_MAX = 5;
+
 class Verifier {
   readonly epochs: VerifiedEpoch[] = [];
   readonly problems: Problem[] = [];
@@ -109,8 +116,7 @@ class Verifier {
 
   async verifyEpoch(epoch: Epoch): Promise<void> {
     const number = epoch.document.epoch;
-    const log = new LogTally();
-    await this.#check(logPrefix(number), async () => await this.#readLog(epoch, log));
+    const log = await this.#readLog(epoch);
     const { signal } = this.#options;
     const fulls = await this.#check(
       epochKey(number),
@@ -124,7 +130,7 @@ class Verifier {
     );
     const restorable: Restorable[] = [];
     for (const full of fulls?.sound ?? []) {
-      const isIntact = await this.#check(fullKey(number, full.name), async () => await this.#readFull(full));
+      const isIntact = await this.#checkFull(full, async () => await this.#readFull(full));
       if (isIntact !== null) restorable.push(await this.#restoreToLogEnd(full, log.runs));
     }
     const { batches, revisions, events, proofs, gaps } = log;
@@ -147,14 +153,38 @@ class Verifier {
     });
   }
 
-  async #readLog(epoch: Epoch, log: LogTally): Promise<void> {
+  /** Reads the epoch's log. Starts again if the log's oldest segments are pruned meanwhile. */
+  async #readLog(epoch: Epoch): Promise<LogTally> {
+    const { signal } = this.#options;
+    const firstSegment = async (): Promise<number | undefined> =>
+      (await findBounds(this.#archive, epoch, signal))?.first;
+    for (let tries = 1; ; tries += 1) {
+      const [log, first, problems] = [new LogTally(), await firstSegment(), this.problems.length];
+      const wasPruned = async (): Promise<boolean> =>
+        tries < LOG_READS_MAX && (await firstSegment()) !== first;
+      const tally = async (): Promise<true> => await this.#tally(epoch, log);
+      const isRead = await this.#check(logPrefix(epoch.document.epoch), tally, wasPruned);
+      if (isRead === true || this.problems.length > problems) return log;
+    }
+  }
+
+  async #tally(epoch: Epoch, log: LogTally): Promise<true> {
     const { onProgress, signal } = this.#options;
     const step = `reading the log of epoch ${epoch.document.epoch}`;
     for await (const item of readLog(this.#archive, epoch, { signal })) {
       log.add(item);
-      if (item.kind === 'torn-tail') this.addProblems([problemOf(item.tornTail)]);
+      if (item.kind === 'torn-tail' && !(await this.#isBeingWritten(epoch, item.start)))
+        this.addProblems([problemOf(item.tornTail)]);
       onProgress?.({ step, done: log.revisions, total: null, unit: 'revisions' });
     }
+    return true;
+  }
+
+  async #isBeingWritten(epoch: Epoch, tail: SegmentOffset): Promise<boolean> {
+    const { awaitWriter, signal } = this.#options;
+    if (await hasGrown(this.#archive, epoch, tail, signal)) return true;
+    await awaitWriter?.();
+    return await hasGrown(this.#archive, epoch, tail, signal);
   }
 
   async #readFull(full: Full): Promise<true> {
@@ -173,7 +203,7 @@ class Verifier {
     const to = runs.find((run) => run.from <= from + 1n && run.to > from)?.to ?? from;
     const { epoch } = full.document;
     const key = fullKey(epoch, full.name);
-    const proofs = await this.#check(key, async () => {
+    const proofs = await this.#checkFull(full, async () => {
       const ancestry = await findAncestry(this.#archive, epoch, this.#options.signal);
       return await this.#restore(key, { ancestry, revision: to, atMs: null, fulls: [full], skipped: [] });
     });
@@ -184,7 +214,7 @@ class Verifier {
   async #restore(object: string, plan: RestorePlan): Promise<ProofReport | null> {
     const { work, onProgress, signal } = this.#options;
     if (work === undefined) return null;
-    const { file, report } = await restoreBySplice({
+    const { file, report } = await restoreAsRecovery({
       archive: this.#archive,
       plan,
       work,
@@ -199,13 +229,27 @@ class Verifier {
     return proofs;
   }
 
-  /** Runs `work`. If `work` fails because the archive is damaged, records the problem and returns `null`. */
-  async #check<T>(object: string, work: () => Promise<T>): Promise<T | null> {
+  async #checkFull<T>({ name, document }: Full, work: () => Promise<T>): Promise<T | null> {
+    const key = fullKey(document.epoch, name);
+    const wasPruned = async (): Promise<boolean> =>
+      (await sizeOf(this.#archive, key, this.#options.signal)) === null;
+    return await this.#check(key, work, wasPruned);
+  }
+
+  /**
+   * Runs `work`, and returns `null` if it fails because of the archive's content. That is recorded as a problem, unless
+   * the scheduler has pruned the content meanwhile.
+   */
+  async #check<T>(
+    object: string,
+    work: () => Promise<T>,
+    wasPruned?: () => Promise<boolean>,
+  ): Promise<T | null> {
     try {
       return await work();
     } catch (error) {
       if (!isDamage(error)) throw error;
-      this.addProblems([{ object, problem: describeError(error) }]);
+      if ((await wasPruned?.()) !== true) this.addProblems([{ object, problem: describeError(error) }]);
       return null;
     }
   }
@@ -232,6 +276,6 @@ function rebuiltDocuments(archive: Archive, { sound }: Epochs): readonly Problem
 }
 
 function problemOf({ key, bytes, damage }: TornTail): Problem {
-  const cut = `the last ${bytes} bytes are an incomplete frame, caused by a crash or a write in progress`;
+  const cut = `the last ${bytes} bytes are an incomplete frame, probably caused by a crash`;
   return { object: key, problem: damage ?? cut };
 }

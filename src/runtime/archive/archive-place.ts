@@ -104,6 +104,9 @@ async function certificatesIn(file: string): Promise<string> {
   }
 }
 
+/** How long a scheduler may take to finish a frame of which a verification has seen the beginning. */
+const WRITE_MS_MAX = 2_000;
+
 /**
  * Verifies the archive by reading all of it. If `restores` is set, also runs test restores. Temporary files are created
  * in the directory `options.within` and are removed afterwards.
@@ -112,10 +115,12 @@ export async function verifyWithin(
   archive: Archive,
   options: Omit<VerifyOptions, 'work'> & { readonly within: string | null; readonly restores: boolean },
 ): Promise<Verification> {
-  if (!options.restores) return await verifyArchive(archive, options);
+  const awaitWriter = async (): Promise<void> =>
+    await createSystemClock().sleep(WRITE_MS_MAX, options.signal);
+  if (!options.restores) return await verifyArchive(archive, { ...options, awaitWriter });
   return await withWorkDirectory(
     options.within,
-    async (work) => await verifyArchive(archive, { ...options, work }),
+    async (work) => await verifyArchive(archive, { ...options, awaitWriter, work }),
   );
 }
 

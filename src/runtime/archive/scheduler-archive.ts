@@ -2,10 +2,14 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { Archive } from '../../backup/log/archive.ts';
+import type { Full } from '../../backup/log/full.ts';
+import { testRestore } from '../../backup/restore/recovery-restore.ts';
+import { RestoreError } from '../../backup/restore/restore-error.ts';
+import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { cautiousClock, retain } from '../../backup/upkeep/retention.ts';
-import { type ArchiveVerification, verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
+import { verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
@@ -13,7 +17,8 @@ import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts'
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { scheduleOf } from '../../protocol/options/schedule.ts';
-import { withWorkDirectory } from '../machine/local-work-directory.ts';
+import { freeBytesAt, sizeText } from '../machine/free-space.ts';
+import { notWritable, withWorkDirectory } from '../machine/local-work-directory.ts';
 import { assertDirectory, makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
 import { type ArchiveLocation, isInS3, openArchiveStore, readArchiveKey } from './archive-place.ts';
@@ -22,6 +27,9 @@ import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 /** Subdirectories of the state directory. */
 const SPOOL_DIRECTORY = 'spool';
 const VERIFICATION_DIRECTORY = 'verification';
+const TEST_RESTORE_DIRECTORY = 'test-restore';
+/** The space that a test restore must leave for the scheduler's state and spool. */
+const SPARE_BYTES = 32 * 1024 * 1024;
 
 /**
  * Sets up access to the configured archive without opening it yet. Returns `null` if no archive is configured. Rejects
@@ -76,31 +84,51 @@ export async function archiveAccessOf(
     verification: {
       schedule: scheduleOf(options.archiveVerifySchedule),
       run: async (archive, signal) =>
-        await verifyIn(path.join(options.stateDir, VERIFICATION_DIRECTORY), archive, clock, signal),
+        await workIn(
+          path.join(options.stateDir, VERIFICATION_DIRECTORY),
+          async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
+        ),
     },
+    testRestore: async (archive, full, signal) =>
+      await testRestoreIn(path.join(options.stateDir, TEST_RESTORE_DIRECTORY), archive, full, signal),
   };
 }
 
 /** Removes the spool and verification files from the state directory. This is idempotent. */
 export async function removeArchivingFiles({ stateDir }: Pick<SchedulerOptions, 'stateDir'>): Promise<void> {
-  for (const name of [SPOOL_DIRECTORY, VERIFICATION_DIRECTORY]) {
+  for (const name of [SPOOL_DIRECTORY, VERIFICATION_DIRECTORY, TEST_RESTORE_DIRECTORY]) {
     await rm(path.join(stateDir, name), { recursive: true, force: true });
   }
 }
 
-/** Verifies the archive, using `directory` for temporary files. Files left there by a crash are deleted first. */
-async function verifyIn(
+/** Lets `use` keep temporary files in `directory`. Files left there by a crash are deleted first. */
+async function workIn<T>(directory: string, use: (work: WorkDirectory) => Promise<T>): Promise<T> {
+  try {
+    await rm(directory, { recursive: true, force: true });
+    await makeDirectory(directory);
+  } catch (cause) {
+    throw notWritable(directory, cause);
+  }
+  return await withWorkDirectory(directory, use);
+}
+
+/** Like {@link testRestore}, but a scheduler's disk that is unusable or too small is a result too. */
+async function testRestoreIn(
   directory: string,
   archive: Archive,
-  clock: Clock,
+  full: Full,
   signal: AbortSignal,
-): Promise<ArchiveVerification> {
-  await rm(directory, { recursive: true, force: true });
-  await makeDirectory(directory);
-  return await withWorkDirectory(
-    directory,
-    async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
-  );
+): Promise<string | null> {
+  try {
+    return await workIn(directory, async (work) => {
+      const [freeBytes, neededBytes] = [await freeBytesAt(directory), full.document.sizeBytes + SPARE_BYTES];
+      if (freeBytes >= neededBytes) return await testRestore(archive, full, { work, signal });
+      return `a test restore needs ${sizeText(neededBytes)} in --state-dir, but only ${sizeText(freeBytes)} are free`;
+    });
+  } catch (error) {
+    if (!(error instanceof RestoreError)) throw error;
+    return describeError(error);
+  }
 }
 
 /** Rejects if the path is not a directory. A path that does not exist is accepted, since it may be mounted later. */

@@ -26,6 +26,7 @@ export function createWorkDirectory(directory: string): WorkDirectory {
         readAt: async (target, offset) => await file.readAt(target, offset),
         writeAt: async (bytes, offset) =>
           await withRestoreErrors(directory, async () => await file.writeAt(bytes, offset)),
+        truncate: async (sizeBytes) => await file.truncate(sizeBytes),
         close: async () => {
           await withRestoreErrors(directory, async () => await file.sync());
           isOpen = false;

@@ -1,6 +1,7 @@
 import { constants, copyFile, readdir, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { openBackend } from '../../backup/backend/backend.ts';
+import { hasUnknownFormat } from '../../backup/backend/backend-error.ts';
 import type { JobProgress } from '../../backup/recovery/build-ports.ts';
 import { snapFileName } from '../../backup/recovery/raft-snapshot.ts';
 import { SalvageError } from '../../backup/recovery/salvage-error.ts';
@@ -11,6 +12,7 @@ import {
   salvageRequests,
 } from '../../backup/recovery/salvage-etcd.ts';
 import { isDamagedContent, planSalvage, type SalvagePlan } from '../../backup/recovery/salvage-plan.ts';
+import { UnusableSourceError } from '../../backup/recovery/unusable-source.ts';
 import type { Clock, Processes } from '../../base/ports.ts';
 import { syncDirectory } from '../../member/durable-file.ts';
 import { SETPRIV, setprivArguments } from '../../member/etcd-command.ts';
@@ -54,7 +56,8 @@ export interface SalvageResult {
 
 /**
  * Copies a member's database and applies the member's log to the copy. Rejects with a {@link SalvageError} whose code
- * is `damaged` if the member's data is unusable. After any other error, trying again may help.
+ * is `damaged` if the member's data is damaged, or with an {@link UnusableSourceError} if its format is unknown. After
+ * any other error, trying again may help.
  */
 export async function salvageDisk(options: SalvageOptions): Promise<SalvageResult> {
   const { disk, output, scratchDirectory, signal } = options;
@@ -72,6 +75,7 @@ export async function salvageDisk(options: SalvageOptions): Promise<SalvageResul
       };
     });
   } catch (cause) {
+    if (hasUnknownFormat(cause)) throw new UnusableSourceError('unsuitable', cause.message, { cause });
     if (!isDamagedContent(cause)) throw cause;
     throw new SalvageError('damaged', `the member's data is damaged: ${cause.message}`, { cause });
   } finally {

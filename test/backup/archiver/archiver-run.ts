@@ -3,6 +3,7 @@ import type { Archive, Epoch } from '../../../src/backup/log/archive.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { archiveEtcd } from '../../archive/archiving.ts';
 import type { FakeMember } from '../fake-member.ts';
+import { readBackOnly } from '../test-restores.ts';
 
 /** An archiver that a test runs. */
 export interface Run {
@@ -18,7 +19,15 @@ export interface Place {
 export type RunOptions = Partial<
   Pick<
     ArchiverOptions,
-    'clock' | 'generation' | 'limits' | 'fullSchedule' | 'retain' | 'verification' | 'spool' | 'connect'
+    | 'clock'
+    | 'generation'
+    | 'limits'
+    | 'fullSchedule'
+    | 'retain'
+    | 'verification'
+    | 'spool'
+    | 'connect'
+    | 'testRestore'
   >
 > & { readonly store?: ArchiveStore };
 
@@ -31,6 +40,7 @@ export function start(member: FakeMember, { archive, epoch }: Place, options: Ru
     {
       connect: (url) => member.connect(url),
       limits: { segmentMs: 0, segmentBytesMax: 20_000, ...limits },
+      testRestore: readBackOnly,
       ...more,
     },
     over.signal,

@@ -1,0 +1,74 @@
+import { describeError } from '../../base/errors.ts';
+import { isDamage } from '../errors.ts';
+import type { Archive } from '../log/archive.ts';
+import { type Full, revisionOf } from '../log/full.ts';
+import { ArchivedHistory } from '../recovery/archived-history.ts';
+import { type BackupPorts, fromCandidate, loadBackup } from '../recovery/backup-source.ts';
+import { isDataError } from '../recovery/unusable-source.ts';
+import { findAncestry, withoutAncestors } from './ancestry.ts';
+import { RestoreError } from './restore-error.ts';
+import type { RestoredSnapshot, RestoreOptions } from './restore-options.ts';
+import { restoreWith, type Written } from './splice-restore.ts';
+import type { WorkFile } from './work-directory.ts';
+
+/* Runs the code of a recovery outside a recovery. Only a backup that has passed through here is called verified. */
+
+type Control = Pick<RestoreOptions, 'onProgress' | 'signal'>;
+
+const ignore = (): void => undefined;
+
+/** Like `restoreBySplice`, but edits a copy of the full backup in place, as a recovery does. */
+export async function restoreAsRecovery(options: RestoreOptions): Promise<RestoredSnapshot> {
+  return await restoreWith(writeAsRecovery, options);
+}
+
+async function writeAsRecovery(file: WorkFile, full: Full, options: RestoreOptions): Promise<Written> {
+  const { archive, plan, raiseBy, signal } = options;
+  const history = new ArchivedHistory(archive, plan.ancestry, ignore, signal);
+  const { copy, ...loaded } = await loadBackup(history, { full, to: plan.revision }, portsOf(file, options));
+  const { revision } = copy.backend;
+  if (revision !== plan.revision) {
+    const why = `full backup ${full.name} and the log lead to revision ${revision} instead of ${plan.revision}`;
+    throw history.damage ?? new RestoreError('unreachable', why);
+  }
+  const raiseTo = raiseBy === undefined ? null : revision + raiseBy;
+  const { sizeBytes } = await copy.seal(raiseTo);
+  return { ...loaded, notes: history.logNotes, revision, headRevision: raiseTo ?? revision, sizeBytes };
+}
+
+/**
+ * Builds a recovery's database from one full backup, and discards it. Resolves with the reason why that failed, or with
+ * `null`. Rejects if the store fails, or with an `ArchiveError` if the stored bytes are damaged.
+ */
+export async function testRestore(
+  archive: Archive,
+  full: Full,
+  options: Pick<RestoreOptions, 'work' | 'signal'>,
+): Promise<string | null> {
+  const { work, signal } = options;
+  let history: ArchivedHistory | undefined;
+  const file = await work.newFile('result');
+  try {
+    const ancestry = withoutAncestors(await findAncestry(archive, full.document.epoch, signal));
+    history = new ArchivedHistory(archive, ancestry, ignore, signal);
+    const to = revisionOf(full);
+    const { copy } = await fromCandidate(history, { full, to }, to, portsOf(file, options));
+    await copy.seal(null);
+    return null;
+  } catch (error) {
+    // Damage that is found before the backup is read lies elsewhere in the archive.
+    if (!isDataError(error) || (history !== undefined && isDamage(error))) throw error;
+    return describeError(error);
+  } finally {
+    await file.remove();
+  }
+}
+
+function portsOf(file: WorkFile, { onProgress, signal }: Control): BackupPorts {
+  return {
+    emptyFile: () => Promise.resolve(file),
+    onProgress: ({ step, doneBytes, totalBytes }) =>
+      onProgress?.({ step, done: doneBytes, total: totalBytes, unit: 'bytes' }),
+    signal,
+  };
+}
