@@ -60,6 +60,7 @@ export interface Modules {
   'src/reconcile/cluster/current-intent.ts': typeof import('../../src/reconcile/cluster/current-intent.ts') & {
     isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): boolean;
   };
+  'src/reconcile/cluster/release.ts': typeof import('../../src/reconcile/cluster/release.ts');
   'src/reconcile/cluster/repair.ts': typeof import('../../src/reconcile/cluster/repair.ts') & {
     retireReplaced(pass: Pass, membership: Membership): void;
   };
