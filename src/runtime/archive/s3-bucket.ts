@@ -32,14 +32,17 @@ export class S3Bucket {
   readonly name: string;
   readonly bucket: string;
   readonly prefix: string;
+  /** Says in a failure's message where the request went. */
+  readonly #where: string;
   readonly #adapt: S3Connection['adapt'];
 
-  constructor({ client, adapt }: S3Connection, { bucket, prefix }: S3Location) {
+  constructor({ client, proxy, adapt }: S3Connection, { bucket, prefix }: S3Location) {
     this.client = client;
     this.#adapt = adapt;
     this.bucket = bucket;
     this.prefix = prefix === '' ? '' : `${prefix}/`;
     this.name = `s3://${bucket}/${this.prefix}`;
+    this.#where = proxy === null ? this.name : `${this.name} through ${proxy}`;
   }
 
   /** Returns the request parameters that identify an object. */
@@ -70,7 +73,7 @@ export class S3Bucket {
       });
     } catch (error) {
       throwIfAborted(signal);
-      throw storeError(`${failure} in ${this.name}`, error);
+      throw storeError(`${failure} in ${this.#where}`, error);
     }
   }
 
@@ -136,7 +139,7 @@ export class S3Bucket {
       } catch (error) {
         throwIfAborted(signal);
         breaks += 1;
-        if (breaks > RETRIES) throw storeError(`${failure} in ${this.name}`, error);
+        if (breaks > RETRIES) throw storeError(`${failure} in ${this.#where}`, error);
       }
     }
   }

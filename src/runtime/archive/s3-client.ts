@@ -1,9 +1,12 @@
+import { Agent as PlainAgent } from 'node:http';
 import { Agent } from 'node:https';
 import { S3Client } from '@aws-sdk/client-s3';
 import { getProfileName, loadSharedConfigFiles } from '@smithy/core/config';
+import { S3_REGION_DEFAULT } from '../../protocol/options/option-defaults.ts';
 import { trustedContext } from '../http/trusted-certificates.ts';
 import { readAwsSettings } from './aws-settings.ts';
 import { isCredentialsError, regionNamedBy } from './s3-errors.ts';
+import { proxyFor } from './s3-proxy.ts';
 
 export interface S3Location {
   readonly bucket: string;
@@ -28,6 +31,8 @@ export interface S3Credentials {
 
 export interface S3Connection {
   readonly client: S3Client;
+  /** Names the HTTP proxy that requests go through, or `null` if there is none. */
+  readonly proxy: string | null;
   /** Tries to recover from `error` by switching regions or reloading credentials. Returns whether to retry. */
   adapt(error: unknown): Promise<boolean>;
 }
@@ -44,6 +49,12 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
   await readAwsSettings();
   let region = place.region ?? (await defaultRegion());
   const isPlain = place.endpoint?.startsWith('http:') === true;
+  // The S3 client reports an invalid region later.
+  const server = URL.parse(place.endpoint ?? `https://s3.${region}.amazonaws.com`);
+  const proxy = server && proxyFor(server, place.bucket, process.env);
+  // Only the agent's own timeout closes the connection to a proxy that never answers.
+  const viaProxy = proxy === null ? null : { proxyEnv: proxy.proxyEnv, timeout: idleMsMax };
+  const pool = { keepAlive: true, maxSockets: CONNECTIONS_MAX, ...viaProxy };
   const client = new S3Client({
     region: async () => await Promise.resolve(region),
     forcePathStyle: place.pathStyle,
@@ -59,15 +70,16 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
       requestTimeout: REQUEST_MS_MAX,
       socketTimeout: idleMsMax,
       throwOnRequestTimeout: true,
+      ...(viaProxy === null ? {} : { httpAgent: new PlainAgent(pool) }),
       httpsAgent: new Agent({
-        keepAlive: true,
-        maxSockets: CONNECTIONS_MAX,
+        ...pool,
         ...(isPlain ? {} : { secureContext: trustedContext(place.caCertificates) }),
       }),
     },
   });
   return {
     client,
+    proxy: proxy?.name ?? null,
     adapt: async (error) => {
       const named = regionNamedBy(error);
       if (named !== null && named !== region) {
@@ -84,14 +96,11 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
   };
 }
 
-/** Amazon's default region, which most other S3 servers also accept. */
-const REGION = 'us-east-1';
-
 /** Reads the region from the environment or the user's profile, with the same precedence as the AWS CLI. */
 async function defaultRegion(): Promise<string> {
   const named = process.env['AWS_REGION'] || process.env['AWS_DEFAULT_REGION'];
   if (named) return named;
   const { configFile, credentialsFile } = await loadSharedConfigFiles();
   const profile = getProfileName({});
-  return configFile[profile]?.['region'] ?? credentialsFile[profile]?.['region'] ?? REGION;
+  return configFile[profile]?.['region'] ?? credentialsFile[profile]?.['region'] ?? S3_REGION_DEFAULT;
 }

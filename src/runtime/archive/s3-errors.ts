@@ -56,7 +56,9 @@ const HINTS: Partial<Readonly<Record<Code, string>>> = {
     'docs/backup.md lists the required permissions.',
   full: 'Free some space, or keep fewer backups.',
 };
-const NOT_REACHED = 'Check the S3 server address in --s3-endpoint (--archive-s3-endpoint for the scheduler).';
+const NOT_REACHED =
+  'Check the S3 server address in --s3-endpoint (--archive-s3-endpoint for the scheduler). ' +
+  'If the way there leads through a proxy, check HTTPS_PROXY and NO_PROXY.';
 const WRONG_TIME =
   'Correct the clock of this machine. S3 rejects requests if the clock is more than 15 minutes off.';
 const WRONG_LOCATION = 'Check the name and the region of the bucket.';
