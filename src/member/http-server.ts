@@ -2,6 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import * as z from 'zod';
 import { jsonOf, readBody } from '../base/body.ts';
 import { CodedError, describeError } from '../base/errors.ts';
+import { hostPort } from '../base/http-address.ts';
 import type { Logger } from '../base/ports.ts';
 import { PREVIOUS_PROTOCOL_VERSION } from '../protocol/launch.ts';
 import { toProtocolVersion } from '../protocol/member-status.ts';
@@ -10,6 +11,7 @@ import { signedOrderSchema } from '../protocol/orders.ts';
 import { TRANSFER_STALL_MS } from '../protocol/recovery/download.ts';
 import { TICKET_HEADER, TicketError } from '../protocol/recovery/ticket.ts';
 import { limitConnections } from './connection-limit.ts';
+import { rejectingMalformed } from './malformed-request.ts';
 import { DataFileError, type ServedFile } from './recovery/data-file-server.ts';
 import { written } from './response-writing.ts';
 import type { Supervisor } from './supervisor.ts';
@@ -25,7 +27,7 @@ export const BODY_BYTES_MAX = 128 * 1024;
 /** The maximum number of concurrent long polls. Additional status requests get an immediate response. */
 export const WAITING_MAX = 64;
 /** The maximum number of concurrent connections from schedulers, health checks and operators. */
-const CONNECTIONS_MAX = 256;
+export const CONNECTIONS_MAX = 256;
 /** The timeout for receiving a request's headers and body. */
 const REQUEST_MS_MAX = 10_000;
 const IDLE_MS_MAX = 60_000;
@@ -35,6 +37,8 @@ export async function listenForSchedulers(options: {
   readonly supervisor: Supervisor;
   readonly hosts: readonly string[];
   readonly port: number;
+  /** The limit for all hosts together. Default: {@link CONNECTIONS_MAX}. */
+  readonly connectionsMax?: number;
   readonly log: Logger;
 }): Promise<MemberServer> {
   const closing = new AbortController();
@@ -48,15 +52,15 @@ export async function listenForSchedulers(options: {
     for (const host of options.hosts) {
       const server = createServer(
         { requestTimeout: REQUEST_MS_MAX, headersTimeout: REQUEST_MS_MAX },
-        (request, response) => {
+        rejectingMalformed((request, response) => {
           handle(request, response).catch((error: unknown) => {
             options.log.warn('request failed', { method: request.method, url: request.url, error });
             respond(response, 500, { error: describeError(error) });
           });
-        },
+        }),
       );
       server.keepAliveTimeout = IDLE_MS_MAX;
-      limitConnections(server, CONNECTIONS_MAX);
+      limitConnections(server, (options.connectionsMax ?? CONNECTIONS_MAX) / options.hosts.length);
       servers.push(server);
       await listening(server, host, options.port);
     }
@@ -193,9 +197,13 @@ async function listening(server: Server, host: string, port: number): Promise<vo
     server.once('error', (cause: NodeJS.ErrnoException) => {
       const code = cause.code === 'EADDRINUSE' ? 'port-in-use' : 'not-listening';
       reject(
-        new MemberServerError(code, `cannot listen on ${host}:${port}: ${cause.code ?? cause.message}`, {
-          cause,
-        }),
+        new MemberServerError(
+          code,
+          `cannot listen on ${hostPort(host, port)}: ${cause.code ?? cause.message}`,
+          {
+            cause,
+          },
+        ),
       );
     });
     server.listen(port, host, resolve);

@@ -1,7 +1,9 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Handler, Hono, MiddlewareHandler } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
+import { jsonOf } from '../../base/body.ts';
 import { isLoopback } from '../../base/http-address.ts';
+import { excerpt } from '../../base/printable-text.ts';
 import { isDcosLogin, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import { type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
 
@@ -36,7 +38,7 @@ export function mountRoutes(
     const isOpen = route.method === 'get' && route.access === 'status';
     const guard = [
       ...(isOpen ? [] : [guardOf(token, ownUrl)]),
-      ...(route.method === 'get' ? [] : [knownQuery(route.query ?? [])]),
+      ...(route.method === 'get' ? [] : [knownQuery(route.query ?? []), wellFormedBody]),
     ];
     app.on(route.method.toUpperCase(), [route.path], ...guard, route.handler);
   }
@@ -75,6 +77,14 @@ function knownQuery(names: readonly string[]): MiddlewareHandler<ApiEnvironment>
     );
   };
 }
+
+/** Rejects a body that claims to be JSON but is not, even if the route would not read it. */
+const wellFormedBody: MiddlewareHandler<ApiEnvironment> = async (context, next) => {
+  const isJson = /^application\/json\b/i.test(context.req.header('content-type') ?? '');
+  const text = isJson ? await context.req.text() : '';
+  if (text.trim() === '' || jsonOf(text) !== undefined) return await next();
+  return problem(context, 400, `the request body is not JSON: ${excerpt(text)}`, 'Nothing was changed.');
+};
 
 function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareHandler<ApiEnvironment> {
   return async (context, next) => {

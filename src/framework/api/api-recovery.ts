@@ -139,6 +139,6 @@ function validated<T>(
   const parsed = schema.safeParse(given);
   if (parsed.success) return parsed.data;
   const reasons = parsed.error.issues.map(({ path, message }) => [...path, message].join(': ')).join('; ');
-  const message = `the request ${excerpt(JSON.stringify(given))} is not valid: ${excerpt(reasons)}`;
+  const message = `the request is not valid: ${excerpt(reasons)}`;
   return problem(context, 400, message, `Nothing was changed. Example: ${example}.`);
 }

@@ -4,6 +4,7 @@ import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Hono } from 'hono';
 import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
 import { limitConnections } from '../../member/connection-limit.ts';
+import { rejectingMalformed } from '../../member/malformed-request.ts';
 import { sendFileResponse } from '../http/file-response.ts';
 import { type ListenFlags, listen } from '../machine/listen.ts';
 
@@ -50,7 +51,7 @@ export async function startApiServer(
       keepAliveTimeout: KEEP_ALIVE_MS,
       connectionsCheckingInterval: CHECK_MS,
     },
-    (request, response) => void listener(request, response),
+    rejectingMalformed((request, response) => void listener(request, response)),
   );
   const closeIdle = limitConnections(server, connectionsMax);
   return {
