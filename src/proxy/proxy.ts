@@ -31,7 +31,7 @@ export interface EtcdProxy {
 
 export interface ProxyOptions
   extends Pick<MemberTableOptions, 'saved' | 'localHosts' | 'zone'>,
-    Pick<GatewayOptions, 'writeNow' | 'connectionsMax'> {
+    Pick<GatewayOptions, 'writeNow' | 'connectionsMax' | 'allowedOrigins'> {
   readonly clock: Clock;
   readonly log: Logger;
   readonly transport: HttpTransport;

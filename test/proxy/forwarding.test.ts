@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { Agent, createServer as createHttpServer, type IncomingMessage, request } from 'node:http';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
@@ -154,6 +155,29 @@ test.concurrent('a closed client port is skipped, and clients beyond the limit a
   context.expect((await proxy.status()).connections).toMatchObject({ open: 2, ended: { limit: 1 } });
   for (const socket of sockets) socket.resetAndDestroy();
   await until('the member to see no connection', STEP_MS_MAX, () => b.sockets.size === 0);
+});
+
+test.concurrent('a request from a web page is refused, also after other requests, unless its origin is allowed', async (context) => {
+  const served: (string | undefined)[] = [];
+  const etcd = () =>
+    createHttpServer(({ headers }, response) => response.end(String(served.push(headers.origin))));
+  const { proxy } = await world(context, etcd, ['--allow-origins', 'HTTPS://Admin.example:443/']);
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  context.onTestFinished(() => agent.destroy());
+  const put = async (headers: Record<string, string>) => {
+    const sent = request(`${proxy.url}/v3/kv/put`, { method: 'POST', agent, headers }).end('{}');
+    const [response] = (await once(sent, 'response')) as [IncomingMessage];
+    return [response.statusCode, sent.reusedSocket, await text(response)];
+  };
+  const refusal = context.expect.stringContaining('--allow-origins');
+  context.expect(await put({})).toEqual([200, false, '1']);
+  context.expect(await put({ origin: 'https://admin.example' })).toEqual([200, true, '2']);
+  context.expect(await put({ origin: 'https://page.example' })).toEqual([403, true, refusal]);
+  const upgrade = { connection: 'upgrade', upgrade: 'websocket', origin: 'null' };
+  context.expect(await put(upgrade)).toEqual([403, false, refusal]);
+  await proxy.awaitStatus('no connection', ({ connections }) => connections.open === 0);
+  context.expect((await proxy.status()).connections.ended['origin']).toBe(2);
+  context.expect(served).toEqual([undefined, 'https://admin.example']);
 });
 
 test.concurrent('a trial’s gateway is a proxy for its scheduler', async (context) => {

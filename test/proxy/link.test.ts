@@ -4,6 +4,7 @@ import { connect, createServer as createHttp2Server } from 'node:http2';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 import { ignore, Link } from '../../src/proxy/gateway/link.ts';
+import { OriginCheck } from '../../src/proxy/gateway/origin-check.ts';
 import { socketAddressOf } from '../../src/proxy/members/address.ts';
 import { listenForClients } from '../../src/runtime/proxy/client-listeners.ts';
 import { writeNow } from '../../src/runtime/proxy/write-now.ts';
@@ -30,6 +31,8 @@ test.for([
       accept: function accept(client) {
         link = new Link(client.on('error', ignore), address, {
           writeNow: write,
+          origins: new OriginCheck([]),
+          onRefused: ignore,
           onEnd: (_, isUnused) => isUnused && accept(client),
         });
       },

@@ -36,18 +36,23 @@ export function temporaryDirectory(context: Cleanup): string {
   return directory;
 }
 
-/** Starts `etcd-mesos proxy` on free ports with a temporary directory, unless `args` say otherwise. */
+/**
+ * Starts `etcd-mesos proxy` on free ports with a temporary directory, unless `args` say otherwise.
+ * @param launcher a command that replaces itself with the proxy
+ */
 export async function startProxy(
   context: Cleanup,
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
+  launcher: readonly string[] = [],
 ): Promise<ProxyProcess> {
   const env = {
     ETCD_MESOS_LISTEN_CLIENT_URLS: '127.0.0.1:0',
     ETCD_MESOS_DATA_DIR: temporaryDirectory(context),
     ...environment,
   };
-  const child = spawn(process.execPath, [PROGRAM, 'proxy', ...args], {
+  const [program = '', ...words] = [...launcher, process.execPath, PROGRAM, 'proxy', ...args];
+  const child = spawn(program, words, {
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
   });

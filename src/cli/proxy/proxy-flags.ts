@@ -23,6 +23,7 @@ export interface ProxyFlags {
   readonly dataDir?: string;
   readonly zone?: string;
   readonly maxConnections: number;
+  readonly allowOrigins?: readonly string[];
   readonly principal?: string;
   readonly secretFile?: string;
   readonly serviceAccountFile?: string;
@@ -102,6 +103,11 @@ export function proxyOptions(environment: Environment): readonly Option[] {
       integerParser(1, 1_000_000),
     ).default(20_000),
     option(
+      '--allow-origins <origins>',
+      'Web pages that may use etcd, such as https://admin.example, or * for all (default: none)',
+      listOf(parseOrigin),
+    ),
+    option(
       '--principal <name>',
       'The proxy’s own Mesos principal, if reading from the master needs one',
       parserOf(OPTIONS.principal.kind),
@@ -143,6 +149,7 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     dataDir: flags.dataDir ?? null,
     zone: flags.zone ?? null,
     connectionsMax: flags.maxConnections,
+    allowedOrigins: flags.allowOrigins ?? [],
     principal: flags.principal ?? null,
     secretFile: flags.secretFile ?? null,
     serviceAccount: flags.serviceAccountFile ?? null,
@@ -184,6 +191,16 @@ function parseScheduler(text: string): string {
   if (url !== null) return baseOf(url);
   throw new InvalidArgumentError(
     'It must be a comma-separated list of addresses, such as http://10.0.0.1:23400.',
+  );
+}
+
+/** Returns the origin as a browser would send it. */
+function parseOrigin(text: string): string {
+  if (text === '*') return text;
+  const url = /^https?:\/\/[^*]{1,300}$/i.test(text) ? parseHttpAddress(text, 0) : null;
+  if (url?.pathname === '/') return url.origin;
+  throw new InvalidArgumentError(
+    'It must be * or a comma-separated list of origins without a path, such as https://admin.example:8443.',
   );
 }
 

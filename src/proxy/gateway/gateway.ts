@@ -4,6 +4,7 @@ import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import { socketAddressOf } from '../members/address.ts';
 import { type Eviction, evictionOf, type KnownMember, pickMember, type Routing } from '../members/routing.ts';
 import { ignore, Link, type LinkPorts } from './link.ts';
+import { OriginCheck } from './origin-check.ts';
 
 export interface GatewayOptions {
   readonly clock: Clock;
@@ -11,6 +12,8 @@ export interface GatewayOptions {
   readonly routing: () => Routing;
   readonly writeNow: LinkPorts['writeNow'];
   readonly connectionsMax: number;
+  /** The web pages that may use etcd. Default: none. */
+  readonly allowedOrigins?: readonly string[];
 }
 
 /** How long a new client waits for a usable member. gRPC clients allow 20 seconds for connecting. */
@@ -39,7 +42,14 @@ export class Gateway {
   readonly #routes = new Set<Route>();
   /** Maps each waiting client to the time at which it is turned away. */
   readonly #waiting = new Map<Socket, number>();
-  readonly #ended = { 'old-epoch': 0, 'member-failing': 0, 'member-leaving': 0, 'no-member': 0, limit: 0 };
+  readonly #ended = {
+    'old-epoch': 0,
+    'member-failing': 0,
+    'member-leaving': 0,
+    'no-member': 0,
+    limit: 0,
+    origin: 0,
+  };
   #accepted = 0;
   #failed = 0;
   #isStopping = false;
@@ -115,9 +125,13 @@ export class Gateway {
       member.failedAtMs = this.#options.clock.monotonicMs();
       retry();
     };
-    const { writeNow } = this.#options;
+    const onRefused = (): void => {
+      this.#ended.origin += 1;
+    };
+    const { writeNow, allowedOrigins = [] } = this.#options;
+    const ports = { writeNow, onEnd, origins: new OriginCheck(allowedOrigins), onRefused };
     member.connections += 1;
-    route.links.add(new Link(client, socketAddressOf(member.address.client), { writeNow, onEnd }));
+    route.links.add(new Link(client, socketAddressOf(member.address.client), ports));
   }
 
   #routeTo(member: KnownMember, clusterId: string | null): Route {

@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { FrameTracker, GO_AWAY } from './http2-frames.ts';
+import { type OriginCheck, REFUSAL } from './origin-check.ts';
 
 /** The options for both sockets of a link. TCP keep-alive notices a peer whose host has died. */
 export const SOCKET_OPTIONS = {
@@ -13,10 +14,15 @@ export const SOCKET_OPTIONS = {
 const CONNECT_MS_MAX = 1_500;
 /** If a GOAWAY cannot be sent, a draining connection counts as idle after this much silence. */
 const IDLE_MS = 500;
+/** How long a refused client may be silent before its connection is closed. */
+const REFUSED_IDLE_MS = 1_000;
 /** All links read their member's data into this buffer, so that an idle link needs no buffer of its own. */
 const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
 
 export interface LinkPorts {
+  readonly origins: OriginCheck;
+  /** Called at most once, when `origins` has refused a request. */
+  readonly onRefused: () => void;
   /** Writes as many bytes as the socket accepts immediately, and returns their count. Keeps no reference to `bytes`. */
   readonly writeNow: (socket: Socket, bytes: Uint8Array) => number;
   /**
@@ -89,13 +95,22 @@ export class Link {
     member.on('end', () => client.destroySoon()).on('drain', () => client.resume());
     client.on('end', () => member.end()).on('drain', () => member.resume());
     client.on('data', (bytes: Buffer) => {
-      if (!this.#send(member, bytes)) client.pause();
+      if (member.destroyed) return;
+      if (!this.#ports.origins.permits(bytes)) this.#refuse();
+      else if (!this.#send(member, bytes)) client.pause();
     });
     client.on('close', () => {
       member.destroy();
       this.#ports.onEnd(this, false);
     });
     client.resume();
+  }
+
+  /** Keeps reading from the client. Closing a socket with unread data resets it, which could discard the response. */
+  #refuse(): void {
+    this.#member.destroy();
+    this.#client.end(REFUSAL).setTimeout(REFUSED_IDLE_MS, () => this.close());
+    this.#ports.onRefused();
   }
 
   /** Returns `false` to pause reading from the member until the client has caught up. */

@@ -10,6 +10,7 @@ import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { createProxy } from '../../proxy/proxy.ts';
 import { createProxyApi } from '../../proxy/proxy-api.ts';
 import { createLogger, type LogLevel } from '../log/logger.ts';
+import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
 import { listenForClients } from './client-listeners.ts';
 import { openProxyMachine } from './proxy-machine.ts';
@@ -24,10 +25,13 @@ export interface ProxyRoleOptions extends SourceOptions {
   readonly dataDir: string | null;
   readonly zone: string | null;
   readonly connectionsMax: number;
+  readonly allowedOrigins: readonly string[];
   readonly logLevel: LogLevel;
 }
 
 const STATUS_FLAGS = { host: '--listen-metrics-urls', port: '--listen-metrics-urls' };
+/** Few enough to fit into the open files that the proxy keeps for itself. */
+const STATUS_CONNECTIONS_MAX = 32;
 
 /** Runs `etcd-mesos proxy` until `signal` aborts. Rejects only during startup. */
 export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): Promise<void> {
@@ -37,9 +41,11 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
   const machine = openProxyMachine();
   const sources = await openSources(options, machine.clock, log);
   const saved = await openSavedView(savedView, machine.clock, log);
-  const { zone, connectionsMax } = options;
+  const { zone, allowedOrigins } = options;
+  const openFilesMax = readOpenFilesLimit();
+  const connectionsMax = fitConnections(options.connectionsMax, openFilesMax, log);
   const proxy = createProxy(
-    { ...machine, log, zone, connectionsMax, saved: saved.initial, save: saved.save },
+    { ...machine, log, zone, connectionsMax, allowedOrigins, saved: saved.initial, save: saved.save },
     sources,
   );
   const listeners = await listenForClients(options.listen, {
@@ -50,12 +56,15 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
   const listen = listeners.bound.map(urlOf);
   const status = (): ProxyStatus => {
     const { ready, warnings, ...rest } = proxy.status();
-    const unsaved = saved.problem();
+    const isShortOfFiles = connectionsMax < options.connectionsMax && rest.connections.ended['limit'] !== 0;
+    const shortage = `clients were turned away, because the limit of ${openFilesMax} open files allows only ${connectionsMax} connections`;
     return {
       ready: ready && !signal.aborted,
       listen,
       ...rest,
-      warnings: unsaved === null ? warnings : [...warnings, unsaved],
+      warnings: [...warnings, saved.problem(), isShortOfFiles ? shortage : null].filter(
+        (one) => one !== null,
+      ),
     };
   };
   const api = await serveStatus(options, status, log);
@@ -74,7 +83,11 @@ async function serveStatus(
 ): Promise<Pick<ApiServer, 'close'> & { readonly url: string }> {
   const app = createProxyApi(status);
   const start = async ({ host, port }: Endpoint) => {
-    const server = await startApiServer(() => app, { listen: host, port, flags: STATUS_FLAGS });
+    const server = await startApiServer(
+      () => app,
+      { listen: host, port, flags: STATUS_FLAGS },
+      STATUS_CONNECTIONS_MAX,
+    );
     return { url: urlOf({ host, port: server.port }), close: server.close };
   };
   if (statusAddress !== null) return await start(statusAddress);
