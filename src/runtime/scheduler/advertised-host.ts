@@ -1,5 +1,6 @@
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
 import { hostname } from 'node:os';
 import { isLoopback, withoutBrackets } from '../../base/http-address.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
@@ -83,11 +84,10 @@ async function systemRouteTo(host: string): Promise<string | null> {
   if (target === null) return null;
   const socket = createSocket(target.family === 6 ? 'udp6' : 'udp4');
   try {
-    return await new Promise<string>((done, reject) => {
-      socket.once('error', reject);
-      // The port does not matter, because nothing is sent.
-      socket.connect(9, target.address, () => done(socket.address().address));
-    });
+    // The port does not matter, because nothing is sent.
+    socket.connect(9, target.address);
+    await once(socket, 'connect');
+    return socket.address().address;
   } catch {
     return null;
   } finally {

@@ -1,6 +1,10 @@
 import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { advertisedHost, type RouteTo } from '../../../src/runtime/scheduler/advertised-host.ts';
+import {
+  advertisedHost,
+  type RouteTo,
+  serverAddressOf,
+} from '../../../src/runtime/scheduler/advertised-host.ts';
 
 /** Maps each host to the local address that reaches it. Unlisted hosts are unreachable. */
 const routes =
@@ -48,4 +52,12 @@ describe('the address advertised to agents', () => {
     const own = Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((one) => one.address));
     expect(own).toContain(await advertisedHost({ listen: '0.0.0.0', masterUrls }));
   });
+});
+
+it.for([
+  ['0.0.0.0', 'fd00::1', '::'],
+  ['0.0.0.0', '10.0.0.1', '0.0.0.0'],
+  ['127.0.0.1', 'fd00::1', '127.0.0.1'],
+] as const)('with --listen %s and --hostname %s, the API listens on %s', async ([given, host, listen]) => {
+  expect(await serverAddressOf({ listen: given, hostname: host, masterUrls: [] })).toEqual({ listen, host });
 });
