@@ -7,6 +7,10 @@ export const TASK_EXIT = {
   /** The program on the volume is missing or damaged. */
   needsDownload: 11,
   cannotUnpack: 12,
+  fewOpenFiles: 13,
+  /** The shell's statuses for a program that it cannot execute, and for one that it cannot find. */
+  cannotExecute: 126,
+  notFound: 127,
 } as const;
 
 /** Reads the exit status from the message of a Mesos status update. Returns `null` if the message has none. */

@@ -197,7 +197,7 @@ describe('a new seat whose tasks end soon after launch', () => {
   }
   const lostOf = (world: SmallWorld) => world.record.seats.find(({ slot }) => slot === 'etcd-2')?.lost;
 
-  it('a new seat is replaced after three failed launches if other agents work', () => {
+  it('a new seat is replaced after three failed launches', () => {
     const world = failing(2);
     world.step();
     expect(lostOf(world)).toBeNull();
@@ -218,13 +218,6 @@ describe('a new seat whose tasks end soon after launch', () => {
     expect(world.seat('etcd-2')).toMatchObject({ absentMs: 0, lost: null });
     for (let step = 0; step < 3; step += 1) world.step(4_000);
     expect(lostOf(world)).toMatchObject({ cause: 'never-launched' });
-  });
-
-  it('is kept if no supervisor runs on another agent', () => {
-    const world = failing(6);
-    for (const slot of ['etcd-0', 'etcd-1']) world.member(slot).up = false;
-    world.step();
-    expect(lostOf(world)).toBeNull();
   });
 });
 

@@ -91,6 +91,16 @@ describe('a port that another process uses', () => {
   });
 });
 
+it.for([1, 3])('a new cluster of %i forms although no member can run on its first host', (size) => {
+  const world = new BusyHosts(size);
+  world.step();
+  const first = world.record.seats.map(({ hostname }) => hostname);
+  expect(first).toHaveLength(size);
+  for (const { slot } of world.record.seats) failAlways(world, slot, 'Command exited with status 126');
+  world.until(() => world.isWhole(), 200, 1_000);
+  expect(world.record.seats.filter(({ hostname }) => first.includes(hostname))).toEqual([]);
+});
+
 describe('a member with data whose tasks end soon after each launch', () => {
   it('a member is replaced after eight failed launches, with advance warning', () => {
     const world = wholeWorld();

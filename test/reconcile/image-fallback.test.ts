@@ -144,7 +144,7 @@ test.each([true, false])(
     world.failing = (seat) => readPin(seat.pinned.artifact).etcd === '3.6.99';
     world.until(() => world.record.seats.length === 3);
     for (const { slot } of world.record.seats) world.end(slot, 'ended');
-    world.until(() => world.record.seats.some((seat) => seat.quickEnds > 2));
+    world.until(() => world.record.seats.some((seat) => seat.quickEnds > 1));
     world.spec = { ...world.spec, artifact: image('3.6.17') };
     world.until(() => world.isWhole());
     expect(world.record.seats.map((seat) => seat.pinned.artifact)).toEqual(Array(3).fill(image('3.6.17')));

@@ -45,6 +45,12 @@ const EXIT_REASONS: ReadonlyMap<number, string> = new Map([
   [TASK_EXIT.wrongChecksum, 'the downloaded tarball has the wrong checksum'],
   [TASK_EXIT.needsDownload, 'the volume has no usable copy of the program, so the next task downloads it'],
   [TASK_EXIT.cannotUnpack, 'the tarball could not be unpacked, probably because the agent’s disk is full'],
+  [TASK_EXIT.fewOpenFiles, 'the agent’s limit of open files is too low for etcd'],
+  [
+    TASK_EXIT.cannotExecute,
+    'the program cannot be executed, probably because the agent’s work directory is mounted noexec',
+  ],
+  [TASK_EXIT.notFound, 'a program or a shared library is missing on the agent'],
 ]);
 
 /** Appends an explanation of the exit code, because Mesos reports only the number. */

@@ -6,7 +6,7 @@ import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 
 /*
  * Moves a member to another host after several failed launches. Typical causes are a port conflict, a missing tool, a
- * full disk or an outdated glibc.
+ * full disk, a work directory that is mounted noexec, or an outdated glibc.
  */
 
 /** The minimum lifetime of a task. If the task terminates sooner, its launch counts as failed. */
@@ -28,7 +28,7 @@ export function whyHostFails(pass: Pass, seat: DraftSeat): string | null {
     return `another process on ${hostname} is using port ${ports.join(', ')}`;
   }
   if (taskEnd === null) return whyDisabled(pass, seat);
-  if (!hasFailedTooOften(seat) || !wouldRunElsewhere(pass, seat)) return null;
+  if (!hasFailedTooOften(seat) || !isWorthMoving(pass, seat)) return null;
   const times = seat.quickEnds === 1 ? 'once' : `${seat.quickEnds} times`;
   return `the task terminated ${times} shortly after launch on ${hostname}: ${taskEnd.message}`;
 }
@@ -49,7 +49,7 @@ function hasFailedTooOften(seat: DraftSeat): boolean {
 /** Returns a message that tells the operator what will happen if launches keep failing. */
 export function outlookOf(pass: Pass, seat: DraftSeat, hasQuorum: boolean): string {
   if (seat.lost !== null) return 'retries continue until another host has capacity for the member';
-  if (!wouldRunElsewhere(pass, seat)) {
+  if (!isWorthMoving(pass, seat)) {
     if (isDeniedLaunch(seat.taskEnd)) return 'retries continue until Mesos permits the launch';
     return 'the member will not be moved because its tarball may be at fault (no other host is running that tarball)';
   }
@@ -97,13 +97,14 @@ export function isDeniedLaunch(end: TaskEnd | null): boolean {
 }
 
 /**
- * Whether moving the member to another host is likely to help. This is true after a port conflict, or if the same
- * tarball already runs successfully on another host.
+ * Whether moving the member to another host is worth trying. A member without data has nothing to lose. One with data
+ * is moved only after a port conflict, or if the same tarball already runs successfully on another host.
  */
-function wouldRunElsewhere(pass: Pass, seat: DraftSeat): boolean {
+function isWorthMoving(pass: Pass, seat: DraftSeat): boolean {
   if (isPortConflict(seat.taskEnd?.message ?? '')) return true;
   // The master's ACLs apply to every host.
   if (isDeniedLaunch(seat.taskEnd) && seat.taskEnd?.source === 'SOURCE_MASTER') return false;
+  if (seat.data?.started !== true) return true;
   return pass.record.seats.some(
     (other) =>
       other.agentId !== seat.agentId &&
