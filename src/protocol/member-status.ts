@@ -165,6 +165,8 @@ export const memberStatusSchema = z.object({
   differs: z.boolean().default(false),
   /** The member's ports that another process is already listening on. Absent if there are none. */
   portsTaken: z.array(z.number().int()).readonly().optional(),
+  /** The limit of open files that etcd runs with. Absent if there is no limit, or the supervisor is too old. */
+  openFilesMax: z.number().int().optional(),
   /** The results of the latest defragmentation, compaction and HashKV call. Added in protocol version 2. */
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
   /** Absent if the supervisor is too old to take part in a recovery. */
