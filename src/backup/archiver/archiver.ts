@@ -16,7 +16,7 @@ import {
 } from '../upkeep/scheduled-verification.ts';
 import { type ArchiverStatus, createLagMeter } from './archiver-status.ts';
 import { watchAuth } from './auth-watch.ts';
-import { FullTaker } from './full-taker.ts';
+import { FullTaker, type FullTakerOptions } from './full-taker.ts';
 import { LogQueue, type Spooling } from './log-queue.ts';
 import { ProofTaker } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
@@ -42,7 +42,7 @@ export interface Archiver {
   status(): ArchiverStatus;
   /**
    * Takes a full backup as soon as possible. Rejects if the attempt fails or the archiver stops.
-   * @param options.verify whether to verify the backup by reading it back. Defaults to `false`.
+   * @param options.verify whether to verify the backup with a test restore. Defaults to `false`.
    */
   fullNow(reason: string, options?: { readonly verify?: boolean }): Promise<Full>;
   /**
@@ -83,6 +83,7 @@ export interface ArchiverOptions {
   readonly fullSchedule: Schedule | null;
   /** Prunes old backups after each full backup. Errors are reported but not fatal. `null` disables pruning. */
   readonly retain: ((signal: AbortSignal) => Promise<void>) | null;
+  readonly testRestore: FullTakerOptions['testRestore'];
   /** `null` disables scheduled verification. */
   readonly verification: VerificationOptions | null;
   /** Set if the epoch was created by a recovery. The first full backup is then verified and passed to `onFirstFull`. */
@@ -175,6 +176,7 @@ class RunningArchiver implements Archiver {
       connect,
       clock,
       logger,
+      testRestore: options.testRestore,
       schedule: options.fullSchedule,
       logBytesMax: limits.logBytesPerFull,
       onFirstFull: options.restored?.onFirstFull,

@@ -6,17 +6,17 @@ import type { Schedule } from '../../protocol/options/schedule.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
-import { dropFull, type Full, revisionOf, scanFulls, takeFull, verifyFull } from '../log/full.ts';
+import { dropFull, type Full, revisionOf, scanFulls, takeFull } from '../log/full.ts';
 
 export interface KnownFull extends Full {
-  /** When the backup was verified by reading it back, or `null` if this archiver has not verified it. */
+  /** When the backup passed a test restore, or `null` if this archiver has not verified it. */
   readonly verifiedAtMs: number | null;
 }
 
 export interface FullRequest {
   /** A human-readable reason for the backup. */
   readonly reason: string;
-  /** Whether to verify the backup by reading it back. */
+  /** Whether to verify the backup with a test restore. */
   readonly verify: boolean;
 }
 
@@ -33,6 +33,8 @@ export interface FullTakerOptions {
   readonly schedule: Schedule | null;
   /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
   readonly logBytesMax: number | null;
+  /** Runs `testRestore` of recovery-restore.ts, wherever there is room for it. */
+  readonly testRestore: (archive: Archive, full: Full, signal: AbortSignal) => Promise<string | null>;
   /** See `ArchiverOptions.restored`. */
   readonly onFirstFull?: ((full: Full) => void) | undefined;
   /** Called after each full backup, with the signal that was passed to {@link FullTaker.run}. */
@@ -224,7 +226,7 @@ export class FullTaker {
   }
 
   async #takeOne(reason: string, signal: AbortSignal): Promise<void> {
-    const { logger } = this.#options;
+    const { clock, logger } = this.#options;
     const requests = this.#requests;
     this.#requests = [];
     const neededBefore = this.#needs;
@@ -233,21 +235,25 @@ export class FullTaker {
     const bytesBefore = this.#logBytes;
     try {
       const taken = await this.#takeFromMember(reason, signal);
-      const full = { ...taken, verifiedAtMs: verify ? await this.#verify(taken, signal) : null };
+      // Keep a backup that fails its test restore. The fault may lie with the scheduler's disk or with this release.
+      const failure = verify ? await this.#verify(taken, signal) : null;
+      const isVerified = verify && failure === null;
+      const full = { ...taken, verifiedAtMs: isVerified ? clock.wallMs() : null };
       [this.#lastFull, this.#countedFromMs] = [full, Number.POSITIVE_INFINITY];
       this.#logBytes -= bytesBefore;
-      this.#problem = null;
+      this.#problem = failure?.message ?? null;
       const { revision, sizeBytes } = full.document;
       logger.info('a full backup was taken', {
         name: full.name,
         revision,
         sizeBytes,
         reason,
-        verified: verify,
+        verified: isVerified,
       });
       this.#needs = this.#needs.filter((need) => !need.isMet(full, neededBefore.includes(need)));
-      onFirst?.(full);
-      for (const { settle } of requests) settle(full);
+      if (failure === null) onFirst?.(full);
+      else logger.warn('failed to verify a full backup', { problem: failure.message });
+      for (const { settle } of requests) settle(failure ?? full);
     } catch (error) {
       this.#problem = `the full backup failed: ${describeError(error)}`;
       if (!signal.aborted) logger.warn('failed to take a full backup', { reason, problem: this.#problem });
@@ -268,15 +274,17 @@ export class FullTaker {
     }
   }
 
-  /** Verifies the backup and returns the time of verification. Deletes the backup if it is damaged. */
-  async #verify(full: Full, signal: AbortSignal): Promise<number> {
-    const { archive, clock } = this.#options;
-    try {
-      await verifyFull(archive, full, signal);
-    } catch (error) {
+  /** Returns why the backup is not verified, or `null` if it is. Deletes the backup and rejects if it is damaged. */
+  async #verify(full: Full, signal: AbortSignal): Promise<ArchiveError | null> {
+    const { archive, testRestore } = this.#options;
+    const problem = await testRestore(archive, full, signal).catch(async (error: unknown) => {
       if (error instanceof ArchiveError) await dropFull(archive, full, signal);
       throw error;
-    }
-    return clock.wallMs();
+    });
+    if (problem === null) return null;
+    return new ArchiveError(
+      'unverified',
+      `full backup ${full.name} was stored, but is not verified: ${problem}`,
+    );
   }
 }

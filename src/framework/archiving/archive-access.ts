@@ -27,6 +27,8 @@ export interface ArchiveAccess {
   readonly fullSchedule: Schedule | null;
   /** Removes old backups. If `null`, all backups are kept. */
   readonly retain: ((archive: Archive, signal: AbortSignal) => Promise<void>) | null;
+  /** Verifies a new full backup. */
+  readonly testRestore: ArchiverOptions['testRestore'];
   /** Test-restores the archive and checks the data against the recorded hashes. `null` disables verification. */
   readonly verification: {
     /** If `null`, verification runs only on request. */

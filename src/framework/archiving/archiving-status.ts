@@ -78,6 +78,7 @@ function publishedOf(
             startedAtMs: lastFull.document.startedAtMs,
             sizeBytes: lastFull.document.sizeBytes,
             verifiedAtMs: lastFull.verifiedAtMs,
+            hasUnknownFormat: lastFull.document.revision === null,
           },
     fullWanted: numbers?.fullWanted ?? null,
     nextFullAtMs: numbers?.nextFullAtMs ?? null,

@@ -40,7 +40,7 @@ export interface Archiving {
   /** Called before a new cluster is created. See {@link assertNothingArchived}. */
   assertNoArchive(signal: AbortSignal): Promise<void>;
   /**
-   * Takes a full backup and verifies it by reading it back. Does not retry on failure. Rejects with an `ArchiveError`
+   * Takes a full backup and verifies it with a test restore. Does not retry on failure. Rejects with an `ArchiveError`
    * (`missing`) if the archiver is not running.
    */
   fullNow(reason: string): Promise<Full>;

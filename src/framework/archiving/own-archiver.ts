@@ -58,6 +58,7 @@ export function startOwnArchiver(
       spool: access.openSpool,
       fullSchedule: access.fullSchedule,
       retain: retain === null ? null : async (within) => await retain(archive, within),
+      testRestore: access.testRestore,
       verification:
         verification === null
           ? null

@@ -1,10 +1,12 @@
+import { ArchiveError } from '../../backup/errors.ts';
 import type { Full } from '../../backup/log/full.ts';
+import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { VerifiedFull } from '../../reconcile/observation.ts';
 
 export interface VerifiedFullsOptions {
-  /** Takes a full backup and verifies it by reading it back. Does not retry on failure. */
+  /** Takes a full backup and verifies it with a test restore. Does not retry on failure. */
   readonly take: (reason: string) => Promise<Full>;
   readonly currentRollout: () => string | null;
   readonly clock: Clock;
@@ -25,17 +27,21 @@ export interface VerifiedFulls {
 
 /** The minimum interval between attempts after a failed backup. */
 const RETRY_MS = 30_000;
+/** Backups that fail their test restore stay in the archive, so the interval after them grows up to this limit. */
+const RETRY_MAX_MS = 6 * 3_600_000;
 
 export function createVerifiedFulls(options: VerifiedFullsOptions): VerifiedFulls {
   const { clock, log } = options;
   let newest: VerifiedFull | null = null;
   let askedAtMs = Number.NEGATIVE_INFINITY;
   let isAsking = false;
+  let unverified = 0;
 
   const now = async (reason: string): Promise<Full> => {
     const rollout = options.currentRollout();
     const full = await options.take(reason);
     newest = { finishedAtMs: full.document.finishedAtMs, rollout };
+    unverified = 0;
     return full;
   };
   const takeWanted = async (reason: string): Promise<void> => {
@@ -45,6 +51,7 @@ export function createVerifiedFulls(options: VerifiedFullsOptions): VerifiedFull
       await now(reason);
       askedAtMs = Number.NEGATIVE_INFINITY;
     } catch (error) {
+      if (error instanceof ArchiveError && error.code === 'unverified') unverified += 1;
       log.warn('failed to take a required full backup', { reason, error: describeError(error) });
     } finally {
       isAsking = false;
@@ -55,7 +62,8 @@ export function createVerifiedFulls(options: VerifiedFullsOptions): VerifiedFull
   return {
     now,
     want: (reason) => {
-      if (isAsking || clock.monotonicMs() - askedAtMs < RETRY_MS) return;
+      const retryMs = backoffMs(unverified + 1, RETRY_MS, RETRY_MAX_MS);
+      if (isAsking || clock.monotonicMs() - askedAtMs < retryMs) return;
       void takeWanted(reason);
     },
     add: (full) => {

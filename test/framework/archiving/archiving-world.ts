@@ -4,6 +4,7 @@ import { type ConfiguredArchiving, createArchiving } from '../../../src/framewor
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
 import { createFakeMember, FAKE_CLUSTER, type FakeMember } from '../../backup/fake-member.ts';
+import { readBackOnly } from '../../backup/test-restores.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { createVirtualClock, type VirtualClock } from '../../sim/virtual-clock.ts';
@@ -60,6 +61,7 @@ export function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
       fullSchedule: null,
       retain: null,
       verification: null,
+      testRestore: readBackOnly,
       ...changes,
     };
     const archiving = createArchiving({
