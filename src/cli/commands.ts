@@ -129,3 +129,13 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: () => import('./local/local.ts'),
   },
 ];
+
+/** The commands of `dcos etcd`. */
+export const DCOS_COMMANDS: readonly CommandEntry[] = [
+  {
+    name: 'describe',
+    summary: 'Print the service’s package options, including the defaults',
+    load: () => import('./dcos/describe.ts'),
+  },
+  ...COMMANDS.filter((entry) => entry.isService !== true),
+];

@@ -2,7 +2,7 @@ import { Command, CommanderError } from 'commander';
 import { BUILD_ID, VERSION } from '../base/build.ts';
 import { printable } from '../base/printable-text.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
-import { COMMANDS } from './commands.ts';
+import { COMMANDS, DCOS_COMMANDS } from './commands.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
 /** `dcos/launcher.sh` passes this as the first argument. */
@@ -14,7 +14,7 @@ await main(process.argv.slice(2));
 async function main(args: readonly string[]): Promise<void> {
   const isDcos = args[0] === AS_DCOS_SUBCOMMAND;
   const words = isDcos ? args.slice(1) : args;
-  const entries = isDcos ? COMMANDS.filter((entry) => entry.isService !== true) : COMMANDS;
+  const entries = isDcos ? DCOS_COMMANDS : COMMANDS;
   const program = new Command('etcd-mesos')
     .description('Runs an etcd cluster on Apache Mesos and DC/OS.')
     .version(

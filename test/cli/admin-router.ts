@@ -16,10 +16,14 @@ export interface AdminRouter {
   close(): Promise<void>;
 }
 
-/** @param upstream returns the URL of the service's scheduler, or a status for the router to respond with */
+/**
+ * @param upstream returns the URL of the service's scheduler, or a status for the router to respond with
+ * @param cosmos the URL of the package manager
+ */
 export async function startAdminRouter(
   service: string,
   upstream: () => string | number,
+  cosmos?: string,
 ): Promise<AdminRouter> {
   const certificates = await makeCertificates('IP:127.0.0.1');
   const { key, certificate: cert, caFile } = certificates;
@@ -33,10 +37,11 @@ export async function startAdminRouter(
       else response.writeHead(status, { location: '/elsewhere' }).end(`<html><h1>${status}</h1></html>`);
     };
     if (headers.authorization !== `token=${LOGIN}`) return refuse(401);
-    const target = path.startsWith(`${prefix}/`) ? upstream() : 404;
+    const isForService = path.startsWith(`${prefix}/`);
+    const target = isForService ? upstream() : (cosmos ?? 404);
     if (typeof target === 'number') return refuse(target);
     const options = { method, headers: { ...headers, 'x-forwarded-for': '127.0.0.1' }, agent: false };
-    const forwarded = forward(target + path.slice(prefix.length), options, (answer) => {
+    const forwarded = forward(target + path.slice(isForService ? prefix.length : 0), options, (answer) => {
       pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => undefined);
     });
     request.pipe(forwarded.on('error', () => refuse(502)));

@@ -2,10 +2,11 @@ import { Command } from 'commander';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { COMMANDS } from '../../src/cli/commands.ts';
+import { addPackageUpdate } from '../../src/cli/dcos/package-update.ts';
 import { OPTION_KEYS, optionSpec } from '../../src/protocol/options/options.ts';
 import { parse, readProject } from '../tidy/project-files.ts';
 
-/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, dcos or the Mesos agent. */
+/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, dcos, tar or the Mesos agent. */
 const OTHER_OPTIONS = [
   '--app-id',
   '--bump-revision',
@@ -14,6 +15,8 @@ const OTHER_OPTIONS = [
   '--executor_registration_timeout',
   '--force-new-cluster',
   '--mark-compacted',
+  '--no-same-owner',
+  '--no-same-permissions',
 ];
 
 test('every option mentioned in a message exists', async () => {
@@ -29,6 +32,9 @@ test('every option mentioned in a message exists', async () => {
     (await load()).register(command);
     for (const name of optionsOf(command)) known.add(name);
   }
+  const ofDcos = new Command();
+  addPackageUpdate(ofDcos, ofDcos);
+  for (const name of optionsOf(ofDcos)) known.add(name);
   const unknown = readProject()
     .filter(({ path, text }) => path.startsWith('src/') && path.endsWith('.ts') && text.includes(' --'))
     .flatMap((file) =>

@@ -1,7 +1,11 @@
+import { assert } from '../../base/assert.ts';
+import type { DcosService } from '../../runtime/http/cosmos.ts';
 import type { SchedulerRoute } from '../../runtime/http/scheduler-client.ts';
 
 /** What the commands do differently when the program runs as `dcos etcd`. */
 export interface DcosMode {
+  /** Finds the attached cluster and the selected service. */
+  service(): Promise<DcosService>;
   /** Finds the route to the selected service through the Admin Router. */
   route(): Promise<SchedulerRoute>;
   /** Turns the `etcd-mesos` commands in a message into `dcos etcd` commands for the selected service. */
@@ -18,6 +22,11 @@ export function enterDcosMode(mode: DcosMode): void {
 /** Returns `null` if the program runs as `etcd-mesos`. */
 export function dcosMode(): DcosMode | null {
   return current;
+}
+
+export async function selectedService(): Promise<DcosService> {
+  assert(current !== null, 'only commands of dcos etcd have a service');
+  return await current.service();
 }
 
 /** In DC/OS mode, changes the commands in a message to `dcos etcd …`. Do not use this on JSON or other data. */

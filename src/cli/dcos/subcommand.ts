@@ -1,6 +1,7 @@
 import { type Command, CommanderError, Option } from 'commander';
 import { OPTIONS } from '../../protocol/options/options.ts';
 import { adminRouterRoute } from '../../runtime/http/admin-router.ts';
+import type { DcosService } from '../../runtime/http/cosmos.ts';
 import { configuredCluster, configuredService } from '../../runtime/http/dcos-settings.ts';
 import type { CommandEntry } from '../commands.ts';
 import { enterDcosMode, withOwnCommands } from '../common/dcos-mode.ts';
@@ -63,10 +64,15 @@ export function becomeSubcommand(
     `(?<![\\w/-])etcd-mesos(?= (${entries.map(({ name }) => name).join('|')})\\b)`,
     'g',
   );
+  const findService = async (): Promise<DcosService> => {
+    const [cluster, name] = await Promise.all([configuredCluster(process.env), chosenService()]);
+    return { cluster, name: name ?? DEFAULT_SERVICE };
+  };
   enterDcosMode({
+    service: findService,
     route: async () => {
-      const [cluster, service] = await Promise.all([configuredCluster(process.env), chosenService()]);
-      return adminRouterRoute(cluster, service ?? DEFAULT_SERVICE);
+      const { cluster, name } = await findService();
+      return adminRouterRoute(cluster, name);
     },
     reword: (message) => {
       // After an invalid option, `permissions` suggests `scheduler --help`. But `dcos etcd` has no `scheduler` command.

@@ -1,5 +1,12 @@
 import type { Command } from 'commander';
+import { dcosMode } from '../common/dcos-mode.ts';
 import { addQueryOptions, type QueryFlags } from '../common/scheduler-flags.ts';
+import {
+  addPackageUpdate,
+  isPackageUpdate,
+  type PackageUpdateFlags,
+  updatePackage,
+} from '../dcos/package-update.ts';
 import { addOperationOptions } from './operation.ts';
 import { commandPlan, FORCE, type PlanFlags, showPlan } from './plan.ts';
 
@@ -11,6 +18,7 @@ export function register(command: Command): void {
   for (const { verb, about } of VERBS) {
     const change = command.command(verb).description(about);
     if (verb === 'start') change.option('--force', FORCE);
+    if (verb === 'start' && dcosMode() !== null) addPackageUpdate(command, change);
     addOperationOptions(change, { waits: false })
       .addHelpText(
         'after',
@@ -18,7 +26,10 @@ export function register(command: Command): void {
 Exit code with --wait: 0 if all members are updated, 1 if the update has failed
 or is waiting for confirmation.`,
       )
-      .action(async (flags: PlanFlags) => await commandPlan('update', verb, { flags }));
+      .action(async (flags: PlanFlags & PackageUpdateFlags) => {
+        if (isPackageUpdate(flags)) await updatePackage(flags, change);
+        else await commandPlan('update', verb, { flags });
+      });
   }
 }
 

@@ -13,7 +13,8 @@ export interface DcosCluster {
 
 /** Uses absolute paths, because Mesos does not pass the image's PATH to `dcos task exec`. */
 const IN_TASK = `dcos task exec <scheduler task> ${IMAGE_LAYOUT.node} ${IMAGE_LAYOUT.entry} <command>`;
-const FIND_SERVICE = 'Run dcos package list to see the installed services, and select one with --name.';
+export const FIND_SERVICE =
+  'Run dcos package list to see the installed services, and select one with --name.';
 
 /**
  * Creates the route to a scheduler behind DC/OS's Admin Router.
@@ -39,16 +40,18 @@ export function adminRouterRoute({ url, login, tls }: DcosCluster, service: stri
   };
 }
 
+export function notLoggedIn(): SchedulerClientError {
+  return new SchedulerClientError(
+    'not-logged-in',
+    'you are not logged in to DC/OS, or your login has expired',
+    {
+      hint: 'Run dcos auth login.',
+    },
+  );
+}
+
 function routerError(service: string, status: number, method: string): SchedulerClientError | null {
-  if (status === 401) {
-    return new SchedulerClientError(
-      'not-logged-in',
-      'you are not logged in to DC/OS, or your login has expired',
-      {
-        hint: 'Run dcos auth login.',
-      },
-    );
-  }
+  if (status === 401) return notLoggedIn();
   // The Admin Router checks permissions first, so a 403 can also mean that the service does not exist.
   if (status === 403) {
     return new SchedulerClientError('unreachable', `DC/OS denies you access to the service ${service}`, {

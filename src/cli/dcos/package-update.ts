@@ -1,0 +1,59 @@
+import { type Command, Option } from 'commander';
+import { describeError } from '../../base/errors.ts';
+import { describeService, updateService } from '../../runtime/http/cosmos.ts';
+import { readPackageOptions } from '../../runtime/machine/package-options.ts';
+import { selectedService } from '../common/dcos-mode.ts';
+import { prettyJson, printLine } from '../common/output.ts';
+
+/* The parts of `dcos etcd update` that go to the DC/OS package manager. They mirror those of other DC/OS services. */
+
+export interface PackageUpdateFlags {
+  readonly options?: string;
+  readonly packageVersion?: string;
+  readonly replace?: true;
+  readonly json?: true;
+}
+
+export function addPackageUpdate(update: Command, start: Command): void {
+  // These flags are for the running scheduler, which a package update replaces.
+  const ofScheduler = ['force', 'wait'];
+  for (const option of [
+    new Option(
+      '--options <file>',
+      'Restart the scheduler with the package options in this JSON file, or in stdin',
+    ),
+    new Option('--package-version <version>', 'Restart the scheduler from this version of the package'),
+    new Option('--replace', 'Drop the stored options instead of merging --options into them'),
+  ]) {
+    start.addOption(option.conflicts(ofScheduler));
+  }
+  update
+    .command('package-versions')
+    .description('Show the package’s version, and the versions that DC/OS can update it to')
+    .action(async () => {
+      const { package: installed, upgradesTo, downgradesTo } = await describeService(await selectedService());
+      printLine(`Current package version: ${installed.version}`);
+      printLine(`Upgrades: ${upgradesTo.join(', ') || 'none'}`);
+      printLine(`Downgrades: ${downgradesTo.join(', ') || 'none'}`);
+    });
+}
+
+export function isPackageUpdate({ options, packageVersion, replace }: PackageUpdateFlags): boolean {
+  return (options ?? packageVersion ?? replace) !== undefined;
+}
+
+export async function updatePackage(flags: PackageUpdateFlags, start: Command): Promise<void> {
+  const { options: file, packageVersion, replace = false } = flags;
+  if (replace && file === undefined)
+    start.error('error: --replace needs --options, or it would reset every option');
+  const options =
+    file === undefined
+      ? undefined
+      : await readPackageOptions(file).catch((error: unknown) =>
+          start.error(`error: --options ${file} cannot be used: ${describeError(error)}`),
+        );
+  const response = await updateService(await selectedService(), { options, packageVersion, replace });
+  if (flags.json === true) process.stdout.write(`${prettyJson(response)}\n`);
+  else
+    printLine('Update started. Once the scheduler has restarted, follow it with etcd-mesos update status.');
+}

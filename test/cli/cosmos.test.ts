@@ -1,0 +1,181 @@
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { Hono } from 'hono';
+import { afterAll, beforeAll, beforeEach, describe, expect, type TestContext, test } from 'vitest';
+import { merge } from '../../scripts/package/render.ts';
+import { type ApiServer, startApiServer } from '../../src/runtime/scheduler/api-server.ts';
+import { PROGRAM } from '../built-program.ts';
+import { lacks } from '../needs.ts';
+import { temporaryDirectory } from '../proxy/proxy-process.ts';
+import { type AdminRouter, startAdminRouter } from './admin-router.ts';
+import { runCli } from './run-cli.ts';
+
+interface Request {
+  readonly appId: string;
+  readonly options?: object;
+  readonly replace?: boolean;
+  readonly packageVersion?: string;
+}
+
+const DEFAULTS = { node: { count: 3, mem: 2048 } };
+const INSTALLED = { service: { name: '/team/etcd' }, node: { mem: 4096 } };
+const DCOS_ETCD = ['--as-dcos-subcommand', '--name=/team/etcd'];
+
+let stored: object | null;
+let failure: Response | null;
+
+/** The two service endpoints of Cosmos. Like the original, they insist on their media types and on `replace`. */
+const cosmos = new Hono().post('/cosmos/service/:action', async ({ req }) => {
+  const action = req.param('action');
+  const mediaType = (part: string) =>
+    `application/vnd.dcos.service.${action}-${part}+json;charset=utf-8;version=v1`;
+  if (req.header('content-type') !== mediaType('request') || req.header('accept') !== mediaType('response')) {
+    return refusal('not_valid', 'wrong media type');
+  }
+  const { appId, options = {}, replace, packageVersion = '1.0' } = await req.json<Request>();
+  if (failure !== null) return failure;
+  if (appId !== '/team/etcd') return refusal('MarathonAppNotFound', `no app ${appId}`);
+  const answer = (fields: object) =>
+    Response.json({
+      package: { version: '1.0' },
+      resolvedOptions: stored && merge(DEFAULTS, stored),
+      ...fields,
+    });
+  if (action === 'describe') return answer({ upgradesTo: ['1.1', '1.2'], downgradesTo: [] });
+  if (replace === undefined) return refusal('not_parsed', 'replace is missing');
+  if (packageVersion !== '1.0') return refusal('VersionUpgradeNotSupportedInOpen', 'only in Enterprise');
+  stored = replace ? options : merge(stored ?? {}, options);
+  return answer({ marathonDeploymentId: 'deployment-1' });
+});
+
+function refusal(type: string, message: string, data: object | null = null): Response {
+  return Response.json({ type, message, data }, { status: 400 });
+}
+
+function optionsFile(context: TestContext, text: string): string {
+  const file = join(temporaryDirectory(context), 'options.json');
+  writeFileSync(file, text);
+  return `--options=${file}`;
+}
+
+describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
+  let server: ApiServer;
+  let router: AdminRouter;
+  const dcosEtcd = (...args: readonly string[]) => runCli([...DCOS_ETCD, ...args], router.environment);
+
+  beforeAll(async () => {
+    server = await startApiServer(() => cosmos, { listen: '127.0.0.1', port: 0 });
+    // The scheduler is down, as it is after a bad option.
+    router = await startAdminRouter('team/etcd', () => 502, `http://127.0.0.1:${server.port}`);
+  });
+  beforeEach(() => {
+    [stored, failure] = [INSTALLED, null];
+    router.requests.length = 0;
+  });
+  afterAll(async () => {
+    await router.close();
+    await server.close();
+  });
+
+  test('update start merges the options, and describe prints them with the defaults', async (context) => {
+    const update = await dcosEtcd('update', 'start', optionsFile(context, '{"node": {"count": 5}}'));
+    expect(update).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('dcos etcd --name=/team/etcd update status'),
+    });
+    expect(JSON.parse((await dcosEtcd('describe')).stdout)).toEqual({
+      ...INSTALLED,
+      node: { count: 5, mem: 4096 },
+    });
+  });
+
+  test('--replace drops the stored options, and the options can come from stdin', async () => {
+    const args = [PROGRAM, ...DCOS_ETCD, 'update', 'start', '--options=stdin', '--replace', '--json'];
+    const running = promisify(execFile)(process.execPath, args, {
+      env: { ...router.environment, ETCD_MESOS_API_TOKEN: 'secret' },
+    });
+    running.child.stdin?.end('{"node": {"count": 5}}');
+    expect(JSON.parse((await running).stdout)).toMatchObject({ marathonDeploymentId: 'deployment-1' });
+    expect(stored).toEqual({ node: { count: 5 } });
+    expect(JSON.stringify(router.requests)).not.toContain('secret');
+  });
+
+  test('update start without package options goes to the scheduler', async () => {
+    await dcosEtcd('update', 'start');
+    expect(router.requests).toMatchObject([{ line: 'POST /service/team/etcd/v1/plans/update/start' }]);
+  });
+
+  test('package-versions lists the versions, and --package-version asks for one', async () => {
+    expect((await dcosEtcd('update', 'package-versions')).stdout).toBe(
+      'Current package version: 1.0\nUpgrades: 1.1, 1.2\nDowngrades: none\n',
+    );
+    expect(await dcosEtcd('update', 'start', '--package-version=1.1')).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/only in Enterprise\n.*how to install a new release/),
+    });
+  });
+
+  test.for([
+    ['[]', [], 'must contain a JSON object'],
+    ['{"service": {"api_token": hunter2}}', [], /line 1 column 27 has an unexpected h\n/],
+    ['{}', ['--wait'], 'cannot be used with'],
+    [null, ['--options=/no/such/file'], '/no/such/file cannot be used'],
+    [null, ['--replace'], '--replace needs --options'],
+  ] as const)('the options %s with %j are not sent', async ([text, flags, message], context) => {
+    const file = text === null ? [] : [optionsFile(context, text)];
+    expect(await dcosEtcd('update', 'start', ...file, ...flags)).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(message),
+    });
+    expect(router.requests).toEqual([]);
+  });
+
+  test('each violation of the schema is shown, also that of a rule about several options', async (context) => {
+    const report = (keyword: string, message: string, more = {}) => ({
+      keyword,
+      message,
+      instance: { pointer: '' },
+      ...more,
+    });
+    const anyOf = report('anyOf', 'no match', {
+      reports: { 0: [report('required', 'Set a or b')], 1: [report('not', 'matched')] },
+    });
+    const errors = [
+      report('enum', 'is not odd', { instance: { pointer: '/node/count' } }),
+      report('allOf', 'no match', { reports: { '/allOf/0': [], '/allOf/1': [anyOf] } }),
+    ];
+    failure = refusal('JsonSchemaMismatch', 'invalid options', { errors });
+    expect((await dcosEtcd('update', 'start', optionsFile(context, '{}'))).stderr).toContain(
+      'invalid options\n  node.count: is not odd\n  Set a or b\n  Nothing was changed.',
+    );
+  });
+
+  test.for([
+    [401, 'dcos auth login'],
+    [403, 'Ask an administrator'],
+    [200, 'may have been applied'],
+    [504, 'may have been applied'],
+  ] as const)('a page with the status %i is explained', async ([status, hint], context) => {
+    failure = new Response('<html><h1>A page</h1></html>', { status });
+    expect(await dcosEtcd('update', 'start', optionsFile(context, '{}'))).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr: expect.stringContaining(hint),
+    });
+    expect(router.requests).toHaveLength(1);
+  });
+
+  test('describe fails for an unknown service, and for one without stored options', async () => {
+    expect(await dcosEtcd('describe', '--name=other')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('dcos package list'),
+    });
+    stored = null;
+    expect(await dcosEtcd('describe')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('has not stored the options'),
+    });
+  });
+});
