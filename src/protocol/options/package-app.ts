@@ -1,6 +1,11 @@
 import { excerpt } from '../../base/printable-text.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 
+/** The package's default path in ZooKeeper. */
+export const PACKAGE_ZK_PATH = '/etcd-mesos';
+/** In this variable, the package's app names the default path of earlier releases. */
+export const FORMER_PATH_VARIABLE = 'FORMER_ZK_PATH';
+
 /**
  * Checks that the DC/OS package's Marathon app has the same name as its service. `dcos package install --app-id`
  * renames only the app. Two apps with the same service name would then share one cluster, and uninstalling either would

@@ -1,11 +1,19 @@
 import { assert } from '../../base/assert.ts';
+import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { isZooKeeperUrl, parseZooKeeperUrl, type ZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import { SchedulerError } from '../../framework/scheduler-error.ts';
 import { createFixedMasterSource, type MasterSource } from '../../mesos/master-source.ts';
 import { createZooKeeperMasters } from '../../mesos/zookeeper-masters.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { createZooKeeper } from '../../zookeeper/client.ts';
-import type { DigestCredentials, ZooKeeper } from '../../zookeeper/port.ts';
+import { isCode } from '../../zookeeper/errors.ts';
+import {
+  type DigestCredentials,
+  SESSION_WAIT_MS,
+  type ZooKeeper,
+  type ZooKeeperSession,
+} from '../../zookeeper/port.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { createSockets } from '../machine/sockets.ts';
@@ -53,6 +61,34 @@ export function connectZooKeeper(
     sessionTimeoutMs,
     credentials,
   });
+}
+
+/**
+ * Waits for the first session. Returns `null` if `signal` aborts.
+ * @param timeoutMs the time after which this rejects with a `SchedulerError`, or 0 to wait forever
+ */
+export async function awaitSession(
+  zooKeeper: ZooKeeper,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<ZooKeeperSession | null> {
+  for (;;) {
+    try {
+      return await zooKeeper.session({ signal, waitMs: timeoutMs || SESSION_WAIT_MS });
+    } catch (cause) {
+      if (isCode(cause, 'aborted')) return null;
+      if (!isCode(cause, 'not-connected')) throw cause;
+      if (timeoutMs === 0) continue;
+      throw new SchedulerError(
+        'no-master',
+        `cannot determine which scheduler is active: ${describeError(cause)}`,
+        {
+          cause,
+          hint: 'Check --zk-framework-persist, or raise --master-timeout.',
+        },
+      );
+    }
+  }
 }
 
 export function mastersOf(

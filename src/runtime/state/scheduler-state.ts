@@ -1,8 +1,6 @@
-import { describeError } from '../../base/errors.ts';
 import type { Leadership, Logger, StateStore } from '../../base/ports.ts';
 import { parseZooKeeperUrl, type ZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import type { OldNode } from '../../framework/adoption/old-cluster.ts';
-import { SchedulerError } from '../../framework/scheduler-error.ts';
 import type { MasterSource } from '../../mesos/master-source.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import { orderKeyFileIn } from '../../protocol/options/option-defaults.ts';
@@ -10,12 +8,11 @@ import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { createElection } from '../../zookeeper/election.ts';
 import { createEndpointsNode, type EndpointsNode } from '../../zookeeper/endpoints-node.ts';
-import { isCode } from '../../zookeeper/errors.ts';
 import { frameworkNodes } from '../../zookeeper/nodes.ts';
 import { forgetFramework } from '../../zookeeper/tree.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
-import { createEnsembles, type Ensembles, mastersOf, validZooKeeperUrl } from './ensembles.ts';
+import { awaitSession, createEnsembles, type Ensembles, mastersOf, validZooKeeperUrl } from './ensembles.ts';
 import { openFileStateStore, readRecordIn } from './file-state-store.ts';
 import { findOldNodes } from './old-nodes.ts';
 import { openOrderKey } from './order-key-file.ts';
@@ -178,21 +175,7 @@ async function openStateInZooKeeper(
     election: (ownUrl) => createElection({ ...shared, url: ownUrl }),
     endpointsNode: createEndpointsNode(shared),
     connected: async (signal) => {
-      if (masterTimeoutMs === 0) return;
-      try {
-        await zooKeeper.session({ signal, waitMs: masterTimeoutMs });
-      } catch (cause) {
-        if (isCode(cause, 'aborted')) return;
-        if (!isCode(cause, 'not-connected')) throw cause;
-        throw new SchedulerError(
-          'no-master',
-          `cannot determine which scheduler is active: ${describeError(cause)}`,
-          {
-            cause,
-            hint: 'Check --zk-framework-persist, or raise --master-timeout.',
-          },
-        );
-      }
+      if (masterTimeoutMs > 0) await awaitSession(zooKeeper, masterTimeoutMs, signal);
     },
     rememberOrderKey: async () => {
       if (!fromFile) await keyNode.remember();
