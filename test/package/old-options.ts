@@ -1,9 +1,10 @@
+import type { TestContext } from 'vitest';
 import { defaultsOf } from '../../scripts/package/render.ts';
 import { universeSchema } from './universe-data.ts';
 
 /** Returns every option of an old revision with its default, as the DC/OS web interface would export it. */
-export function oldDefaults(revision: number): object {
-  return defaultsOf(universeSchema(`config-${revision}.json`));
+export function oldDefaults(context: TestContext, revision: number): object {
+  return defaultsOf(universeSchema(context, `config-${revision}.json`));
 }
 
 /** The settings in marathon.json of mesosphere/etcd-mesos that are also package options, with ZooKeeper on DC/OS. */

@@ -2,17 +2,20 @@ import { expect, test } from 'vitest';
 import { nested, renderApp, schedulerOptions } from './cosmos.ts';
 import { EXAMPLES_OF_2019, oldDefaults } from './old-options.ts';
 
-test.for([0, 1])('the defaults of revision %i map, and the scheduler gets enough memory', (revision) => {
-  expect(renderApp(oldDefaults(revision))).toMatchObject({ id: 'etcd', cpus: 0.2, mem: 1024 });
-  expect(schedulerOptions(oldDefaults(revision))).toMatchObject({
-    size: 3,
-    diskMb: 4096,
-    autoReseed: 'terminal',
-  });
-});
+test.for([0, 1])(
+  'the defaults of revision %i map, and the scheduler gets enough memory',
+  (revision, context) => {
+    expect(renderApp(oldDefaults(context, revision))).toMatchObject({ id: 'etcd', cpus: 0.2, mem: 1024 });
+    expect(schedulerOptions(oldDefaults(context, revision))).toMatchObject({
+      size: 3,
+      diskMb: 4096,
+      autoReseed: 'terminal',
+    });
+  },
+);
 
-test('the defaults of revision 2 map, and the members get enough disk', () => {
-  expect(schedulerOptions(oldDefaults(2))).toMatchObject({
+test('the defaults of revision 2 map, and the members get enough disk', (context) => {
+  expect(schedulerOptions(oldDefaults(context, 2))).toMatchObject({
     user: 'root',
     memMb: 256,
     diskMb: 6656,

@@ -3,7 +3,6 @@ import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { IMAGE_LAYOUT } from '../../../src/protocol/image-layout.ts';
 import { createSchedulerClient, type SchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
 import { type MarathonApp, renderApp } from '../../package/cosmos.ts';
-import { oldDefaults } from '../../package/old-options.ts';
 import { until } from '../../wait.ts';
 import { docker } from '../docker-command.ts';
 import { IMAGE, prepareImage } from '../image.ts';
@@ -19,9 +18,10 @@ if (missing !== null) console.log(`skipped: ${missing}`);
 const TOKEN = 'the-token-of-this-test';
 const WITHOUT_IMAGES = 'agent-3';
 const LIMIT_MS = 240_000;
-/** The defaults of revision 2 have fixed ports, which three members can use only on separate hosts. */
+/** Revision 2 had fixed ports by default, which three members can use only on separate hosts. */
 const OPTIONS = {
-  ...oldDefaults(2),
+  node: { cpus: 1.0, mem: 256 },
+  etcd: { client_port: 2379, peer_port: 2380 },
   service: { api_token: TOKEN },
   mesos: { master: MASTER },
   recovery: { unreachable_timeout_seconds: 5 },

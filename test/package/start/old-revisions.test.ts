@@ -9,30 +9,26 @@ import { EXAMPLE_OF_2015, EXAMPLES_OF_2019, oldDefaults } from '../old-options.t
 import { startStrictMode } from './strict-mode.ts';
 import { AGENT, awaitMembers, startTestDcos } from './test-dcos.ts';
 
-test.for([
-  ['the defaults of revision 0', oldDefaults(0)],
-  ['the defaults of revision 1', oldDefaults(1)],
+test.for<[string, number | null, object]>([
+  ['the defaults of revision 0', 0, {}],
+  ['the defaults of revision 1', 1, {}],
   // Only one member per machine can use the fixed ports, so they have their own test below.
-  [
-    'the defaults of revision 2, on any ports',
-    merge(oldDefaults(2), { etcd: { client_port: 0, peer_port: 0 } }),
-  ],
-  ['the example of mesosphere/etcd-mesos', EXAMPLE_OF_2015],
-  [
-    'a renamed service without auto-reseed',
-    merge(oldDefaults(1), { etcd: { 'framework-name': 'old', 'auto-reseed': false } }),
-  ],
-  ['the low-load example of revision 2', EXAMPLES_OF_2019.lowLoad],
-] as const)('three members start with %s', async ([, options], context) => {
+  ['the defaults of revision 2, on any ports', 2, { etcd: { client_port: 0, peer_port: 0 } }],
+  ['the example of mesosphere/etcd-mesos', null, EXAMPLE_OF_2015],
+  ['a renamed service without auto-reseed', 1, { etcd: { 'framework-name': 'old', 'auto-reseed': false } }],
+  ['the low-load example of revision 2', null, EXAMPLES_OF_2019.lowLoad],
+])('three members start with %s', async ([, revision, changes], context) => {
+  const options = merge(revision === null ? {} : oldDefaults(context, revision), changes);
   const dcos = await startTestDcos(context);
   await awaitMembers(await dcos.deploy(renderApp(options)));
 });
 
 test('a member with the defaults of revision 2 uses the ports 2379 and 2380', async (context) => {
+  const options = merge(oldDefaults(context, 2), { node: { count: 1 } });
   const areFree = await Promise.all([2379, 2380, 2381].map(isPortFree));
   skipUnless(context, !areFree.includes(false), 'the ports 2379 to 2381 are free');
   const dcos = await startTestDcos(context, [{ hostname: 'agent-1', ...AGENT, ports: [2379, 2381] }]);
-  await awaitMembers(await dcos.deploy(renderApp(merge(oldDefaults(2), { node: { count: 1 } }))), 1);
+  await awaitMembers(await dcos.deploy(renderApp(options)), 1);
   expect(await listMembers('http://127.0.0.1:2379')).toMatchObject([{ peerUrls: ['http://127.0.0.1:2380'] }]);
 });
 
