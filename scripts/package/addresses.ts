@@ -30,6 +30,13 @@ export function parseAddresses(assets: string, image?: string): Addresses {
   if (image === undefined && (kind.parse(name) === null || !/[.:]|^localhost$/.test(url.host))) {
     throw new Error(`no image name can be derived from "${assets}"; set --image to ${kind.accepts}`);
   }
+  // Mesos pulls over plain HTTP only from port 80, and from the agent itself.
+  const isAgentItself = ['localhost', '127.0.0.1'].includes(url.hostname);
+  if (image === undefined && url.protocol === 'http:' && url.port !== '' && !isAgentItself) {
+    throw new Error(
+      `no image name can be derived from "${assets}", because Mesos would use HTTPS on that port; set --image`,
+    );
+  }
   if (kind.parse(name) === null)
     throw new Error(`--image is "${hideCredentials(name)}"; it must be ${kind.accepts}`);
   return { url: url.origin + folder, image: name.trim() };

@@ -1,8 +1,9 @@
 import { VARIABLE_OF_2019 } from '../../src/protocol/options/option-spec.ts';
 import { type OptionKey, optionSpec, variableOf } from '../../src/protocol/options/options.ts';
+import { FORMER_PATH_VARIABLE } from '../../src/protocol/options/package-app.ts';
 import { unless, value, valueOr, when } from './mustache-tags.ts';
 import { RENAMED_KEYS, renamedTo } from './old-keys.ts';
-import { OFFERED_OPTIONS } from './package-keys.ts';
+import { FORMER_ZK_PATH, OFFERED_OPTIONS } from './package-keys.ts';
 
 export const SCHEDULER_IMAGE = valueOr(
   'scheduler.image',
@@ -54,6 +55,7 @@ export function environmentLines(): readonly string[] {
     ifSet('archive.s3_access_key_id', 'AWS_ACCESS_KEY_ID'),
     ifSet('archive.s3_secret_access_key', 'AWS_SECRET_ACCESS_KEY'),
     ifSet(credentials, 'AWS_SHARED_CREDENTIALS_FILE', secretPath(credentials)),
+    line(FORMER_PATH_VARIABLE, FORMER_ZK_PATH),
     '"ETCD_MESOS_STATE_DIR": "state"',
   ];
 }

@@ -3,6 +3,7 @@ import { findOption } from '../../src/protocol/options/option-names.ts';
 import { SCHEDULER_MEM_MB } from './app-properties.ts';
 import { type JsonSchema, splitKey } from './json-schema.ts';
 import { RENAMED_KEYS } from './old-keys.ts';
+import { DCOS_ZOOKEEPER, FORMER_ZK_PATH } from './package-keys.ts';
 import { CURRENT_PROPERTIES, OLD_PROPERTIES } from './properties.ts';
 
 export const SECTIONS: Readonly<Record<string, string>> = {
@@ -88,7 +89,9 @@ function forbid(reason: string, condition: JsonSchema): JsonSchema {
 
 /** Cosmos fills in the defaults before it validates, so only a different value shows that the user has set a key. */
 function isChanged(key: string): JsonSchema {
-  return has(key, { not: { enum: [CURRENT_PROPERTIES[key]?.default ?? ''] } });
+  // The web interface stores defaults as if the user had set them, so a former default is no change either.
+  const former = key === 'scheduler.zk' ? [DCOS_ZOOKEEPER + FORMER_ZK_PATH] : [];
+  return has(key, { not: { enum: [CURRENT_PROPERTIES[key]?.default ?? '', ...former] } });
 }
 
 function isAnyChanged(keys: RegExp): JsonSchema {

@@ -59,6 +59,7 @@ export function nextSteps(directory: string, { url, image }: Addresses): string 
 3. Install the package.
      dcos package repo add --index=0 etcd-mesos ${repository.href}
      dcos package install etcd
+   On macOS and Windows, add --app, because the dcos etcd command exists only for Linux.
 
 For the package kubernetes, also add the Kubernetes programs before you publish. See docs/kubernetes.md.
 `;
@@ -67,7 +68,9 @@ For the package kubernetes, also add the Kubernetes programs before you publish.
 function imageStep(image: string): string {
   // A digest names an image that is already built, and cannot be used as a tag.
   if (image.includes('@')) return `Check that the agents can pull ${image}.`;
-  return `Build and push the image. To use another registry, run this command again with --image.
-     docker build --file docker/Dockerfile --tag ${image} .
-     docker push ${image}`;
+  const output = `type=image,name=${image},oci-mediatypes=false,push=true`;
+  return `Build and push the image, in Docker's own format, because Mesos cannot pull an OCI image or an index.
+   To use another registry, run this command again with --image.
+     docker buildx build --file docker/Dockerfile --platform linux/amd64 --provenance=false --sbom=false \\
+       --output ${output} .`;
 }

@@ -3,6 +3,7 @@ import { S3_LOCATION } from '../../src/protocol/options/archive-options.ts';
 import { LOG_MB } from '../../src/protocol/options/disk-and-memory.ts';
 import { matching } from '../../src/protocol/options/option-kinds.ts';
 import { OPTIONS, type OptionKey } from '../../src/protocol/options/options.ts';
+import { PACKAGE_ZK_PATH } from '../../src/protocol/options/package-app.ts';
 import type { Property } from './json-schema.ts';
 
 /** How the package offers a scheduler option. */
@@ -15,8 +16,17 @@ export interface PackageKey {
   readonly property?: Partial<Property>;
 }
 
-/** Marathon allows only lower-case letters, digits, dots and dashes in an app ID. */
-const APP_ID = '^(?=/?[a-z0-9]+((-+|[./])[a-z0-9]+)*$)';
+const SERVICE_NAME_RULES = [
+  // Marathon allows only lower-case letters, digits, dots and dashes in an app ID.
+  '(?=/?[a-z0-9]+((-+|[./])[a-z0-9]+)*$)',
+  // The Admin Router drops a last segment of one character, looks at ten segments, and keeps two names for itself.
+  '(?!(.*/)?.$)',
+  '(?!/?([^/]+/){10})',
+  '(?!/?(marathon|metronome)(/|$))',
+];
+/** The default path of earlier releases. Since DC/OS 2.1, the etcd of DC/OS itself uses it. */
+export const FORMER_ZK_PATH = '/etcd';
+export const DCOS_ZOOKEEPER = 'zk://master.mesos:2181';
 const DISK_TYPES = ['ROOT', 'MOUNT'];
 
 /** The package key of every scheduler option, or `null` if the package does not offer the option. */
@@ -26,8 +36,9 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
     property: {
       description:
         'Name of the service, its Marathon app and its Mesos framework, such as etcd or /team/etcd. ' +
-        'Use lower-case letters, digits, dots and dashes. Each installation needs its own name.',
-      pattern: `${APP_ID}${OPTIONS.frameworkName.kind.schema.pattern?.slice(1)}`,
+        'Use lower-case letters, digits, dots and dashes. DC/OS cannot route requests to a name that ends in a part ' +
+        'of one character, has more than ten parts, or whose first part is marathon or metronome. Each installation needs its own name.',
+      pattern: `^${SERVICE_NAME_RULES.join('')}${OPTIONS.frameworkName.kind.schema.pattern?.slice(1)}`,
     },
   },
   user: {
@@ -175,7 +186,7 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
     key: 'mesos.master',
     property: {
       description: 'ZooKeeper address of the Mesos masters, or a comma-separated list of their addresses.',
-      default: 'zk://master.mesos:2181/mesos',
+      default: `${DCOS_ZOOKEEPER}/mesos`,
     },
   },
   masterTimeoutMs: { key: 'mesos.master_timeout_seconds' },
@@ -192,8 +203,10 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   zkState: {
     key: 'scheduler.zk',
     property: {
-      description: "ZooKeeper ensemble and path for the scheduler's state. Installations can share a path.",
-      default: 'zk://master.mesos:2181/etcd',
+      description:
+        "ZooKeeper ensemble and path for the scheduler's state. Installations can share a path. " +
+        `With the path ${PACKAGE_ZK_PATH}, a service whose state is in ${FORMER_ZK_PATH} keeps it there.`,
+      default: DCOS_ZOOKEEPER + PACKAGE_ZK_PATH,
     },
   },
   zkAuthFile: {

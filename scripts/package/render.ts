@@ -63,9 +63,19 @@ export function merge(base: object, overrides: object): JsonObject {
 /** Escapes strings for JSON. Numbers become strings, because Cosmos' renderer treats 0 as true. */
 function viewOf(value: unknown): unknown {
   if (typeof value === 'string') return JSON.stringify(value).slice(1, -1);
-  if (typeof value === 'number') return String(value);
+  if (typeof value === 'number') return asJavaPrints(value);
   if (!isObject(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, viewOf(inner)]));
+}
+
+/** Cosmos renders a fraction as a Java `double`, which has an exponent below 0.001 and from 10 million. */
+function asJavaPrints(number: number): string {
+  if (Number.isInteger(number)) return BigInt(number).toString();
+  if (Math.abs(number) >= 1e-3 && Math.abs(number) < 1e7) return String(number);
+  return number
+    .toExponential()
+    .replace(/^(-?\d)e/, '$1.0e')
+    .replace(/e\+?/, 'E');
 }
 
 function isObject(value: unknown): value is JsonObject {

@@ -20,7 +20,8 @@ const TYPES: Readonly<Record<string, string>> = {
 const FORMATS: readonly (readonly [keys: RegExp, format: string])[] = [
   [
     /^service\.name$/,
-    'a name such as etcd or /team/etcd, with up to 63 lower-case letters, digits, dots and dashes',
+    'a name such as etcd or /team/etcd, with up to 63 lower-case letters, digits, dots and dashes, ' +
+      'in up to ten parts; the last part needs two characters, and the first must not be marathon or metronome',
   ],
   [/^archive\.s3_url$/, 'an address such as s3://bucket/prefix'],
   [/^scheduler\.image$/, OPTIONS.artifactImage.kind.accepts],

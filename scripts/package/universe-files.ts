@@ -91,6 +91,7 @@ function metadata(): object {
       'Members use plain HTTP and host networking, so etcd.tls_enabled and service.virtual_network_enabled ' +
         'must not be true. Use scheduler.mem instead of etcd.mem, and scheduler.webui_url instead of ' +
         'etcd.admin-port and etcd.dns-suffix. To list the valid options, run: dcos package describe etcd --config',
+      'The dcos etcd command exists only for Linux. On macOS and Windows, install with --app.',
       'A cluster of package version 0.0.2, 0.0.3 or 0.1.0-3.3.12 cannot be updated in place. ' +
         'See docs/migrate.md in the etcd-mesos repository.',
     ].join('\n'),

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { CURRENT_PROPERTIES } from '../../scripts/package/properties.ts';
+import { rendererOf } from '../../scripts/package/render.ts';
 import { nested, renderApp, schedulerOptions } from './cosmos.ts';
 
 test('the default app runs the image as nobody and needs no secret store', () => {
@@ -13,6 +14,7 @@ test('the default app runs the image as nobody and needs no secret store', () =>
     labels: {
       DCOS_COMMONS_UNINSTALL: 'true',
       DCOS_SERVICE_NAME: 'etcd',
+      DCOS_SERVICE_WEB_PATH: '/',
       MARATHON_SINGLE_INSTANCE_APP: 'true',
     },
   });
@@ -109,4 +111,35 @@ test.for([
 ] as const)('the service %s may run as the app %s of the package "%s"', ([name, id, packageName]) => {
   const marathon = { MARATHON_APP_ID: id, MARATHON_APP_LABEL_DCOS_PACKAGE_NAME: packageName };
   expect(schedulerOptions({ service: { name } }, marathon).frameworkName).toBe(name);
+});
+
+test.for(['a', '/a', '/team/a', '/etcd/1', 'marathon', '/metronome/etcd', `${'/ab'.repeat(10)}/etcd`])(
+  'the name %s is refused, because the Admin Router would misroute it',
+  (name) => {
+    expect(() => renderApp({ service: { name } })).toThrow('service.name is');
+    expect(() => renderApp({ etcd: { 'framework-name': name } })).toThrow('etcd.framework-name is');
+  },
+);
+
+test.for(['db', '/a/db', 'marathon-etcd', '/team/marathon', `${'/ab'.repeat(9)}/etcd`])(
+  'the name %s is valid',
+  (name) => {
+    expect(renderApp({ service: { name } }).id).toBe(name);
+  },
+);
+
+test.for([
+  [0.001, '0.001'],
+  [0.0005, '5.0E-4'],
+  [0.00025, '2.5E-4'],
+  [10_000_000.5, '1.00000005E7'],
+  [1e21, '1000000000000000000000'],
+] as const)('the number %d is rendered as %s, as by Cosmos', ([number, text]) => {
+  expect(rendererOf({}, '"{{{number}}}"')({ number }, {})).toBe(text);
+});
+
+test('options that were saved with the former default of scheduler.zk stay valid', () => {
+  const scheduler = { zk: 'zk://master.mesos:2181/etcd' };
+  expect(schedulerOptions({ scheduler }).zkState).toBe(scheduler.zk);
+  expect(schedulerOptions({ scheduler, etcd: { zk: 'zk://zk/other' } }).zkState).toBe('zk://zk:2181/other');
 });

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parseAddresses } from '../../scripts/package/addresses.ts';
 import { parseOptionsFile } from '../../scripts/package/options-file.ts';
@@ -32,5 +33,19 @@ test('the next steps upload the whole directory, and do not build an image that 
   const steps = nextSteps('/my files', { url: 'https://files.example', image });
   expect(steps).toContain("aws s3 cp --recursive '/my files' ");
   expect(steps).toContain("aws s3 cp '/my files/repo.json' ");
-  expect(steps).not.toContain('docker build');
+  expect(steps).not.toContain('docker ');
+});
+
+test('the next steps and the manual push one manifest in Docker’s format, as Mesos needs', () => {
+  const steps = nextSteps('/files', {
+    url: 'https://files.example',
+    image: 'registry.example/etcd-mesos:0.1.0',
+  });
+  const manual = readFileSync(new URL('../../docs/image.md', import.meta.url), 'utf8');
+  for (const text of [steps, manual]) {
+    expect(text.replaceAll(/ *\\\n */g, ' ')).toContain(
+      '--platform linux/amd64 --provenance=false --sbom=false ' +
+        '--output type=image,name=registry.example/etcd-mesos:0.1.0,oci-mediatypes=false,push=true .',
+    );
+  }
 });

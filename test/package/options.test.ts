@@ -13,7 +13,7 @@ import { oldDefaults } from './old-options.ts';
 test('the package keeps the scheduler’s defaults, except for the settings that DC/OS needs', () => {
   const argv = [
     '--master=zk://master.mesos:2181/mesos',
-    '--zk-framework-persist=zk://master.mesos:2181/etcd',
+    '--zk-framework-persist=zk://master.mesos:2181/etcd-mesos',
     '--state-dir=state',
     '--user=nobody',
     '--cluster-size=3',
@@ -97,19 +97,23 @@ test('--check explains every format in words instead of quoting its pattern', ()
   }
 });
 
+const readForPermissions = (content: object): unknown =>
+  resolveOptions({
+    argv: ['--master=mesos.example:5050'],
+    environment: {},
+    file: packagePermissionOptions({ name: 'options.json', content }),
+  });
+
 test('permissions accepts every key of the package, and reports a misspelled key that it depends on', () => {
-  const read = (content: object): unknown =>
-    resolveOptions({
-      argv: ['--master=mesos.example:5050'],
-      environment: {},
-      file: packagePermissionOptions({ name: 'options.json', content }),
-    });
-  for (const options of [...Object.values(EVERY_OPTION), ...[0, 1, 2].map(oldDefaults)]) {
-    expect(() => read(options)).not.toThrow();
-  }
-  expect(() => read({ service: { service_acount: 'etcd' } })).toThrow(
+  for (const options of Object.values(EVERY_OPTION)) expect(() => readForPermissions(options)).not.toThrow();
+  expect(() => readForPermissions({ service: { service_acount: 'etcd' } })).toThrow(
     'unknown option service.service_acount',
   );
+});
+
+test.for([0, 1, 2])('permissions accepts the defaults of revision %i', (revision, context) => {
+  const options = oldDefaults(context, revision);
+  expect(() => readForPermissions(options)).not.toThrow();
 });
 
 test('the examples in docs/dcos.md are valid', () => {

@@ -16,14 +16,6 @@ const FILES: Readonly<Record<string, string>> = {
 };
 const json = (name: string): object => JSON.parse(FILES[name] ?? '') as object;
 
-const validator = new ajv.default({
-  strict: false,
-  validateFormats: false,
-  validateSchema: false,
-  unicodeRegExp: false,
-});
-validator.addSchema(universeSchema('schema/vX-repo-definitions.json'), 'vX-repo-definitions.json');
-
 test.for([
   ['package.json', 'package-schema.json'],
   ['config.json', 'config-schema.json'],
@@ -32,8 +24,15 @@ test.for([
   ['kubernetes/config.json', 'config-schema.json'],
   ['kubernetes/resource.json', 'v3-resource-schema.json'],
   ['repo.json', 'v4-repo-schema.json'],
-] as const)('%s is valid by the Universe’s %s', ([name, schema]) => {
-  const validate = validator.compile(universeSchema(`schema/${schema}`));
+] as const)('%s is valid by the Universe’s %s', ([name, schema], context) => {
+  const validator = new ajv.default({
+    strict: false,
+    validateFormats: false,
+    validateSchema: false,
+    unicodeRegExp: false,
+  });
+  validator.addSchema(universeSchema(context, 'schema/vX-repo-definitions.json'), 'vX-repo-definitions.json');
+  const validate = validator.compile(universeSchema(context, `schema/${schema}`));
   expect([validate(json(name)), validate.errors]).toEqual([true, null]);
   expect(validate({ ...json(name), type: 7 })).toBe(false);
 });
@@ -94,7 +93,8 @@ test.for([
 
 test.for([
   ['https://Files.example/Team/etcd//', 'https://files.example/Team/etcd', 'files.example/team/etcd'],
-  ['http://files:8080', 'http://files:8080', 'files:8080'],
+  ['https://files:8443', 'https://files:8443', 'files:8443'],
+  ['http://localhost:5000', 'http://localhost:5000', 'localhost:5000'],
 ] as const)('the image is named after --assets %s', ([assets, url, prefix]) => {
   expect(parseAddresses(assets)).toEqual({ url, image: `${prefix}/etcd-mesos:${VERSION}` });
 });
@@ -104,6 +104,7 @@ test.for([
   ['https://files.example/a?b=c', undefined, 'must be an http or https URL'],
   ['https://files.example/a;b', undefined, 'must be an http or https URL'],
   ['https://user:secret@files.example', undefined, 'must not contain credentials'],
+  ['http://files:8080', undefined, 'Mesos would use HTTPS on that port; set --image'],
   ['https://files/etcd', undefined, 'set --image'],
   ['https://files.example/~me', undefined, 'set --image'],
   ['https://files.example', 'Not an image', '--image is "Not an image"'],

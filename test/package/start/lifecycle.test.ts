@@ -36,6 +36,21 @@ test('an installation survives the uninstall of another one, and the loss of its
   expect((await reservationsOfMaster(dcos.mesos, transport)).size).toBe(3);
 });
 
+test('a service whose state is at the former default path keeps it until it is uninstalled', async (context) => {
+  const dcos = await startTestDcos(context);
+  const former = await dcos.deploy(renderApp({ scheduler: { zk: 'zk://master.mesos:2181/etcd' } }));
+  const before = await awaitMembers(former);
+  await former.stop();
+
+  const app = renderApp({});
+  const updated = await dcos.deploy(app);
+  const after = await awaitMembers(updated);
+  expect(after.cluster).toBe(before.cluster);
+  expect(after.members.map(({ task }) => task)).toEqual(before.members.map(({ task }) => task));
+  await uninstall(dcos, app, updated);
+  expect([...(await reservationsOfMaster(dcos.mesos, transport))]).toEqual([]);
+});
+
 test('an installation whose members fit on no agent can be uninstalled', async (context) => {
   const dcos = await startTestDcos(context);
   const app = renderApp({ node: { cpus: 200 } });
