@@ -5,9 +5,10 @@ import { parseArgs } from 'node:util';
 import { hasControlGroups } from '../test/real-mesos/agent-leftovers.ts';
 
 /*
- * ./scripts/check [--changed] [--require] [STAGE...]
+ * ./scripts/check [--all | --changed] [--require] [STAGE...]
  *
  *     STAGE       names of stages below; default: all except those marked `onlyNamed`
+ *     --all       every stage, which takes hours
  *     --changed   only lint, types, and the unit tests that uncommitted changes affect
  *     --require   skipped tests count as failed
  *
@@ -33,7 +34,7 @@ interface Stage {
   readonly resultsFile?: string;
   /** Returns the reason to skip the stage on this machine, or `null` to run it. */
   readonly obstacle?: () => string | null;
-  /** Marks a slow stage that runs only if it is specified on the command line. */
+  /** Marks a slow stage that runs only if it is named on the command line, or with `--all`. */
   readonly onlyNamed?: true;
   /**
    * Marks a stage that mostly waits for real processes. Such stages run one at a time, alongside the CPU-bound stages.
@@ -48,8 +49,10 @@ interface Counts {
   readonly skipped: readonly string[];
   /** Full names of the tests that failed first and passed when repeated. */
   readonly unstable: readonly string[];
+  readonly files: readonly { readonly name: string; readonly seconds: number }[];
 }
-const NOTHING: Counts = { passed: 0, failed: 0, skipped: [], unstable: [] };
+const NOTHING: Counts = { passed: 0, failed: 0, skipped: [], unstable: [], files: [] };
+const SLOWEST_SHOWN = 10;
 
 /** The part of vitest's JSON results that is used here. */
 interface VitestResults {
@@ -58,6 +61,8 @@ interface VitestResults {
   readonly testResults: readonly {
     readonly name: string;
     readonly status: string;
+    readonly startTime: number;
+    readonly endTime: number;
     readonly assertionResults: readonly {
       readonly status: string;
       readonly fullName: string;
@@ -114,6 +119,7 @@ process.exitCode = await main();
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     options: {
+      all: { type: 'boolean', default: false },
       changed: { type: 'boolean', default: false },
       require: { type: 'boolean', default: false },
     },
@@ -129,7 +135,7 @@ async function main(): Promise<number> {
   const chosen = values.changed
     ? stagesOfChanges()
     : STAGES.filter((stage) =>
-        positionals.length === 0 ? stage.onlyNamed !== true : positionals.includes(stage.name),
+        positionals.length === 0 ? values.all || stage.onlyNamed !== true : positionals.includes(stage.name),
       );
   const {
     build = [],
@@ -270,6 +276,10 @@ async function readCounts(resultsFile: string): Promise<Counts> {
     unstable: namesOf(
       all.filter(({ status, failureMessages }) => status === 'passed' && failureMessages.length > 0),
     ),
+    files: results.testResults.map(({ name, startTime, endTime }) => ({
+      name: path.relative(root, name),
+      seconds: (endTime - startTime) / 1000,
+    })),
   };
 }
 
@@ -279,6 +289,7 @@ function add(left: Counts, right: Counts): Counts {
     failed: left.failed + right.failed,
     skipped: [...left.skipped, ...right.skipped],
     unstable: [...left.unstable, ...right.unstable],
+    files: [...left.files, ...right.files],
   };
 }
 
@@ -296,6 +307,10 @@ function report(results: readonly Result[], total: Counts, isSkipFailure: boolea
   const lines = results.map(({ stage, counts, seconds }) => {
     return `${stage.name.padEnd(20)}${seconds.toFixed(1).padStart(7)} s   ${describe(stage, counts)}`;
   });
+  const slowest = total.files.toSorted((left, right) => right.seconds - left.seconds).slice(0, SLOWEST_SHOWN);
+  if (slowest.length > 0) process.stdout.write('\nthe slowest test files:\n');
+  for (const { name, seconds } of slowest)
+    process.stdout.write(`${seconds.toFixed(1).padStart(7)} s   ${name}\n`);
   process.stdout.write(`\n${lines.join('\n')}\n\n`);
   for (const name of total.skipped) process.stdout.write(`skipped: ${name}\n`);
   for (const name of total.unstable) process.stdout.write(`unstable, passed when repeated: ${name}\n`);

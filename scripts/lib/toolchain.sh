@@ -6,8 +6,9 @@
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
 
-# `npm run` exports this setting from .npmrc. It would stop an old Node.js from installing the newer toolchain.
-unset npm_config_engine_strict
+# npm exports its settings to scripts. `engine-strict` would stop an old Node.js from installing the newer toolchain, and
+# the others would make the installations below install less than the build needs.
+unset npm_config_engine_strict npm_config_dry_run npm_config_omit npm_config_production NODE_ENV
 
 toolchain=.cache/toolchain
 # All versions are defined in package.json.
@@ -15,8 +16,9 @@ node_pinned=$(sed -n 's/^ *"node": "\([0-9][0-9.]*\)".*/\1/p' package.json)
 npm_pinned=$(sed -n 's/^ *"packageManager": "npm@\([0-9.]*\)".*/\1/p' package.json)
 node_floor=$(sed -n 's/^ *"version": ">=\([0-9.]*\)".*/\1/p' package.json)
 
+mkdir -p .cache
+
 prepare() {
-  mkdir -p .cache
   # If two of these scripts run at once, the second one waits, then finds everything installed.
   if command -v flock >/dev/null 2>&1; then exec 9>.cache/lock && flock 9; fi
   PATH="$root/$toolchain/node_modules/.bin:$PATH"

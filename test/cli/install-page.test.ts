@@ -5,10 +5,11 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
+import { commandBlocks, PAGES } from '../manual/command-blocks.ts';
 import { skipWithout } from '../needs.ts';
 import { codeBlocks, marathonApp } from './install-page.ts';
 
-/** Checks that the examples in docs/install.md are valid. scripts/test-installed runs the shell commands. */
+/** Checks that the examples in docs/install.md are valid. test/manual/ runs the shell commands. */
 describe('docs/install.md', () => {
   let directory = '';
   beforeEach(async () => {
@@ -47,4 +48,8 @@ describe('docs/install.md', () => {
     expect(options).toMatchObject({ frameworkName: 'etcd', stateDir: 'state' });
     expect(warnings).toEqual([]);
   });
+});
+
+test.for(PAGES)('every command block of %s is tested, or says why not', (page) => {
+  expect(commandBlocks(page).filter(({ mark }) => mark === 'unmarked')).toEqual([]);
 });

@@ -40,6 +40,7 @@ describe('the project', () => {
       'docker',
       'e2e',
       'kubernetes',
+      'manual',
       'package',
       'production',
       'operations',
