@@ -252,6 +252,7 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     bad: ['abc', 'A'.repeat(64), `${'a'.repeat(64)}0`],
     with: ['--artifact-file', 'a.tar'],
   },
+  allowUntestedEtcd: { good: [['true', 'true']], bad: ['yes'] },
   artifactEtcdVersion: {
     good: [
       ['3.5.30', '3.5.30'],
