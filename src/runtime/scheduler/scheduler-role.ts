@@ -22,6 +22,7 @@ import { createSystemIds } from '../machine/ids.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { readSecret } from '../machine/secret-file.ts';
+import { withFormerPath } from '../state/former-path.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
 import { serverAddressOf } from './advertised-host.ts';
@@ -66,7 +67,8 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
 
   try {
     const wrapPorts = inputs.wrapPorts ?? ((ports) => ports);
-    await runWith(options, { log, wrapPorts, sandbox: inputs.environment['MESOS_SANDBOX'] }, stop.signal);
+    const placed = await withFormerPath(options, inputs.environment, log, stop.signal);
+    await runWith(placed, { log, wrapPorts, sandbox: inputs.environment['MESOS_SANDBOX'] }, stop.signal);
   } catch (error) {
     if (!isCausedByStop(error, stop.signal)) {
       log.error('scheduler failed', { error });
