@@ -43,10 +43,14 @@ fail() { say "$*"; exit 1; }
 
 extra_packages=
 
-# Makes `prepare` install debootstrap if the container tests can use it, which takes root and a Docker engine.
-want_debootstrap() {
-  if command -v debootstrap >/dev/null 2>&1 || ! command -v apt-get >/dev/null 2>&1; then return 0; fi
-  if [ "$(id -u)" = 0 ] && docker version >/dev/null 2>&1; then extra_packages=' debootstrap'; fi
+# want_package PACKAGE FILE: only some tests need this package, which provides FILE. `prepare` installs it for root.
+want_package() {
+  [ ! -e "$2" ] || return 0
+  if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
+    extra_packages="$extra_packages $1"
+  else
+    say "Some tests are skipped here; to run them: apt-get install -y --no-install-recommends $1"
+  fi
 }
 
 install_system_packages() {
@@ -90,13 +94,6 @@ install_system_packages() {
     { $as_root invoke-rc.d etcd stop && $as_root update-rc.d etcd disable; } >>"$log" 2>&1 9>&- || true
     ;;
   esac
-}
-
-# Some tests also need a ZooKeeper with Java, about 100 MB. They are skipped without it, so it is not
-# installed automatically.
-mention_optional_packages() {
-  if command -v java >/dev/null 2>&1 && [ -e /usr/share/java/zookeeper.jar ]; then return 0; fi
-  say 'Tests against a real ZooKeeper are skipped here; to run them: apt-get install -y --no-install-recommends zookeeper'
 }
 
 # Builds a real S3 server for tests, once, if Go is new enough and its modules are available. The build takes
