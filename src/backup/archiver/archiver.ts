@@ -17,6 +17,7 @@ import {
 import { type ArchiverStatus, createLagMeter } from './archiver-status.ts';
 import { watchAuth } from './auth-watch.ts';
 import { FullTaker, type FullTakerOptions } from './full-taker.ts';
+import type { HeadStart } from './head-start.ts';
 import { LogQueue, type Spooling } from './log-queue.ts';
 import { ProofTaker } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
@@ -90,6 +91,7 @@ export interface ArchiverOptions {
   readonly restored?:
     | { readonly firstRevision: bigint; readonly onFirstFull: (full: Full) => void }
     | undefined;
+  readonly headStart?: HeadStart | undefined;
   readonly limits?: Partial<ArchiverLimits>;
 }
 
@@ -255,6 +257,7 @@ class RunningArchiver implements Archiver {
     this.#queue = queue;
     const watcher = this.#createWatcher(queue, spooling?.after ?? lastRevision);
     this.#watcher = watcher;
+    watcher.adopt(this.#options.headStart?.take() ?? []);
     const { stopping, closed } = this.#shutdown;
     const parts = [
       watcher.run(stopping),

@@ -7,13 +7,15 @@ import { EtcdError, type StreamClient } from '../../etcd/port.ts';
 import type { LeaseGrant } from '../format/batch.ts';
 import type { Gap } from '../format/documents.ts';
 import { LeaseGrants } from './lease-grants.ts';
-import type { LogQueue } from './log-queue.ts';
+import type { Arrival, LogQueue } from './log-queue.ts';
 import { createWatchAssembly, type WatchEnding } from './watch-assembly.ts';
 
 /** An etcd member that the archiver can watch. */
 export interface ArchiveSource {
   /** The member's client URL. */
   readonly url: string;
+  /** The revision that the member last reported. Absent if the member is not healthy. */
+  readonly revision?: bigint | undefined;
 }
 
 export interface RevisionWatcherOptions {
@@ -52,6 +54,9 @@ const RETRY_MAX_MS = 500;
 const STARTING_RETRY_MS = 250;
 const STARTING_TRIES = 120;
 const REQUEST_TIMEOUT_MS = 5_000;
+/** How long the watched member may trail another one. It is short, because clients may compact every few seconds. */
+const BEHIND_MS_MAX = 2_000;
+const BEHIND_CHECK_MS = 500;
 
 /** Watches the entire keyspace on a single member, and queues each revision once all its events have arrived. */
 export class RevisionWatcher {
@@ -87,24 +92,40 @@ export class RevisionWatcher {
     this.#watch.abort();
   }
 
+  /** Queues the revisions of a head start, unless the log already has some of them. Call this before {@link run}. */
+  adopt(arrivals: readonly Arrival[]): void {
+    const first = arrivals[0]?.revisions[0]?.revision;
+    const last = arrivals.at(-1)?.revisions.at(-1)?.revision;
+    if (first === undefined || last === undefined || this.#next > first) return;
+    if (this.#next < first)
+      this.#skip({ reason: 'begin', from: String(this.#next || 1n), to: String(first - 1n) });
+    for (const arrival of arrivals) this.#options.queue.addRevisions(arrival);
+    this.#continueAfter(last);
+  }
+
   /** Runs until `signal` aborts. The promise rejects only if there is a bug. */
   async run(signal: AbortSignal): Promise<void> {
     const { members, clock, logger, restoredAt } = this.#options;
     let failures = 1;
     for (let turn = 0; !signal.aborted; turn += 1) {
       const before = this.#next;
-      this.#watch = new AbortController();
+      const watch = new AbortController();
+      this.#watch = watch;
       try {
         const sources = await members(signal);
         const source = sources[turn % Math.max(1, sources.length)];
         if (source === undefined)
           throw new EtcdError('unavailable', 'there is no known member to read revisions from');
-        await this.#follow(source, AbortSignal.any([signal, this.#watch.signal]));
+        const within = AbortSignal.any([signal, watch.signal]);
+        this.#rejectIfBehind(source, within).catch((error: unknown) => watch.abort(error));
+        await this.#follow(source, within);
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError)) throw error;
-        this.#problem = describeError(error);
+        this.#problem = describeError(watch.signal.reason instanceof EtcdError ? watch.signal.reason : error);
         logger.debug('the watch on a member failed', { problem: this.#problem });
+      } finally {
+        watch.abort();
       }
       failures = this.#next > before ? 1 : failures + 1;
       const isStarting = restoredAt !== undefined && !this.#hasWatched && turn < STARTING_TRIES;
@@ -112,6 +133,26 @@ export class RevisionWatcher {
         backoffMs(failures, RETRY_FIRST_MS, isStarting ? STARTING_RETRY_MS : RETRY_MAX_MS),
         signal,
       );
+    }
+  }
+
+  /**
+   * Rejects once the member has trailed a healthy one, or has been unhealthy beside it, for {@link BEHIND_MS_MAX}. The
+   * watch would not say so: on a member whose disk hangs, it stays open and silent.
+   */
+  async #rejectIfBehind({ url }: ArchiveSource, signal: AbortSignal): Promise<void> {
+    const { members, clock } = this.#options;
+    /** The cluster's revision when the member was last known to keep up. */
+    let due = { revision: 0n, atMs: clock.monotonicMs() };
+    while (!signal.aborted) {
+      const sources = await members(signal);
+      const highest = sources.reduce((max, { revision = 0n }) => (revision > max ? revision : max), 0n);
+      const own = sources.find((source) => source.url === url)?.revision;
+      const keepsUp = own !== undefined && (own >= due.revision || this.#next > due.revision);
+      if (keepsUp || highest === 0n) due = { revision: highest, atMs: clock.monotonicMs() };
+      else if (clock.monotonicMs() - due.atMs >= BEHIND_MS_MAX)
+        throw new EtcdError('unavailable', `the member at ${url} is not keeping up with the others`);
+      await clock.sleep(BEHIND_CHECK_MS, signal);
     }
   }
 

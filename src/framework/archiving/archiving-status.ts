@@ -8,12 +8,22 @@ export type ArchivingState =
   | { readonly kind: 'waiting' | 'starting' | 'away' | 'refused'; readonly problem: string | null }
   | { readonly kind: 'archiving'; readonly archiver: Archiver };
 
+interface Mark {
+  readonly revision: bigint;
+  readonly atMs: number;
+}
+
+/** Beyond this number, new revisions join the newest mark. The lag is then overstated, never understated. */
+const MARKS_MAX = 1_000;
+
 /** Tracks the archiving state. When an archiver stops, its last statistics remain available. */
 export class ArchivingStatus {
   state: ArchivingState = { kind: 'waiting', problem: null };
   /** `null` until the archive is open. */
   archiveId: string | null = null;
   #last: { readonly numbers: ArchiverStatus; readonly atMs: number } | null = null;
+  /** When the cluster was first seen at each revision that the archive lacks, oldest first. */
+  #unarchived: readonly Mark[] = [];
   readonly #clock: Clock;
 
   constructor(clock: Clock) {
@@ -38,9 +48,24 @@ export class ArchivingStatus {
     this.#last = { numbers: archiver.status(), atMs: this.#clock.monotonicMs() };
   }
 
+  /** Measures the lag against the cluster. The archiver only knows of the revisions that its member has sent. */
+  noteClusterRevision(revision: bigint): void {
+    const archived = this.numbers()?.archivedRevision ?? 0n;
+    const marks = this.#unarchived.filter((mark) => mark.revision > archived);
+    const last = marks.at(-1);
+    const atMs = this.#clock.monotonicMs();
+    if (revision <= (last?.revision ?? archived)) this.#unarchived = marks;
+    else if (last === undefined || marks.length < MARKS_MAX)
+      this.#unarchived = [...marks, { revision, atMs }];
+    else this.#unarchived = marks.with(-1, { ...last, revision });
+  }
+
   /** @param place the archive location to display. */
   published(place: string): PublishedArchive {
-    return publishedOf(place, this, this.numbers());
+    const numbers = this.numbers();
+    const oldest = this.#unarchived.find(({ revision }) => revision > (numbers?.archivedRevision ?? 0n));
+    const behindMs = oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.atMs;
+    return { ...publishedOf(place, this, numbers), lagMs: Math.max(numbers?.lagMs ?? 0, behindMs) };
   }
 
   /** Returns the stopped archiver's statistics. If it left revisions unarchived, the reported lag grows over time. */
@@ -56,7 +81,7 @@ function publishedOf(
   place: string,
   { archiveId, state }: ArchivingStatus,
   numbers: ArchiverStatus | null,
-): PublishedArchive {
+): Omit<PublishedArchive, 'lagMs'> {
   const lastFull = numbers?.lastFull ?? null;
   const lastProof = numbers?.lastProof ?? null;
   return {
@@ -66,7 +91,6 @@ function publishedOf(
     problem: state.kind === 'archiving' ? (numbers?.problem ?? null) : state.problem,
     archivedRevision: String(numbers?.archivedRevision ?? 0n),
     seenRevision: String(numbers?.seenRevision ?? 0n),
-    lagMs: numbers?.lagMs ?? 0,
     waitingBytes: numbers?.waitingBytes ?? 0,
     spooledBytes: numbers?.spooledBytes ?? 0,
     lastFull:

@@ -1,3 +1,4 @@
+import type { HeadStart } from '../../backup/archiver/head-start.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Archive } from '../../backup/log/archive.ts';
@@ -7,6 +8,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import { highestUint64 } from '../../protocol/identifiers.ts';
 import { clientUrlOf } from '../../protocol/launch.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
@@ -23,7 +25,7 @@ import {
 } from './archive-opening.ts';
 import { ArchivingStatus } from './archiving-status.ts';
 import { cancelledRestores } from './final-full.ts';
-import { endOf, openStore, startOwnArchiver } from './own-archiver.ts';
+import { endOf, openStore, startOwnArchiver, startOwnHeadStart } from './own-archiver.ts';
 import { createVerifiedFulls, type VerifiedFulls } from './verified-fulls.ts';
 
 /**
@@ -106,6 +108,8 @@ class ClusterArchiving implements ConfiguredArchiving {
   /** The writer ID is kept across archiver restarts, so that a new archiver can continue the last log segment. */
   readonly #writer: string;
   #epoch: EpochState;
+  #headStart: HeadStart | undefined;
+  readonly #ended = new AbortController();
   #refusal: string | null = null;
   /** Aborting this controller stops the archiver and starts a new one without delay. */
   #restart = new AbortController();
@@ -121,6 +125,7 @@ class ClusterArchiving implements ConfiguredArchiving {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
+    signal.addEventListener('abort', () => this.#ended.abort(), { once: true });
     for (let failures = 0; !signal.aborted; ) {
       this.#restart = new AbortController();
       const within = AbortSignal.any([signal, this.#restart.signal]);
@@ -152,7 +157,13 @@ class ClusterArchiving implements ConfiguredArchiving {
     if (isNewEpoch || cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1))
       this.#restartNow();
     this.#claims.passed(pass);
-    const { fulls } = this.#epoch;
+    if (record.epoch.token !== before.epoch.token) {
+      this.#headStart?.take();
+      const options = { ...this.#options, members: this.#sources };
+      this.#headStart = startOwnHeadStart(record, options, this.#ended.signal);
+    }
+    const { fulls, status } = this.#epoch;
+    status.noteClusterRevision(clusterRevisionOf(pass));
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== fulls.newest) return;
     // Do not request the first full backup of a restored epoch. The archiver takes and verifies it automatically.
@@ -215,6 +226,9 @@ class ClusterArchiving implements ConfiguredArchiving {
     return this.#epoch.status.published(this.#options.access.place);
   }
 
+  readonly #sources = (): readonly ArchiveSource[] =>
+    this.#claims.newest === null ? [] : sourcesOf(this.#claims.newest);
+
   get #awaitsFirstFull(): boolean {
     const isRestored = this.#claims.newest?.record.epoch.source.kind === 'restored';
     return isRestored && (this.#epoch.status.numbers()?.lastFull ?? null) === null;
@@ -260,10 +274,15 @@ class ClusterArchiving implements ConfiguredArchiving {
       signal,
     );
     signal.throwIfAborted();
-    const members = (): readonly ArchiveSource[] => (claims.newest === null ? [] : sourcesOf(claims.newest));
     const archiver = startOwnArchiver(
       opened,
-      { ...this.#options, writer: this.#writer, members, onFirstFull: fulls.add },
+      {
+        ...this.#options,
+        writer: this.#writer,
+        members: this.#sources,
+        onFirstFull: fulls.add,
+        headStart: this.#headStart,
+      },
       signal,
     );
     status.archiveId = opened.archive.id;
@@ -313,7 +332,16 @@ export function sourcesOf({
 }: Pick<ArchivePass, 'record' | 'decision'>): readonly ArchiveSource[] {
   const voters = votersToRead(members);
   const hiding = members.filter(({ status }) => status !== null && hidesStatus(status));
-  return (voters.length > 0 ? voters : hiding).flatMap((member) =>
-    record.seats.filter(({ id }) => id === member.seat).map((seat) => ({ url: clientUrlOf(seat) })),
+  return (voters.length > 0 ? voters : hiding).flatMap(({ seat, healthy, status }) => {
+    const revision = healthy && status?.probe != null ? BigInt(status.probe.revision) : undefined;
+    return record.seats.filter(({ id }) => id === seat).map((one) => ({ url: clientUrlOf(one), revision }));
+  });
+}
+
+/** Returns the highest revision that a member of the current epoch reports, or 0. */
+function clusterRevisionOf({ record, decision }: ArchivePass): bigint {
+  const revisions = decision.members.flatMap(({ status }) =>
+    status?.probe?.clusterId === record.epoch.clusterId ? status.probe.revision : [],
   );
+  return BigInt(highestUint64(['0', ...revisions]));
 }

@@ -1,10 +1,12 @@
 import { ARCHIVER_LIMITS, type Archiver, startArchiver } from '../../backup/archiver/archiver.ts';
+import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
 import type { Full } from '../../backup/log/full.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import { orAborted, withDeadline } from '../../base/deadline.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import type { OpenedArchive } from './archive-opening.ts';
 
@@ -28,20 +30,45 @@ export async function openStore(
   }
 }
 
+interface WatchOptions {
+  readonly access: ArchiveAccess;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly members: () => readonly ArchiveSource[];
+}
+
+/** Returns `undefined` unless a recovery has created the epoch. Any other epoch begins with a full backup. */
+export function startOwnHeadStart(
+  { epoch: { source, clusterId } }: ClusterRecord,
+  { access, clock, log, members }: WatchOptions,
+  signal: AbortSignal,
+): HeadStart | undefined {
+  if (source.kind !== 'restored' || clusterId === null) return undefined;
+  return startHeadStart(
+    {
+      clusterId,
+      firstRevision: BigInt(source.firstRevision),
+      bytesMax: { ...ARCHIVER_LIMITS, ...access.limits }.waitingBytesMax,
+      members: async () => await Promise.resolve(members()),
+      connect: access.connect,
+      clock,
+      logger: log,
+    },
+    signal,
+  );
+}
+
 export function startOwnArchiver(
   { archive, epoch, record }: OpenedArchive,
-  options: {
-    readonly access: ArchiveAccess;
-    readonly clock: Clock;
+  options: WatchOptions & {
     readonly ids: Ids;
-    readonly log: Logger;
     readonly writer: string;
     readonly onFirstFull: (full: Full) => void;
-    readonly members: () => readonly ArchiveSource[];
+    readonly headStart: HeadStart | undefined;
   },
   signal: AbortSignal,
 ): Archiver {
-  const { access, clock, ids, log, writer, members, onFirstFull } = options;
+  const { access, clock, ids, log, writer, members, onFirstFull, headStart } = options;
   const { source } = record.epoch;
   const { retain, verification } = access;
   return startArchiver(
@@ -68,6 +95,7 @@ export function startOwnArchiver(
             },
       restored:
         source.kind === 'restored' ? { firstRevision: BigInt(source.firstRevision), onFirstFull } : undefined,
+      headStart,
       limits: access.limits,
     },
     signal,

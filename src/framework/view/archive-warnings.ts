@@ -1,6 +1,7 @@
 import { formatAge } from '../../base/duration.ts';
 import { gapsAfterFirstBackup, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
+import { isClosedGap, LAG_MS_MAX } from '../../protocol/status/archive-status.ts';
 
 /** How long a full backup may be overdue before a warning is raised. */
 const LATE_MS = 3_600_000;
@@ -15,6 +16,7 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
   return [
     ...stateWarnings(archive),
     ...gapsAfterFirstBackup(archive)
+      .filter((gap) => !isClosedGap(archive, gap))
       .slice(-1)
       .map(({ reason, from, to }) => ({
         code: 'archive-gap',
@@ -39,7 +41,8 @@ function stateWarnings({ state, place, problem, lagMs }: PublishedArchive): read
     const message = `archiving has stalled because revisions cannot be read from any member: ${problem}`;
     return [{ code: 'archive-unfollowed', message }];
   }
-  return [];
+  if (lagMs < LAG_MS_MAX) return [];
+  return [{ code: 'archive-behind', message: `the archive is ${formatAge(lagMs)} behind the cluster${why}` }];
 }
 
 function verificationWarnings({ lastVerification }: PublishedArchive): readonly ViewWarning[] {

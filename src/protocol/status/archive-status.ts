@@ -11,6 +11,9 @@ const PROBLEM_STATES: Readonly<Record<Exclude<PublishedArchive['state'], 'follow
   refused: { text: 'not used', tone: 'bad' },
 };
 
+/** An archive that is this far behind the cluster needs attention, whatever the archiver says about itself. */
+export const LAG_MS_MAX = 60_000;
+
 /** The state of the archive in one line. */
 export function archiveSummary(archive: PublishedArchive | null): Phrase {
   if (archive === null) return [highlight('not configured', 'warning')];
@@ -18,7 +21,9 @@ export function archiveSummary(archive: PublishedArchive | null): Phrase {
   const lag = lagMs === 0 ? '' : `, ${formatAge(lagMs)} behind`;
   const extent = `archived up to revision ${archivedRevision}${lag}`;
   const cause = (tone: Tone): Phrase => (problem === null ? [] : [' (', highlight(problem, tone), ')']);
-  if (state === 'following') return [`${place}: `, highlight(extent, 'good'), ...cause('warning')];
+  const isSound = lagMs < LAG_MS_MAX && archive.lastFull?.hasUnknownFormat !== true;
+  if (state === 'following')
+    return [`${place}: `, highlight(extent, isSound ? 'good' : 'bad'), ...cause('warning')];
   const trouble = PROBLEM_STATES[state];
   return [`${place}: `, trouble, ...cause(trouble.tone), archivedRevision === '0' ? '' : `; ${extent}`];
 }
@@ -39,14 +44,24 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     statusLine('next full backup', nextFullAtMs === null ? '' : timeOf(nextFullAtMs)),
     statusLine('last hash', lastHashOf(archive, atMs)),
     statusLine('last test restore', ...lastTestOf(archive, atMs)),
-    ...gapsAfterFirstBackup(archive).map(({ reason, from, to }) =>
-      statusLine('missing', `revisions ${from} to ${to} (${reason})`),
-    ),
+    ...gapsAfterFirstBackup(archive).map((gap) => {
+      const history = isClosedGap(archive, gap) ? '; a later full backup has closed the gap' : '';
+      return statusLine('missing', `revisions ${gap.from} to ${gap.to} (${gap.reason})${history}`);
+    }),
   ].filter(({ phrase }) => phrase[0] !== '');
 }
 
-function lastFullOf({ lastFull }: PublishedArchive, atMs: number): string | Highlight {
-  if (lastFull === null) return highlight('none', 'bad');
+/** Whether the cluster's latest state can be restored again. Such a gap is history, and needs no attention. */
+export function isClosedGap(
+  { lastFull }: PublishedArchive,
+  { to }: PublishedArchive['gaps'][number],
+): boolean {
+  return lastFull !== null && BigInt(lastFull.revision) >= BigInt(to);
+}
+
+function lastFullOf({ lastFull, state, fullWanted }: PublishedArchive, atMs: number): string | Highlight {
+  if (lastFull === null)
+    return state === 'following' || fullWanted !== null ? highlight('none', 'bad') : 'not read yet';
   const { name, revision, startedAtMs, sizeBytes, verifiedAtMs } = lastFull;
   const verified = verifiedAtMs === null ? '' : ', verified';
   return `${name}, revision ${revision}, ${formatBytes(sizeBytes)}, ${ageOf(atMs, startedAtMs)}${verified}`;

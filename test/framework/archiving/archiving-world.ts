@@ -35,6 +35,7 @@ export const memberOn = (id: string, changes: Partial<MemberState> = {}): Member
 export interface Kept {
   record: ClusterRecord;
   fullWanted: string | null;
+  members: () => readonly MemberState[];
   readonly archiving: ConfiguredArchiving;
   readonly told: string[];
   /** Every cluster record stored for the archive, with the number of archive objects at that time. */
@@ -80,6 +81,7 @@ export function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
     const kept: Kept = {
       record: first,
       fullWanted: null,
+      members: () => [memberOn('etcd-0-seat')],
       archiving,
       told,
       stored: [],
@@ -92,7 +94,7 @@ export function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
         if (next !== kept.record) kept.stored.push({ record: next, objects: store.objects.size });
         kept.record = next;
         const seen = { archive: archiving.observe() };
-        const decision = { members: [memberOn('etcd-0-seat')], fullWanted: kept.fullWanted };
+        const decision = { members: kept.members(), fullWanted: kept.fullWanted };
         archiving.passed({ record: next, seen, decision });
         await clock.sleep(PASS_MS, stop.signal);
       }

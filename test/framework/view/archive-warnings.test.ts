@@ -22,6 +22,11 @@ test('a healthy archive causes no warning', () => {
   ).toEqual([]);
 });
 
+test('a gap that a full backup has closed causes no warning', () => {
+  const gaps = [{ reason: 'compacted', from: '70', to: '9007199254740900' }];
+  expect(warningsFor(sampleArchive({ gaps }))).toEqual([]);
+});
+
 test('a missing archive causes a warning', () => {
   expect(warningsFor(null)).toMatchInlineSnapshot(`
     [
@@ -33,13 +38,14 @@ test('a missing archive causes a warning', () => {
 test.for<[string, Partial<PublishedArchive>]>([
   ['archive-refused', { state: 'refused', problem: 'it holds archive 9, not 5c1e' }],
   ['archive-away', { state: 'away', problem: 'connect ECONNREFUSED', lagMs: 754_321 }],
+  ['archive-behind', { lagMs: 60_000 }],
   ['archive-unfollowed', { state: 'no-member', problem: 'the watch was cancelled: authentication is on' }],
   [
     'archive-gap',
     {
       gaps: [
         { reason: 'begin', from: '1', to: '9' },
-        { reason: 'lost', from: '70', to: '79' },
+        { reason: 'lost', from: '9007199254740970', to: '9007199254740979' },
       ],
     },
   ],
