@@ -1,7 +1,8 @@
-import { withDeadline } from '../base/deadline.ts';
+import { orAborted, withDeadline } from '../base/deadline.ts';
 import type { Clock } from '../base/ports.ts';
 import { type EtcdClient, EtcdError, type EtcdStatus } from '../etcd/port.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../protocol/member-status.ts';
+import { FAILING_MS } from '../protocol/serving.ts';
 
 /** The result of one successful poll of etcd. */
 export interface PollResult {
@@ -31,7 +32,7 @@ const SETTLED_MS = 500;
 const UNSETTLED_FOR_MS = 5_000;
 /** The timeout for requests that etcd serves without contacting other members. Such requests should be fast. */
 const LOCAL_MS_MAX = 2_000;
-/** The timeout for the linearizable read, which hangs if there is no quorum. */
+/** How long a quorum check waits for its linearizable read, which hangs if there is no quorum. */
 const CONFIRM_MS_MAX = 1_000;
 /** The poll interval for the cluster version, which changes only once per upgrade. */
 const VERSION_EVERY_MS = 1_500;
@@ -82,7 +83,9 @@ export class EtcdMonitor {
   #changedAtMs: number;
   #pause = new AbortController();
   #confirmed: Confirmed | null = null;
-  /** The linearizable read in progress, if any. */
+  /** The monotonic time at which a linearizable read last completed. */
+  #readAtMs: number | null = null;
+  /** The quorum check in progress, if any. */
   #confirmation: { isOutdated: boolean } | null = null;
   #clusterVersion: string | null = null;
   #known = NO_ALARMS;
@@ -126,8 +129,10 @@ export class EtcdMonitor {
     if (this.#seen.kind !== 'answered') return null;
     const { atMs, status, members } = this.#seen;
     const oldestMs = Math.min(atMs, this.#confirmed?.atMs ?? atMs);
+    const nowMs = this.#options.clock.monotonicMs();
     return {
-      ageMs: Math.max(0, this.#options.clock.monotonicMs() - oldestMs),
+      ageMs: Math.max(0, nowMs - oldestMs),
+      ...(this.#readAtMs === null ? {} : { readAgeMs: Math.max(0, nowMs - this.#readAtMs) }),
       ...status,
       errors: [...status.errors],
       confirmedMembers: this.#confirmed?.members ?? null,
@@ -194,7 +199,7 @@ export class EtcdMonitor {
     const atMs = clock.monotonicMs();
     try {
       const confirmed = await withDeadline(clock, CONFIRM_MS_MAX, signal, async (within) => {
-        const { needsUser } = await client.confirmQuorum(within);
+        const { needsUser } = await orAborted(within, this.#read(signal));
         if (!signal.aborted) this.#options.onQuorum(atMs);
         return { atMs, needsUser, members: await unlessRefused(client.members(within)) };
       });
@@ -207,6 +212,14 @@ export class EtcdMonitor {
       this.#confirmation = null;
     }
     if (!signal.aborted) onChange();
+  }
+
+  /** The read outlives its quorum check. A late response is too old to act on, but tells a slow disk from a hung one. */
+  async #read(signal: AbortSignal): ReturnType<EtcdClient['confirmQuorum']> {
+    const { clock, client } = this.#options;
+    const result = await withDeadline(clock, FAILING_MS, signal, (within) => client.confirmQuorum(within));
+    this.#readAtMs = clock.monotonicMs();
+    return result;
   }
 
   async #readVersion(signal: AbortSignal): Promise<void> {

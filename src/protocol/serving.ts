@@ -76,12 +76,14 @@ export class ServingJudge {
     if (appliedIndex !== null && appliedIndex !== this.#applied.index)
       this.#applied = { index: appliedIndex, atMs: this.#applied.index === null ? NEVER : atMs };
 
-    const runs = others.map((other) => other.#run);
+    const passing = others.map((other) => other.#run).filter(({ lastMs }) => atMs - lastMs < FAILING_MS);
     const isFailing = atMs - this.#excusedAtMs >= FAILING_MS;
-    const isOutdone = runs.some((run) => run.lastMs - Math.max(run.firstMs, this.#excusedAtMs) >= FAILING_MS);
+    const isOutdone = passing.some(
+      ({ firstMs, lastMs }) => lastMs - Math.max(firstMs, this.#excusedAtMs) >= FAILING_MS,
+    );
     // A slow start needs no probation. Nor can a cluster do without the only member that passes.
-    const isNeeded = !runs.some(({ lastMs }) => atMs - lastMs < FAILING_MS);
-    const hasProved = !this.#hasServed || isNeeded || this.#run.lastMs - this.#run.firstMs >= PROBATION_MS;
+    const hasProved =
+      !this.#hasServed || passing.length === 0 || this.#run.lastMs - this.#run.firstMs >= PROBATION_MS;
     const isCleared = isNew || (hasPassed && hasProved);
     this.#verdict = {
       isFailing,

@@ -153,6 +153,25 @@ describe('existing connections', () => {
     },
   );
 
+  test('leave a member that names a leader but fails its reads, which returns after a probation', () => {
+    const { pass, check, member, eviction, state, connect } = healthy();
+    const during = (seconds: number, a: Partial<MemberReport>, others: Partial<MemberReport> = {}) => {
+      for (let second = 0; second < seconds; second += 1) {
+        pass(1_000);
+        check(['b', 'c'], others);
+        check(['a'], a);
+      }
+      return [state('a'), eviction(member('a'))];
+    };
+    const hung = { health: 'leader' } as const;
+    expect(during(30, hung, hung)).toEqual(['serving', null]);
+    expect(during(5, hung)).toEqual(['serving', null]);
+    expect(during(1, hung)).toEqual(['stalled', 'member-failing']);
+    expect(during(10, {})).toEqual(['stalled', 'member-failing']);
+    expect(connect(4)).toBe('bcbc');
+    expect(during(1, {})).toEqual(['serving', null]);
+  });
+
   test('leave a draining member only for one that stays', () => {
     const { offer, check, member, eviction } = healthy();
     offer(

@@ -24,6 +24,12 @@ export function reportOf(name: string, changes: Partial<MemberReport> = {}): Mem
   return {
     ...{ cluster: 'ours', slot: name, seat: `seat-${name}`, epoch: 1, clusterId: `c${changes.epoch ?? 1}` },
     ...{ revision: 1n, health: 'quorum', ageMs: 0 },
+    reads: {
+      process: name,
+      isBusy: false,
+      passAgeMs: (changes.health ?? 'quorum') === 'quorum' ? 0 : null,
+      appliedIndex: '1',
+    },
     ...changes,
   };
 }

@@ -51,14 +51,13 @@ function healthOf(view: PublishedView | null): ServiceHealth {
   switch (state) {
     case 'healthy':
       return { serving: true, value: view.intent === null ? 200 : 203, reasons };
-    case 'degraded':
-      return { serving: true, value: 203, reasons: [count, ...reasons] };
     case 'forming':
       return { serving: false, value: 202, reasons: ['the cluster has not formed yet', ...reasons] };
     case 'quorum-lost':
       return { serving: false, value: 500, reasons: [`the quorum is lost: ${count}`, ...reasons] };
+    case 'degraded':
     case 'needs-user':
-      // etcd authentication is enabled. The cluster counts as serving if at least one voter is healthy.
+      // Members whose disks hang still name a leader, so the quorum does not count as lost although none of them serves.
       return {
         serving: healthyVoters > 0,
         value: healthyVoters > 0 ? 203 : 500,

@@ -2,6 +2,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type Members, MembersError } from '../../protocol/members-port.ts';
+import { readReportOf, ServingJudge } from '../../protocol/serving.ts';
 import { servesClients } from '../../reconcile/members/name-tasks.ts';
 import type { MemberView } from '../../reconcile/observation.ts';
 
@@ -52,6 +53,7 @@ interface Watch {
   updatedAtMs: number;
   /** When the member first reported that it was not serving clients. */
   notServingSinceMs: number | null;
+  readonly judge: ServingJudge;
 }
 
 export function createStatusWatch(options: {
@@ -83,6 +85,10 @@ export function createStatusWatch(options: {
     watch.requestMs = watch.answeredAtMs - askedAtMs;
     watch.failingSinceMs = null;
     watch.notServingSinceMs = servesClients(status) ? null : (watch.notServingSinceMs ?? watch.answeredAtMs);
+    const others = [...watches.values()].flatMap((other) =>
+      other !== watch && other.status?.identity?.token === status.identity?.token ? other.judge : [],
+    );
+    watch.judge.note(readReportOf(status), watch.answeredAtMs, others);
   };
 
   const keepPolling = async (watch: Watch): Promise<void> => {
@@ -170,6 +176,7 @@ function newWatch(target: WatchTarget): Watch {
     failingSinceMs: null,
     updatedAtMs: Number.NEGATIVE_INFINITY,
     notServingSinceMs: null,
+    judge: new ServingJudge(),
   };
 }
 
@@ -185,5 +192,6 @@ function viewOf(watch: Watch, nowMs: number): MemberView {
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
     // Measure this duration only up to the supervisor's last response, because etcd may have recovered since then.
     notServingMs: watch.notServingSinceMs === null ? 0 : watch.answeredAtMs - watch.notServingSinceMs,
+    serving: watch.judge.verdict,
   };
 }

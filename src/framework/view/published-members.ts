@@ -3,7 +3,7 @@ import { judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import type { Observation } from '../../reconcile/observation.ts';
+import type { MemberView, Observation } from '../../reconcile/observation.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
@@ -53,7 +53,7 @@ function memberOf(seat: Seat, { observation: seen, decision }: Known): Published
     ...progressOf(probe),
     quotaBytes: seat.pinned.etcd.quotaBytes,
     busy: member?.status?.busy ?? null,
-    problem: problemOf(seat, status, view?.failingMs ?? 0),
+    problem: problemOf(seat, view),
     restarts: status?.etcd?.restarts ?? 0,
     warnings: warningsOf(etcdVersion, status),
   };
@@ -87,14 +87,20 @@ function progressOf(
   return { revision, raftTerm, raftIndex, dbSizeBytes, dbSizeInUseBytes, alarms: [...alarms] };
 }
 
-function problemOf(seat: Seat, status: MemberStatus | null, failingMs: number): string | null {
+function problemOf(seat: Seat, view: MemberView | undefined): string | null {
+  const { status = null, failingMs = 0, serving } = view ?? {};
   if (seat.lost !== null) return seat.lost.message;
   if (seat.taskEnd !== null) return [seat.taskEnd.state, seat.taskEnd.message].filter(Boolean).join(': ');
   if (status !== null && failingMs > 0) {
     return `its supervisor has not responded for ${Math.max(1, Math.round(failingMs / 1000))} s`;
   }
-  return status?.problem ?? null;
+  if (serving?.isBlamed !== true) return status?.problem ?? null;
+  return status?.problem ?? (serving.isFailing ? STALLED : RECOVERING);
 }
+
+const STALLED =
+  'etcd does not complete reads although other members do; check its disk and its connection to them';
+const RECOVERING = 'etcd completes reads again, and counts as healthy if it keeps doing so';
 
 function emptySlot(slot: string): PublishedMember {
   return {

@@ -104,6 +104,7 @@ function stateOf(member: PublishedMember): string {
   // `phase` comes from the supervisor's last report. The task may have been lost since then.
   const isLost = /GONE|UNREACHABLE|LOST|UNKNOWN|DROPPED|FAILED|KILLED|FINISHED/.test(member.mesosState ?? '');
   if (isLost && member.phase === 'running' && member.revision === null) return 'no response';
+  if (member.phase === 'running' && member.revision !== null && member.problem !== null) return 'not serving';
   return member.phase ?? (/STAGING|STARTING/.test(member.mesosState ?? '') ? 'launching' : 'no response');
 }
 

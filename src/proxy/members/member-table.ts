@@ -6,6 +6,7 @@ import {
   endpointViewSchema,
   VIEW_MEMBERS_MAX,
 } from '../../protocol/api/endpoint-view.ts';
+import { ServingJudge } from '../../protocol/serving.ts';
 import { type MemberAddress, memberAddressSchema, socketAddressOf } from './address.ts';
 import { type FollowedEpoch, withReports, withView } from './followed-epoch.ts';
 import { knowsLeader } from './member-report.ts';
@@ -121,6 +122,12 @@ export class MemberTable {
     member.check = check;
     const report = latestReport(member);
     if (report !== null && knowsLeader(report)) member.servedAtMs = askedAtMs - report.ageMs;
+    if (report !== null) {
+      const others = this.#members.flatMap((other) =>
+        other !== member && latestReport(other)?.clusterId === report.clusterId ? other.judge : [],
+      );
+      member.judge.note(report.reads, askedAtMs, others);
+    }
     if (report?.cluster != null && report.cluster === this.#followed?.cluster) this.#heardAtMs = askedAtMs;
     this.#reconsider();
   }
@@ -185,7 +192,14 @@ export class MemberTable {
       const listed = { address, isNear, isInView: inView.includes(address) };
       const member = this.#members.find((one) => one.address.client === address.client);
       if (member !== undefined) return Object.assign(member, listed);
-      return { ...listed, check: null, servedAtMs: NEVER, failedAtMs: NEVER, connections: 0 };
+      return {
+        ...listed,
+        judge: new ServingJudge(),
+        check: null,
+        servedAtMs: NEVER,
+        failedAtMs: NEVER,
+        connections: 0,
+      };
     });
   }
 }

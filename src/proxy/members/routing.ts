@@ -1,3 +1,4 @@
+import type { ServingJudge } from '../../protocol/serving.ts';
 import type { MemberAddress } from './address.ts';
 import type { FollowedEpoch } from './followed-epoch.ts';
 import { type Health, knowsLeader, type MemberReport } from './member-report.ts';
@@ -14,6 +15,7 @@ export interface KnownMember {
   check: { readonly report: MemberReport } | { readonly problem: string } | null;
   /** When the member was last seen with a leader. */
   servedAtMs: number;
+  readonly judge: ServingJudge;
   /** When a connection to the member last failed. */
   failedAtMs: number;
   connections: number;
@@ -37,6 +39,7 @@ export type MemberState =
   | 'unreachable'
   | 'other-cluster'
   | 'old-epoch'
+  | 'stalled'
   | Exclude<Health, 'quorum' | 'leader'>;
 
 export const latestReport = ({ check }: KnownMember): MemberReport | null =>
@@ -55,6 +58,7 @@ export function stateOf(member: KnownMember, { followed, nowMs }: Routing): Memb
   if (report.clusterId === null) return 'down';
   if (report.clusterId !== followed.clusterId) return 'other-cluster';
   if (nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'down';
+  if (member.judge.verdict.isBlamed) return 'stalled';
   return draining ? 'draining' : 'serving';
 }
 
@@ -95,7 +99,7 @@ export function evictionOf(member: KnownMember, clusterId: string | null, routin
     !hasJustFailed(other, routing) &&
     (state === 'draining' ? stateOf(other, routing) === 'serving' : isUsable(stateOf(other, routing)));
   if (!routing.members.some(isBetter)) return null;
-  if (routing.nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'member-failing';
+  if (state === 'stalled' || routing.nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'member-failing';
   return member.address.draining || state === 'defragmenting' ? 'member-leaving' : null;
 }
 

@@ -1,7 +1,7 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { LogPosition, MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
-import { abandonSeat, consequencesOf, reinstateSeat } from '../losses.ts';
+import { abandonSeat, consequencesOf, type Loss, reinstateSeat } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
 import { launchable } from '../versions/artifacts.ts';
 import { showsEarlierEpoch } from './drafts.ts';
@@ -29,7 +29,7 @@ export function recordEvidence(pass: Pass): void {
     // return from an outage would be replaced as soon as quorum is restored.
     const isSpared = mayAbandon && hadTimedOut && evidenceOf(pass, seat.task)?.kind !== 'alive';
     if (isSpared) seat.absentMs = 0;
-    abandonIfLost(pass, mayAbandon, seat);
+    abandonIfLost(pass, membership, mayAbandon, seat);
   }
   for (const leaving of pass.record.leaving) recordTaskState(pass, membership, leaving.seat);
   for (const { seat } of pass.record.oldDisks) {
@@ -52,7 +52,7 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
       // can report a false terminal status if it receives a launch twice and rejects the duplicate.
       if (seat.taskEnd?.standing !== 'ended') seat.taskEnd = null;
       if (seat.taskEnd === null) {
-        recordPresence(pass, seat);
+        recordPresence(pass, membership, seat);
         if (seat.absentMs === 0) reinstateIfReturned(pass, seat);
       }
       return;
@@ -91,16 +91,26 @@ function hasRun(pass: Pass, seat: DraftSeat, { atMs }: TaskEnd): boolean {
   return !isBrief && status?.task === seat.task && hasAnswered(status);
 }
 
-/** Updates `absentMs` for a seat with a running task. The member counts as absent while etcd cannot run. */
-function recordPresence(pass: Pass, seat: DraftSeat): void {
+/** Updates `absentMs` for a seat with a running task. The member counts as absent while etcd cannot run or is stuck. */
+function recordPresence(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   const status = viewOf(pass, seat)?.status ?? null;
   if (status?.task !== seat.task || seat.data?.started !== true) seat.absentMs = 0;
   else if (isDisabled(status) || isRolledBackToEmpty(pass, seat, status)) {
     // If the supervisor's status is stale, leave `absentMs` unchanged.
     if (freshStatus(pass, seat) !== null) seat.absentMs += pass.seen.elapsedMs;
+  } else if (viewOf(pass, seat)?.serving?.isStuck === true && pass.record.outage === null) {
+    // Keep the time during an election, and while a new scheduler has not seen the others pass yet.
+    if (isStuckVoter(pass, membership, seat)) seat.absentMs += pass.seen.elapsedMs;
   }
   // Reset `absentMs` only after etcd responds, because a crash-looping etcd is briefly `running` after each start.
   else if (status.phase !== 'running' || hasAnswered(status)) seat.absentMs = 0;
+}
+
+/** Whether the voter neither serves nor catches up while a quorum works without it, as with a hung disk. */
+function isStuckVoter(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
+  const serving = viewOf(pass, seat)?.serving;
+  if (membership === null || freshStatus(pass, seat) === null) return false;
+  return serving?.isBlamed === true && serving.isStuck && memberOf(membership, seat)?.isLearner === false;
 }
 
 /** Whether etcd is running and has responded with its status or an authentication error. */
@@ -193,8 +203,23 @@ function mayBeAbandoned(pass: Pass, membership: Membership | null, seat: DraftSe
   return phase !== 'adopting' && !isNeeded;
 }
 
-function abandonIfLost(pass: Pass, mayAbandon: boolean, seat: DraftSeat): void {
+function abandonIfLost(
+  pass: Pass,
+  membership: Membership | null,
+  mayAbandon: boolean,
+  seat: DraftSeat,
+): void {
   if (consequencesOf(seat)?.isProvisional === false) return;
-  const found = findLoss(pass, seat, mayAbandon);
+  const found = findLoss(pass, seat, mayAbandon) ?? (mayAbandon ? lossIfStuck(pass, membership, seat) : null);
   if (found !== null) abandonSeat(seat, found);
+}
+
+/** The cause `task-gone` makes the successor avoid the agent, and takes the seat back if the member serves again. */
+function lossIfStuck(pass: Pass, membership: Membership | null, seat: DraftSeat): Loss | null {
+  if (!hasTimedOut(pass, seat) || !isStuckVoter(pass, membership, seat)) return null;
+  const seconds = Math.round(seat.absentMs / 1000);
+  return {
+    cause: 'task-gone',
+    message: `etcd on ${seat.hostname} has been unable to serve for ${seconds} s`,
+  };
 }

@@ -4,6 +4,7 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../../protocol/member-status.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { FAILING_MS } from '../../protocol/serving.ts';
 import type { ClusterHealth, MemberList, MemberState } from '../decision.ts';
 import { FRESH_MS } from '../observation.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
@@ -45,17 +46,31 @@ export function readMembership(pass: Pass, clusterId: string): Membership | null
     leaderId,
     contact: leader ?? best,
     witnesses,
-    set: { voters, healthy: healthyAmong(pass, witnesses, verdict) },
+    set: { voters, healthy: healthyMembers(pass, clusterId, verdict) },
   };
 }
 
-function healthyAmong(
+/** @param clusterId `null` for the members of any cluster */
+function healthyMembers(
   pass: Pass,
-  witnesses: readonly Witness[],
+  clusterId: string | null,
   verdict: HashVerdict | null,
 ): ReadonlySet<string> {
-  const healthy = witnesses.filter((one) => isHealthy(one, verdict) && !isBeingStopped(pass, one.seat));
+  // A slow disk delays etcd's status too. A status that is too old to act on does not yet make the member unhealthy.
+  const healthy = witnessesOf(pass, FAILING_MS).filter(
+    (one) =>
+      one.probe.clusterId === (clusterId ?? one.probe.clusterId) &&
+      one.probe.leaderId !== null &&
+      isIntact(one, verdict) &&
+      passesReads(pass, one.seat) &&
+      !isBeingStopped(pass, one.seat),
+  );
   return new Set(healthy.map(({ probe }) => probe.memberId));
+}
+
+function passesReads(pass: Pass, seat: DraftSeat): boolean {
+  const serving = viewOf(pass, seat)?.serving;
+  return serving === undefined || !(serving.isFailing || serving.isBlamed);
 }
 
 /** Returns the cluster's current membership, or `null` if the cluster has no quorum or has not formed. */
@@ -65,7 +80,7 @@ export function membershipOf(pass: Pass): Membership | null {
 }
 
 /** Returns the members that have recently responded to their supervisors. */
-export function witnessesOf(pass: Pass): Witness[] {
+export function witnessesOf(pass: Pass, ageMsMax: number = FRESH_MS): Witness[] {
   const found: Witness[] = [];
   for (const seat of pass.record.seats) {
     const status = freshStatus(pass, seat);
@@ -73,16 +88,16 @@ export function witnessesOf(pass: Pass): Witness[] {
     if (status === null || status.probe === null || status.phase !== 'running' || view === undefined)
       continue;
     const ageMs = view.ageMs + status.probe.ageMs;
-    if (ageMs <= FRESH_MS) found.push({ seat, status, probe: status.probe, ageMs });
+    if (ageMs <= ageMsMax) found.push({ seat, status, probe: status.probe, ageMs });
   }
   return found;
 }
 
 /**
- * A member is healthy if it has a leader and its data is intact. A CORRUPT alarm is ignored if the member's hash
- * matches the majority's, because a corrupt leader can raise false alarms against other members.
+ * Whether the member's data is intact. A CORRUPT alarm is ignored if the member's hash matches the majority's, because
+ * a corrupt leader can raise false alarms against other members.
  */
-function isHealthy({ probe, status }: Witness, verdict: HashVerdict | null): boolean {
+function isIntact({ probe, status }: Witness, verdict: HashVerdict | null): boolean {
   const hasAlarm = probe.alarms.some(
     (alarm) => alarm.alarm === 'CORRUPT' && alarm.memberId === probe.memberId,
   );
@@ -90,7 +105,7 @@ function isHealthy({ probe, status }: Witness, verdict: HashVerdict | null): boo
     verdict === null
       ? hasAlarm
       : verdict.differing.has(probe.memberId) || (hasAlarm && !verdict.sound.has(probe.memberId));
-  return probe.leaderId !== null && !corrupt && dataProblemOf(status) === null;
+  return !corrupt && dataProblemOf(status) === null;
 }
 
 /**
@@ -163,7 +178,7 @@ export function memberStatesOf(pass: Pass, membership: Membership | null): Membe
   const witnesses = membership?.witnesses ?? witnessesOf(pass);
   // Without a quorum, use the possibly stale member list from whichever member responded last.
   const members = membership?.members ?? mostRecent(witnesses)?.probe.localMembers ?? [];
-  const healthy = membership?.set.healthy ?? healthyAmong(pass, witnesses, null);
+  const healthy = membership?.set.healthy ?? healthyMembers(pass, null, null);
   const hiding = seatsHidingStatus(pass);
   return pass.record.seats.map((seat) => {
     const member = memberOf({ members }, seat);
@@ -173,7 +188,7 @@ export function memberStatesOf(pass: Pass, membership: Membership | null): Membe
       memberId: member?.id ?? seat.data?.memberId ?? null,
       role: member === undefined ? 'none' : member.isLearner ? 'learner' : 'voter',
       healthy: hiding.includes(seat)
-        ? status?.needsUser?.quorum === true
+        ? status?.needsUser?.quorum === true && passesReads(pass, seat)
         : member !== undefined && healthy.has(member.id),
       status,
     };

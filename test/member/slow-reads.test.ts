@@ -1,0 +1,37 @@
+import { expect, onTestFinished, test } from 'vitest';
+import type { EtcdClient } from '../../src/etcd/port.ts';
+import { EtcdMonitor } from '../../src/member/etcd-monitor.ts';
+import { probe } from '../framework/fake-master.ts';
+import { createVirtualClock } from '../sim/virtual-clock.ts';
+
+test('a slow read confirms no member list, but shows that etcd serves; a hung one does not', async () => {
+  const clock = createVirtualClock();
+  const reads = { takeMs: 3_000, open: 0 };
+  const client: Partial<EtcdClient> = {
+    status: async () => probe(),
+    members: async () => [],
+    clusterVersion: async () => null,
+    confirmQuorum: async (signal) => {
+      reads.open += 1;
+      await clock.sleep(reads.takeMs, signal);
+      reads.open -= 1;
+      signal.throwIfAborted();
+      return { needsUser: false };
+    },
+  };
+  const ignore = (): void => undefined;
+  const monitor = new EtcdMonitor({
+    ...{ clock, client: client as EtcdClient, onPoll: async () => undefined },
+    ...{ onRefused: ignore, onChange: ignore, onQuorum: ignore },
+  });
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  void monitor.run(stop.signal);
+  await clock.advance(20_000);
+  expect(monitor.probe()?.confirmedMembers).toBeNull();
+  expect(monitor.probe()?.readAgeMs).toBeLessThan(2_000);
+  reads.takeMs = 3_600_000;
+  await clock.advance(60_000);
+  expect(monitor.probe()?.readAgeMs).toBeGreaterThan(55_000);
+  expect(reads.open).toBeLessThanOrEqual(5);
+});
