@@ -36,6 +36,9 @@ function shiftedOutage(outage: Outage, byMs: number): Outage {
     upToDateAtMs: Object.fromEntries(
       Object.entries(outage.upToDateAtMs).map(([seat, atMs]) => [seat, atMs + byMs]),
     ),
+    stopped: Object.fromEntries(
+      Object.entries(outage.stopped ?? {}).map(([id, stop]) => [id, { ...stop, atMs: stop.atMs + byMs }]),
+    ),
     revisions: outage.revisions.map(({ revision, atMs }) => ({ revision, atMs: atMs + byMs })),
   };
 }

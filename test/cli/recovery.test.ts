@@ -1,4 +1,4 @@
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { plain } from '../../src/cli/common/colours.ts';
 import { renderReport } from '../../src/cli/recovery/report-table.ts';
@@ -149,19 +149,22 @@ test('recovery discard asks before it deletes the old data of a running member',
 test('a report fits 80 columns and rounds the loss bound up', async () => {
   const text = renderReport(RECOVERY_REPORT, plain);
   expect(text).not.toMatch(/.{81}/);
-  expect(text).toContain('the last 2s');
+  expect(renderReport({ ...RECOVERY_REPORT, lateDisks: [] }, plain)).toContain('the last 2s');
   await expect(text).toMatchFileSnapshot('golden/recovery-report.txt');
 });
 
-test('status quotes the agent ID in the command that marks it as gone', () => {
-  const agentId = `it's "$HOME"`;
-  const members = OUTLOOK.members.map((member) => ({ ...member, agentId }));
-  const text = renderStatus(viewWith({ outlook: { ...OUTLOOK, members } }), plain);
-  const [, body] = /curl .* -d (.*)/.exec(text) ?? [];
-  expect(JSON.parse(execFileSync('sh', ['-c', `printf %s ${body}`], { encoding: 'utf8' }))).toEqual({
-    type: 'MARK_AGENT_GONE',
-    mark_agent_gone: { agent_id: { value: agentId } },
-  });
+test.for([
+  [null, 'It is unknown whether two clusters ran'],
+  [-1_000, 'Two clusters did not run'],
+  [30_000, 'Two clusters ran'],
+] as const)('a report begins with what an old disk has shown: quorum at %s ms', ([afterMs, verdict]) => {
+  const quorum = afterMs === null ? {} : { quorumAtMs: RECOVERY_REPORT.decidedAtMs + afterMs };
+  const lateDisks = RECOVERY_REPORT.lateDisks.map((disk) => ({ ...disk, ...quorum }));
+  const text = renderReport({ ...RECOVERY_REPORT, lateDisks }, plain).replace(/\s+/g, ' ');
+  expect(text).toMatch(
+    new RegExp(`^result writes lost: [^.]+ 1 change, up to revision 122[^.]+. ${verdict}`),
+  );
+  expect(text).not.toContain('at most');
 });
 
 test('status does not show the member of a lost host as running', () => {

@@ -136,6 +136,7 @@ export const RECOVERY_PORTS: RecoveryPorts = {
   schedulerUrl: 'http://scheduler:23400',
   probe: () => Promise.resolve({ kind: 'unknown' }),
   fence: null,
+  checkPower: null,
   initialSnapshot: null,
 };
 

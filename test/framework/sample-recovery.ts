@@ -16,12 +16,18 @@ export const OUTLOOK: RecoveryOutlook = {
   knownRevision: '120',
   authentication: false,
   archiveRead: false,
+  mayRecover: true,
   members: [
     { slot: 'etcd-0', hostname: 'agent-0', agentId: 'S0', fate: 'present', evidence: 'it responds' },
     { slot: 'etcd-1', hostname: 'agent-1', agentId: 'S1', fate: 'unreachable', evidence: 'TASK_UNREACHABLE' },
   ],
   choices: [
-    { source: 'all', keeps: 'the disk of etcd-0 and the archive', loss: { kind: 'possible', boundMs: 1200 } },
+    {
+      source: 'all',
+      keeps: 'the disk of etcd-0 and the archive',
+      loss: { kind: 'possible', boundMs: 541_200 },
+      estimateMs: 1200,
+    },
     { source: 'archive', keeps: 'the archive', loss: { kind: 'possible', boundMs: null } },
   ],
 };

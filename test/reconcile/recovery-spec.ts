@@ -8,4 +8,5 @@ export const RECOVERY_SPEC: RecoverySpec = {
   reseedTimeoutMs: 240_000,
   prepareTimeoutMs: 30_000,
   hasFenceCommand: false,
+  hasPowerCheck: false,
 };

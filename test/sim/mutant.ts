@@ -90,9 +90,10 @@ export interface Modules {
     isRaisedEnough(): boolean;
     objectionToFile(pass: Pass, recovery: unknown, file: { authentication: boolean }): string | null;
   };
-  'src/reconcile/recovery/policy.ts': { brakeOf(): null };
+  'src/reconcile/recovery/policy.ts': { brakeOf(): null; lossAfterFencing(): { kind: 'complete' } };
   'src/reconcile/recovery/recover.ts': typeof import('../../src/reconcile/recovery/recover.ts');
   'src/reconcile/recovery/sources.ts': typeof import('../../src/reconcile/recovery/sources.ts');
+  'src/reconcile/recovery/stops.ts': typeof import('../../src/reconcile/recovery/stops.ts');
   'src/reconcile/space/space.ts': {
     compactionTarget(pass: Pass, membership: Membership): string | null;
     disarmAlarms(pass: Pass, membership: Membership, relief: unknown, fills: readonly unknown[]): void;

@@ -74,6 +74,8 @@ export interface SimMesosOptions {
   readonly story: (actor: string, text: string) => void;
   /** Whether masters may fail. If so, each master persists its registry for its successor. */
   readonly mastersFail: boolean;
+  /** Whether the master needs 75 s to find an agent unreachable, as Mesos does by default. */
+  readonly hasDefaultPings: boolean;
 }
 /** The volumes of all hosts. */
 export interface SimMesosDisk {
@@ -84,6 +86,7 @@ export interface SimMesosDisk {
 export const MASTER_HOST = '10.0.1.1';
 export const MASTER_URL = `http://${MASTER_HOST}:5050`;
 const AGENT_PING_TIMEOUT_MS = 2_000;
+const MESOS_DEFAULT_PINGS = { agentPingTimeoutMs: 15_000, agentPingTimeoutsMax: 5 };
 const AGENT_REREGISTER_TIMEOUT_MS = 30_000;
 /** An agent that has lost its connection reconnects after this time. */
 const RECONNECT_DELAY_MS = 200;
@@ -101,7 +104,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
       port: 5050,
       startedAt: now(),
       allocationIntervalMs: 500,
-      agentPingTimeoutMs: AGENT_PING_TIMEOUT_MS,
+      ...(options.hasDefaultPings ? MESOS_DEFAULT_PINGS : { agentPingTimeoutMs: AGENT_PING_TIMEOUT_MS }),
       agentReregisterTimeoutMs: AGENT_REREGISTER_TIMEOUT_MS,
       standsBy: options.mastersFail,
       authorize: (action) => !denied.has(action),

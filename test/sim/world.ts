@@ -64,6 +64,8 @@ export interface WorldOptions {
   readonly isElected?: boolean;
   /** Whether masters may fail. Default: `false`. */
   readonly mastersFail?: boolean;
+  /** Whether the master pings its agents as slowly as Mesos does by default. Default: `false`. */
+  readonly hasDefaultPings?: boolean;
   /** Whether the cluster has an archive. Default: `false`. */
   readonly isArchived?: boolean;
   /** The scheduler options that differ from the simulation's defaults. */
@@ -255,9 +257,15 @@ export function createWorld(options: WorldOptions): World {
     fence: (name) => {
       for (const { ip } of agents.filter(({ hostname }) => hostname === name)) {
         story.add(ip, 'is switched off by the fence command');
+        epochs.fencing(ip);
         powerOff(ip);
         epochs.vouchedHosts.add(ip);
       }
+    },
+    confirmOff: (name) => {
+      const off = agents.filter(({ hostname, ip }) => hostname === name && poweredOff.has(ip));
+      for (const { ip } of off) epochs.vouchedHosts.add(ip);
+      return off.length > 0;
     },
     initialSnapshot: options.initialSnapshot,
   });
@@ -331,6 +339,7 @@ export function createWorld(options: WorldOptions): World {
     },
     story: story.add,
     mastersFail: options.mastersFail === true,
+    hasDefaultPings: options.hasDefaultPings === true,
   });
 
   let specChanges: SimOptions = options.spec ?? {};
@@ -363,7 +372,7 @@ export function createWorld(options: WorldOptions): World {
       const config = { ...currentConfig(), uninstall };
       return {
         config,
-        recovery: recovery.schedulerPorts(host, config.spec.recovery.hasFenceCommand),
+        recovery: recovery.schedulerPorts(host, config.spec.recovery),
         random: chance.stream('scheduler'),
         ids: chance.ids('scheduler'),
         orderKey: ORDER_KEY,

@@ -5,7 +5,7 @@ import { paintPhrase } from '../status/paint-phrase.ts';
 import { type Paint, plain } from './colours.ts';
 import { withOwnCommands } from './dcos-mode.ts';
 
-const COLUMNS = 80;
+export const COLUMNS = 80;
 
 /** Wraps untrusted text so that it fits a standard terminal when indented by `indent` columns. */
 export function paragraph(text: string, indent = 0): readonly string[] {

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { quote } from '../../base/shell-quote.ts';
 import { recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { reportSchema } from '../../protocol/record/recovery.ts';
+import { hostOffOption, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
 import { describeJob } from '../../protocol/status/recovery-status.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
@@ -60,12 +60,11 @@ export function assertHostsOff(
   { recovery: { outlook } }: PublishedView,
   { hostOff = [] }: ApprovalFlags,
 ): void {
-  const unreachable = outlook?.members.filter(({ fate }) => fate === 'unreachable') ?? [];
-  const hosts = [...new Set(unreachable.map(({ hostname }) => hostname))].filter(
+  const hosts = (outlook === null ? [] : unreachableHostsOf(outlook)).filter(
     (host) => !hostOff.includes(host),
   );
   if (hosts.length === 0) return;
-  const options = hosts.map((host) => `--host-off ${quote(host)}`).join(' ');
+  const options = hosts.map(hostOffOption).join(' ');
   throw new RecoveryCommandError('host-may-run', `etcd may still be running on ${hosts.join(', ')}`, {
     hint: `Make sure that each host is switched off, then repeat the command with\n${options}`,
   });

@@ -2,8 +2,9 @@ import { type Command, Option } from 'commander';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import { fateLines, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
 import { statusLine } from '../../protocol/status/phrase.ts';
-import { describeLoss, fateLines, verdictOf } from '../../protocol/status/recovery-status.ts';
+import { describeLoss, verdictOf } from '../../protocol/status/recovery-status.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { connect } from '../common/scheduler-flags.ts';
@@ -32,9 +33,8 @@ nothing to recover, or if the recovery fails.`;
 const AUTHENTICATION =
   'etcd authentication was enabled, but the archive may be older than that. In that case, the recovery needs ' +
   '--allow-no-authentication, which opens the cluster to everyone.';
-const ASSUMPTION =
-  'This bound assumes that the lost hosts accepted no writes after they stopped responding. If they kept serving ' +
-  'clients behind a broken network, those writes are lost too.';
+const GROWING =
+  'The unreachable members may have been serving clients all this time, so the bound may grow until you confirm.';
 
 export function register(command: Command): void {
   command.addOption(
@@ -63,28 +63,29 @@ async function recover(flags: Flags): Promise<void> {
   }
   assertHostsOff(view, flags);
   const hasBound = loss.kind === 'possible' && loss.boundMs !== null;
-  const hasLostHosts = outlook.members.some(({ fate }) => ['unreachable', 'ended', 'gone'].includes(fate));
   printConsequences(flags, [
-    `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(loss)}.`,
-    ...(hasBound && hasLostHosts ? [ASSUMPTION] : []),
+    `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(choice)}.`,
+    ...(hasBound && unreachableHostsOf(outlook).length > 0 ? [GROWING] : []),
     ...(outlook.authentication && source === 'archive' ? [AUTHENTICATION] : []),
   ]);
   if (!(await confirm('Recover now?', flags))) return;
-  assertUnchanged(choice, outlookIn(await client.view()));
+  const later = await client.view();
+  assertUnchanged(choice, outlookIn(later), later.atMs - view.atMs);
   await approve(client, flags, { path: '/v1/recover', body: { outage: outlook.outage, source } });
 }
 
+/** The choices in a view may be this much older than the view. */
+const CHOICE_AGE_MS_MAX = 5_000;
+
 /**
- * Throws if the recovery choice that was shown has changed while the prompt was open. For example, another disk may
- * have failed, so that more writes would be lost.
+ * Throws if the recovery choice that was shown has become worse while the prompt was open. For example, another disk
+ * may have failed. The loss bound may grow only by the time that has passed.
  */
-function assertUnchanged(shown: RecoveryChoice, { choices }: RecoveryOutlook): void {
-  if (
-    choices.some(
-      ({ keeps, loss }) => keeps === shown.keeps && describeLoss(loss) === describeLoss(shown.loss),
-    )
-  )
-    return;
+function assertUnchanged(shown: RecoveryChoice, { choices }: RecoveryOutlook, passedMs: number): void {
+  const boundOf = ({ loss }: RecoveryChoice): number =>
+    loss.kind === 'possible' ? (loss.boundMs ?? Infinity) : -Infinity;
+  const limitMs = boundOf(shown) + Math.max(0, passedMs) + CHOICE_AGE_MS_MAX;
+  if (choices.some((choice) => choice.keeps === shown.keeps && boundOf(choice) <= limitMs)) return;
   throw new RecoveryCommandError('no-source', 'the choices have changed since they were shown', {
     hint: 'Nothing was changed. Run etcd-mesos recover again.',
   });
@@ -117,12 +118,14 @@ function choose({ choices }: RecoveryOutlook, wanted: SourceChoice | undefined):
 }
 
 function renderOutlook(name: string, outlook: RecoveryOutlook, paint: Paint): string {
-  const choices = outlook.choices.flatMap(({ source, keeps, loss }) => [
-    statusLine(source, `keeps ${keeps}`),
-    statusLine(null, verdictOf(loss), `: ${describeLoss(loss)}`),
+  const choices = outlook.choices.flatMap((choice) => [
+    statusLine(choice.source, `keeps ${choice.keeps}`),
+    statusLine(null, verdictOf(choice.loss), `: ${describeLoss(choice)}`),
   ]);
   return textOf([
-    ...paragraph(`${name} has no quorum. Its last known revision is ${outlook.knownRevision}.`),
+    ...paragraph(
+      `This scheduler sees no quorum in ${name}. Its last known revision is ${outlook.knownRevision}.`,
+    ),
     ...paragraph(`${outlook.state}: ${outlook.message}`),
     ...labelledSection('members', fateLines(outlook), paint),
     ...labelledSection('choices for --source, best first', choices, paint),

@@ -5,12 +5,13 @@ import type { RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
 import type { MemberEvidence, OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import { timeOf } from '../../protocol/status/archive-status.ts';
-import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
+import { type Highlight, highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
 import {
   describeKind,
-  describeLoss,
+  describeOutcome,
   describeRequester,
   describeStep,
+  diskWithLostChanges,
   totalMsOf,
   verdictOf,
 } from '../../protocol/status/recovery-status.ts';
@@ -42,12 +43,12 @@ export function renderRecoveries(
   { reports, outlook, running, oldDisks = [], keptOldData = [] }: Recoveries,
   paint: Paint,
 ): string {
-  const rows = reports.map(({ id, decidedAtMs, kind, result }) => [
-    printable(id),
-    timeOf(decidedAtMs),
-    kind,
-    String(result?.epoch ?? '-'),
-    verdictOf(result?.loss ?? null).text,
+  const rows = reports.map((report) => [
+    printable(report.id),
+    timeOf(report.decidedAtMs),
+    report.kind,
+    String(report.result?.epoch ?? '-'),
+    verdictOfReport(report).text,
   ]);
   const now =
     running == null ? outlook?.message : `${describeKind(running.kind)}: ${describeStep(running.step)}`;
@@ -68,10 +69,9 @@ export function renderRecoveries(
 
 /** The output of `etcd-mesos recovery show`. */
 export function renderReport(report: RecoveryReport, paint: Paint): string {
-  const { id, kind, by, state, openedAtMs, reason, result, members, times, lateDisks } = report;
-  const outcome = result === null ? reason : describeLoss(result.loss);
+  const { id, kind, by, state, openedAtMs, members, times, lateDisks } = report;
   const summary = [
-    statusLine('result', verdictOf(result?.loss ?? null), `: ${outcome}`),
+    statusLine('result', verdictOfReport(report), `: ${describeOutcome(report)}`),
     ...riskLines(report),
     statusLine('report', id),
     statusLine('kind', `${describeKind(kind)} (${describeRequester(by)})`),
@@ -86,6 +86,10 @@ export function renderReport(report: RecoveryReport, paint: Paint): string {
     ...labelledSection(`steps (${durationText(totalMsOf(report))} in total)`, steps, paint),
     ...labelledSection('disks that returned later', lateDisks.flatMap(lateDiskLines), paint),
   ]);
+}
+
+function verdictOfReport(report: RecoveryReport): Highlight {
+  return verdictOf(report.result?.loss ?? null, diskWithLostChanges(report) !== undefined);
 }
 
 const durationText = (ms: number): string => (ms < 60_000 ? `${(ms / 1000).toFixed(2)}s` : formatAge(ms));

@@ -1,5 +1,11 @@
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import type { PowerState } from '../../reconcile/recovery/requests.ts';
+
+export type HostCommand<Result> = (
+  host: Pick<Seat, 'hostname' | 'agentId'>,
+  signal: AbortSignal,
+) => Promise<Result>;
 
 /** The I/O that the scheduler needs only for a recovery. */
 export interface RecoveryPorts {
@@ -8,7 +14,9 @@ export interface RecoveryPorts {
   /** Sends a GET request on a new connection. Resolves within about a second, and never rejects. */
   readonly probe: (url: string, signal: AbortSignal) => Promise<PortAnswer>;
   /** Runs `--fence-command` with a timeout, and rejects if its exit code is not 0. `null` if the option is not set. */
-  readonly fence: ((host: Pick<Seat, 'hostname' | 'agentId'>, signal: AbortSignal) => Promise<void>) | null;
+  readonly fence: HostCommand<void> | null;
+  /** Runs `--power-check-command` with a timeout, and rejects if it gives no answer. `null` if the option is not set. */
+  readonly checkPower: HostCommand<PowerState['answer']> | null;
   /** `null` if `--initial-snapshot` is not set. */
   readonly initialSnapshot: InitialSnapshot | null;
 }

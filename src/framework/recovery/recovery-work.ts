@@ -11,6 +11,7 @@ import type { Observation } from '../../reconcile/observation.ts';
 import type {
   AddressState,
   ArchiveEnd,
+  PowerState,
   RecoveryObservation,
   RecoveryRequests,
 } from '../../reconcile/recovery/requests.ts';
@@ -41,7 +42,7 @@ export interface RecoveryWorkParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly members: Members;
-  readonly recovery: Pick<RecoveryPorts, 'probe' | 'fence'>;
+  readonly recovery: Pick<RecoveryPorts, 'probe' | 'fence' | 'checkPower'>;
   readonly archiving: Pick<Archiving, 'open' | 'flush'>;
   readonly tickets: Pick<Tickets, 'issue'>;
   readonly monitor: Pick<Monitor, 'report'>;
@@ -60,6 +61,9 @@ type Surveyed = ArchiveEnd | { readonly problem: string };
 const PROBE_INTERVAL_MS = 1_000;
 /** Probe results and a pass's requests expire at this age. They get this old only if the scheduler has stalled. */
 const AGE_MS_MAX = 6_000;
+/** The first answers decide the loss bound, so they come quickly. Later ones spare the power controller. */
+const POWER_CHECK_FIRST_MS = 500;
+const POWER_CHECK_MAX_MS = 10_000;
 const FENCE_RETRY_FIRST_MS = 5_000;
 const FENCE_RETRY_MAX_MS = 5 * 60_000;
 const SURVEY_INTERVAL_MS = 30_000;
@@ -73,6 +77,7 @@ const ARCHIVE_FILE_TRIES = 3;
 export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
   const { clock, onChange } = parts;
   const probes = new RequestedWork<Probed>(onChange);
+  const powers = new RequestedWork<PowerState>(onChange);
   const fences = new RequestedWork<Outcome>(onChange);
   const surveys = new RequestedWork<Surveyed>(onChange);
   const files = new RequestedWork<Outcome>(onChange);
@@ -81,11 +86,12 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
   return {
     passed: (pass) => {
       passedAtMs = clock.monotonicMs();
-      const { probe, fence, survey, archiveFile: file } = pass.decision.requests;
+      const { probe, power, fence, survey, archiveFile: file } = pass.decision.requests;
       const { epoch, outage } = pass.record;
       const version = `${epoch.number} ${outage?.id}`;
       const of = ({ id, task }: Seat) => ({ id, version: `${version} ${task}` });
       probes.follow(probe.map((seat) => ({ ...of(seat), work: probing(parts, seat, epoch.clusterId) })));
+      powers.follow(power.map((seat) => ({ ...of(seat), work: checkingPower(parts, seat) })));
       // Recheck before retrying the fence command. The host may have returned while the scheduler was stalled.
       const isStillDue = async (seat: Seat, signal: AbortSignal): Promise<boolean> =>
         (await probeAddresses(parts, seat, epoch.clusterId, signal)) !== 'answers' && isRecent(passedAtMs);
@@ -101,13 +107,14 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
       const recent = probes.results().filter(([, { atMs }]) => isRecent(atMs));
       return {
         addresses: new Map(recent.map(([seat, { state }]) => [seat, state])),
+        power: new Map(powers.results()),
         fenced: new Map(fences.results()),
         survey: surveys.results().map(([id, result]) => ({ id, ...result }))[0] ?? null,
         archivedFile: files.results().map(([id, result]) => ({ id, ...result }))[0] ?? null,
       };
     },
     stop: () => {
-      for (const work of [probes, fences, surveys, files]) work.follow([]);
+      for (const work of [probes, powers, fences, surveys, files]) work.follow([]);
     },
   };
 }
@@ -119,6 +126,30 @@ function probing(parts: RecoveryWorkParts, seat: Seat, clusterId: string | null)
       const atMs = clock.monotonicMs();
       publish({ state: await probeAddresses(parts, seat, clusterId, signal), atMs });
       await clock.sleep(Math.max(0, atMs + PROBE_INTERVAL_MS - clock.monotonicMs()), signal);
+    }
+  };
+}
+
+function checkingPower(parts: RecoveryWorkParts, { slot, hostname, agentId }: Seat): Work<PowerState> {
+  const { clock, monitor, audit } = parts;
+  const { checkPower } = parts.recovery;
+  return async (publish, signal) => {
+    let previous: PowerState['answer'] | null = null;
+    for (let tries = 1; checkPower !== null; tries += 1) {
+      const state: PowerState = await checkPower({ hostname, agentId }, signal).then(
+        (answer) => ({ answer }),
+        (error: unknown) => ({ answer: 'unknown', problem: describeError(error) }),
+      );
+      if (signal.aborted) return;
+      if (state.answer !== previous) {
+        void audit({ what: 'power-checked', hostname, agentId, ...state });
+        const text = `the power check says ${state.answer} for ${hostname}`;
+        monitor.report({ slot, text, reason: state.problem ?? 'its member does not respond' });
+      }
+      previous = state.answer;
+      publish(state);
+      await clock.sleep(backoffMs(tries, POWER_CHECK_FIRST_MS, POWER_CHECK_MAX_MS), signal);
+      if (signal.aborted) return;
     }
   };
 }

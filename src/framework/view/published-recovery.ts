@@ -1,15 +1,20 @@
 import { formatAge } from '../../base/duration.ts';
 import { NO_RECOVERY, type PublishedRecovery, type RunningRecovery } from '../../protocol/api/recoveries.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
-import { describeLoss, totalMsOf } from '../../protocol/status/recovery-status.ts';
-import type { Observation } from '../../reconcile/observation.ts';
+import { describeOutcome, diskWithLostChanges, totalMsOf } from '../../protocol/status/recovery-status.ts';
+import type { Observation, Spec } from '../../reconcile/observation.ts';
+import { whyNeverAutomatic } from '../../reconcile/recovery/policy.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-export function recoveryOf({ record, observation, decision }: SchedulerSnapshot): PublishedRecovery {
+export function recoveryOf(
+  { record, observation, decision }: SchedulerSnapshot,
+  spec: Spec,
+): PublishedRecovery {
   if (record === null) return NO_RECOVERY;
   const last = record.recoveries.at(-1);
+  const why = whyNeverAutomatic(spec.recovery);
   return {
     outlook: decision?.outlook ?? null,
     running: runningRecoveryOf(record, observation),
@@ -21,6 +26,7 @@ export function recoveryOf({ record, observation, decision }: SchedulerSnapshot)
     })),
     keptOldData: keptOldDataOf(record),
     last: last === undefined ? null : summaryOf(last),
+    ...(why === null ? {} : { whyNeverAutomatic: why }),
   };
 }
 
@@ -33,7 +39,7 @@ function keptOldDataOf({ seats, keptOldData }: ClusterRecord): PublishedRecovery
 export function runningRecoveryOf(record: ClusterRecord, seen: Observation | null): RunningRecovery | null {
   if (record.recovery === null) return null;
   const { id, kind, by, openedAtMs, attempt, step } = record.recovery;
-  const jobs = record.seats.flatMap((seat) => {
+  const jobs = seatsOf(record).flatMap((seat) => {
     const job = seen?.members.get(seat.id)?.status?.recovery?.job ?? null;
     if (job === null || job.state === 'done' || seat.taskEnd !== null) return [];
     return [{ slot: seat.slot, state: job.state, progress: job.progress, problem: job.problem }];
@@ -43,17 +49,27 @@ export function runningRecoveryOf(record: ClusterRecord, seen: Observation | nul
 
 function summaryOf(report: RecoveryReport): PublishedRecovery['last'] {
   const { id, kind, state, decidedAtMs, result } = report;
-  return { id, kind, state, decidedAtMs, tookMs: totalMsOf(report), loss: result?.loss ?? null };
+  return {
+    id,
+    kind,
+    state,
+    decidedAtMs,
+    tookMs: totalMsOf(report),
+    loss: result?.loss ?? null,
+    ...(result?.estimateMs === undefined ? {} : { estimateMs: result.estimateMs }),
+    ...(diskWithLostChanges(report) === undefined ? {} : { isLossFound: true }),
+  };
 }
 
 /** How long to warn about lost data. A loss on Friday evening must still be shown on Monday morning. */
 const LOSS_WARNING_MS = 3 * 86_400_000;
 
 export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonly ViewWarning[] {
-  const losses = record.recoveries.flatMap(({ id, decidedAtMs, result }) => {
-    const ageMs = atMs - decidedAtMs;
-    if (result?.loss.kind !== 'possible' || ageMs >= LOSS_WARNING_MS) return [];
-    const message = `the cluster was recovered ${formatAge(ageMs)} ago, and ${describeLoss(result.loss)}. See etcd-mesos recovery show ${id}`;
+  const losses = record.recoveries.flatMap((report) => {
+    const { id, decidedAtMs, result } = report;
+    const learnedAtMs = diskWithLostChanges(report)?.atMs ?? decidedAtMs;
+    if (result?.loss.kind !== 'possible' || atMs - learnedAtMs >= LOSS_WARNING_MS) return [];
+    const message = `the cluster was recovered ${formatAge(atMs - decidedAtMs)} ago, and ${describeOutcome(report)}. See etcd-mesos recovery show ${id}`;
     return [{ code: 'loss-possible', message }];
   });
   const disks = record.oldDisks

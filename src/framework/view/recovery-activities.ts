@@ -60,9 +60,9 @@ function stepChanges(before: ClusterRecord, { recovery, seats }: ClusterRecord):
 function stateChange({ kind, state, reason, result }: RecoveryReport): Activity {
   const name = describeKind(kind);
   if (result === null) return { slot: null, text: `the ${name} was cancelled`, reason };
-  const { epoch, founders, loss } = result;
+  const { epoch, founders } = result;
   if (state === 'starting')
     return { slot: null, text: `starting epoch ${epoch} with ${founders.join(', ')}`, reason };
   const text = state === 'serving' ? `epoch ${epoch} is serving clients` : `the ${name} has finished`;
-  return { slot: null, text, reason: describeLoss(loss) };
+  return { slot: null, text, reason: describeLoss(result) };
 }

@@ -1,6 +1,12 @@
 import * as z from 'zod';
 import { uint64Text, wallMs } from '../identifiers.ts';
-import { lossSchema, oldDiskSchema, reportSchema, SOURCE_CHOICES } from '../record/recovery.ts';
+import {
+  estimateSchema,
+  lossSchema,
+  oldDiskSchema,
+  reportSchema,
+  SOURCE_CHOICES,
+} from '../record/recovery.ts';
 import { archivePointSchema } from '../recovery/jobs.ts';
 import { outlookSchema } from '../recovery/outlook.ts';
 
@@ -47,8 +53,13 @@ export const recoveryViewSchema = z.object({
       decidedAtMs: wallMs,
       tookMs: z.number().min(0),
       loss: lossSchema.nullable(),
+      estimateMs: estimateSchema,
+      /** Set if an old disk has shown changes that the recovery lost. */
+      isLossFound: z.literal(true).optional(),
     })
     .nullable(),
+  /** Why the scheduler's options never recover from a majority of dead hosts without an operator. Absent if they can. */
+  whyNeverAutomatic: z.string().optional(),
 });
 export type PublishedRecovery = z.infer<typeof recoveryViewSchema>;
 

@@ -20,6 +20,11 @@ const snapshotLocationKind: OptionKind<string> = {
   },
 };
 
+const programKind: OptionKind<string> = {
+  ...pathKind,
+  accepts: 'the path of a program, or its name in PATH, without arguments',
+};
+
 export const RECOVERY_OPTIONS = {
   reseedTimeoutMs: option({
     name: 'reseed-timeout',
@@ -27,7 +32,7 @@ export const RECOVERY_OPTIONS = {
     initial: 240 * SECOND_MS,
     about:
       'Once the quorum is lost, how long to wait for members that do not respond. After this time, frozen ' +
-      'members are killed, and --fence-command is run for unreachable hosts.',
+      'members are killed, hosts that are off are given up, and --fence-command may run for unreachable hosts.',
     changes: 'restart',
     aliases: [variable('RESEED_TIMEOUT', 'seconds'), key('etcd.reseed-timeout', 'seconds')],
   }),
@@ -50,8 +55,8 @@ export const RECOVERY_OPTIONS = {
     kind: durationKind(0, 365 * DAY_MS),
     initial: 10 * SECOND_MS,
     about:
-      'An automatic recovery may lose the acknowledged writes of at most this period. If more could be lost, ' +
-      'the scheduler waits for `etcd-mesos recover`.',
+      'An automatic recovery may lose the acknowledged writes of at most this period. Unless that is proven, ' +
+      'the scheduler fences no host, and waits for `etcd-mesos recover`.',
     changes: 'restart',
   }),
   autoReseedIntervalMs: option({
@@ -70,9 +75,20 @@ export const RECOVERY_OPTIONS = {
       'are ready, and the others join later.',
     changes: 'restart',
   }),
+  powerCheckCommand: option({
+    name: 'power-check-command',
+    kind: programKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'nothing proves when a host lost power, so a recovery from dead hosts needs approval',
+    about:
+      'Program that tells whether a silent host has power, and changes nothing. Its arguments are the host name ' +
+      'and the agent ID. It must print `on`, `off` or `unknown`, and exit with 0.',
+    changes: 'restart',
+  }),
   fenceCommand: option({
     name: 'fence-command',
-    kind: { ...pathKind, accepts: 'the path of a program, or its name in PATH, without arguments' },
+    kind: programKind,
     initial: null,
     mayBeAbsent: true,
     otherwise: 'an operator has to confirm that an unreachable host is off',

@@ -271,5 +271,6 @@ export function newEpoch(identity: Pick<Epoch, 'number' | 'attempt' | 'token' | 
     withoutSeatMs: 0,
     members: [],
     clusterId: null,
+    voters: undefined,
   };
 }

@@ -11,8 +11,6 @@ const stopSchema = z.strictObject({
    * - `off`: the power check has found the host switched off.
    */
   kind: z.enum(['leaderless', 'ended', 'off']),
-  /** The task that the evidence is about, or `null` for a voter without a seat. */
-  task: z.string().min(1).nullable(),
   atMs: wallMs,
 });
 export type Stop = z.infer<typeof stopSchema>;
@@ -21,16 +19,14 @@ export type Stop = z.infer<typeof stopSchema>;
 export const outageSchema = z.strictObject({
   id: z.string().min(1),
   openedAtMs: wallMs,
-  /** The generation of the scheduler that last updated this entry. */
-  generation: z.number().int().min(1),
   /**
-   * - `serving`: a majority is known to be running, and the scheduler has not stopped it or cannot stop it.
+   * - `serving`: a majority responds at its addresses, although its supervisors do not.
+   * - `unseen`: Mesos or the scheduler is in contact with enough hosts whose members could be serving clients.
    * - `possible`: enough members are running to form a quorum at any moment.
-   * - `unseen`: the members that do not respond could be serving clients without the scheduler noticing.
-   * - `impossible`: too few members are running.
+   * - `impossible`: too few members are known to be running.
    */
   quorum: z.enum(['serving', 'possible', 'unseen', 'impossible']),
-  /** The latest time at which the cluster may have acknowledged a write. */
+  /** The last time that anyone was in contact with a possible majority. Only the estimate of the loss ends there. */
   servedUntilMs: wallMs,
   /** The last time that each member was known to have all acknowledged writes, keyed by seat ID. */
   upToDateAtMs: z.record(z.string(), wallMs),
@@ -128,7 +124,7 @@ export type Recovery = z.infer<typeof recoverySchema>;
 export const lossSchema = z.discriminatedUnion('kind', [
   /** Enough logs were read to prove that no acknowledged write is missing (invariant S7). */
   z.strictObject({ kind: z.literal('complete') }),
-  /** Writes from the last `boundMs` before the outage may be missing. `null` means that no bound is known. */
+  /** Writes from the old cluster's last `boundMs` may be missing (invariant E1). `null` if no bound is proven. */
   z.strictObject({ kind: z.literal('possible'), boundMs: z.number().min(0).nullable() }),
   /** An operator chose the state to restore. */
   z.strictObject({ kind: z.literal('requested') }),
@@ -174,10 +170,7 @@ export const reportSchema = z.strictObject({
       sourceSeat: z.string().nullable(),
       /** The highest revision that the old cluster is known to have reached. */
       knownRevision: uint64Text,
-      /**
-       * The latest time at which the old cluster may have acknowledged a write. The period of possibly lost writes ends
-       * at this time.
-       */
+      /** The time from which the old cluster is known to have had no majority. The loss bound ends there. */
       servedUntilMs: wallMs,
       loss: lossSchema,
       estimateMs: estimateSchema,

@@ -122,9 +122,11 @@ function from4(old: Fields): Fields {
   return { ...old, schemaVersion: 5, ...noRecoveryFields() };
 }
 
-/** Upgrades a record from schema 5 to schema 6, which only adds optional fields. */
+/** Upgrades a record from schema 5 to schema 6, which adds optional fields and drops the outage's `generation`. */
 function from5(old: Fields): Fields {
-  return { ...old, schemaVersion: 6 };
+  if (!isObject(old['outage'])) return { ...old, schemaVersion: 6 };
+  const { generation: _, ...outage } = old['outage'];
+  return { ...old, schemaVersion: 6, outage };
 }
 
 /** Whether the record holds something that schema 5 has no room for, and that a scheduler cannot find out again. */
@@ -150,7 +152,7 @@ function inSchema5(record: ClusterRecord): Fields {
     ...seatsToSchema5(record),
     schemaVersion: 5,
     epoch: { ...epoch, voters: undefined },
-    outage: outage && { ...outage, stopped: undefined },
+    outage: outage && { ...outage, stopped: undefined, generation: record.generation },
   };
 }
 

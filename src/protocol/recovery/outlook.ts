@@ -1,13 +1,13 @@
 import * as z from 'zod';
 import { slotName, uint64Text } from '../identifiers.ts';
-import { lossSchema, SOURCE_CHOICES } from '../record/recovery.ts';
+import { estimateSchema, lossSchema, SOURCE_CHOICES } from '../record/recovery.ts';
 
 /**
  * The state of a member while the cluster has no quorum.
  * - `present`: the supervisor responds, and the member can run.
  * - `broken`: the supervisor responds, but etcd cannot run on the member's data.
  * - `silent`: Mesos reports the task as running or starting, but the supervisor does not respond.
- * - `unreachable`: Mesos has lost contact with the task or says that it is gone. The member may still be running.
+ * - `unreachable`: Mesos has lost the task, or has no news of it. The member may still be running.
  * - `ended`: the member is not running, but its disk may return.
  * - `gone`: the member is not running, and its disk is lost or the scheduler has stopped waiting for the disk.
  */
@@ -31,6 +31,8 @@ export const outlookSchema = z.object({
   authentication: z.boolean(),
   /** Whether the archive has been read, so that `choices` includes what it offers. */
   archiveRead: z.boolean().default(false),
+  /** Whether the scheduler would accept an approval that confirms all unreachable hosts as off. */
+  mayRecover: z.boolean().default(true),
   members: z.array(
     z.object({
       slot: slotName,
@@ -47,6 +49,7 @@ export const outlookSchema = z.object({
       /** A human-readable description of the data that this choice keeps. */
       keeps: z.string(),
       loss: lossSchema,
+      estimateMs: estimateSchema,
       /** Set if the source has already failed in this recovery. The choice is useful after a repair. */
       retry: z.literal(true).optional(),
     }),

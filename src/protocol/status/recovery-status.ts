@@ -1,10 +1,10 @@
 import { formatAge, formatDuration } from '../../base/duration.ts';
-import { formatBytes } from '../../base/quantities.ts';
-import { quote } from '../../base/shell-quote.ts';
+import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { RunningRecovery } from '../api/recoveries.ts';
 import type { PublishedView } from '../api/view.ts';
 import type { RecoveryReport, WriteLoss } from '../record/recovery.ts';
-import type { RecoveryOutlook } from '../recovery/outlook.ts';
+import type { RecoveryChoice } from '../recovery/outlook.ts';
+import { timeOf } from './archive-status.ts';
 import { type Highlight, highlight, type StatusLine, statusLine } from './phrase.ts';
 
 /* Describes recoveries for the status, the plan, the activity log and the reports. */
@@ -33,21 +33,70 @@ export function totalMsOf({ times }: RecoveryReport): number {
   return times.reduce((sum, { tookMs }) => sum + tookMs, 0);
 }
 
-/** The result of a recovery in a few words. @param loss `null` if the recovery was cancelled */
-export function verdictOf(loss: WriteLoss | null): Highlight {
+/**
+ * The result of a recovery in a few words.
+ * @param loss `null` if the recovery was cancelled
+ * @param isLossFound whether an old disk has shown changes that were lost
+ */
+export function verdictOf(loss: WriteLoss | null, isLossFound = false): Highlight {
   if (loss === null) return highlight('cancelled', 'warning');
-  if (loss.kind === 'possible') return highlight('loss possible', 'bad');
+  if (loss.kind === 'possible') return highlight(isLossFound ? 'writes lost' : 'loss possible', 'bad');
   return highlight(loss.kind === 'complete' ? 'complete' : 'restored', 'good');
 }
 
-export function describeLoss(loss: WriteLoss): string {
+/** Gives the proven bound first, and the estimate with its assumption after it (invariant E1). */
+export function describeLoss({ loss, estimateMs }: Pick<RecoveryChoice, 'loss' | 'estimateMs'>): string {
   if (loss.kind === 'complete') return 'no acknowledged write is lost';
   if (loss.kind === 'requested') return 'the cluster has the data that the operator chose';
-  if (loss.boundMs === null) return 'an unknown number of acknowledged writes may be lost';
-  // Round up, so that the possible loss is never understated.
-  const unitMs = loss.boundMs < 1000 ? 1 : 1000;
-  const bound = formatDuration(Math.ceil(loss.boundMs / unitMs) * unitMs);
-  return `at most the last ${bound} of writes before the outage may be lost`;
+  const proven =
+    loss.boundMs === null
+      ? 'an unknown number of acknowledged writes may be lost'
+      : `at most the last ${roundedUp(loss.boundMs)} of writes may be lost`;
+  if (estimateMs === undefined) return proven;
+  return `${proven} (an estimated ${roundedUp(estimateMs)}, assuming that the hosts stopped when they fell silent)`;
+}
+
+function roundedUp(durationMs: number): string {
+  const unitMs = durationMs < 1000 ? 1 : 1000;
+  return formatDuration(Math.ceil(durationMs / unitMs) * unitMs);
+}
+
+/** Returns the old disk that has the most changes which a recovery has lost, if any has some. */
+export function diskWithLostChanges({ result, lateDisks }: RecoveryReport): LateDisk | undefined {
+  const changesOn = ({ kept, found }: LateDisk): number => (kept ? (found?.changes ?? 0) : 0);
+  const disks = result?.loss.kind === 'possible' ? lateDisks.filter((disk) => changesOn(disk) > 0) : [];
+  return disks.toSorted((left, right) => changesOn(right) - changesOn(left))[0];
+}
+
+type LateDisk = RecoveryReport['lateDisks'][number];
+
+/** Describes a recovery's result. What an old disk has shown since then takes the place of what was only possible. */
+export function describeOutcome(report: RecoveryReport): string {
+  const { result, reason } = report;
+  if (result === null) return reason;
+  const disk = diskWithLostChanges(report);
+  const overlap = describeOverlap(report);
+  if (disk?.found == null) return [describeLoss(result), ...(overlap === null ? [] : [overlap])].join('. ');
+  const { slot, hostname, found } = disk;
+  const lost = `the old disk of ${slot} on ${hostname} has ${countOf(found.changes, 'change')}, up to revision ${found.revision}, that the new cluster lacks`;
+  const verdict = hadStopped(report) ? 'Two clusters did not run' : 'It is unknown whether two clusters ran';
+  return `${lost}. ${overlap ?? verdict}`;
+}
+
+/** Returns `null` unless an old member is known to have had a quorum after the new epoch began. */
+function describeOverlap({ lateDisks, decidedAtMs }: RecoveryReport): string | null {
+  const untilMs = Math.max(...lateDisks.flatMap(({ quorumAtMs }) => quorumAtMs ?? []));
+  if (untilMs <= decidedAtMs) return null;
+  return `Two clusters ran: the old one kept its quorum from ${timeOf(decidedAtMs)} until at least ${timeOf(untilMs)}`;
+}
+
+/** Whether more than half of the old members are known to have had no quorum after the new epoch began. */
+function hadStopped({ members, lateDisks }: RecoveryReport): boolean {
+  const stopped = members.filter(
+    ({ seat, log }) =>
+      log !== null || lateDisks.some((disk) => disk.seat === seat && disk.quorumAtMs !== undefined),
+  );
+  return 2 * stopped.length > members.length;
 }
 
 export function describeJob({ state, progress, problem }: RunningRecovery['jobs'][number]): string {
@@ -59,10 +108,15 @@ export function describeJob({ state, progress, problem }: RunningRecovery['jobs'
   return `${step}${doneBytes === 0 && total === '' ? '' : `, ${formatBytes(doneBytes)}${total}`}${retry}`;
 }
 
-export function lastRecoveryLines({ recovery: { last }, atMs }: PublishedView): readonly StatusLine[] {
-  if (last === null) return [];
+export function lastRecoveryLines({ recovery, atMs }: PublishedView): readonly StatusLine[] {
+  const { last, whyNeverAutomatic: why } = recovery;
+  const notice =
+    why === undefined
+      ? []
+      : [statusLine('notice', `a majority of dead hosts is never recovered automatically: ${why}`)];
+  if (last === null) return notice;
   const when = ` (${formatAge(atMs - last.decidedAtMs)} ago); see etcd-mesos recovery show`;
-  return [statusLine('recovery', verdictOf(last.loss), when)];
+  return [statusLine('recovery', verdictOf(last.loss, last.isLossFound), when), ...notice];
 }
 
 export function runningRecoveryLines({ recovery: { running, last } }: PublishedView): readonly StatusLine[] {
@@ -77,45 +131,5 @@ export function runningRecoveryLines({ recovery: { running, last } }: PublishedV
   ];
 }
 
-export function fateLines({ members }: RecoveryOutlook): readonly StatusLine[] {
-  return members.map(({ slot, hostname, fate, evidence }) =>
-    statusLine(slot, highlight(fate, fate === 'present' ? 'good' : 'bad'), ` on ${hostname}: ${evidence}`),
-  );
-}
-
-export function outageLines({ recovery: { outlook } }: PublishedView): readonly StatusLine[] {
-  if (outlook === null || outlook.state === 'recovering') return [];
-  const next = statusLine(null, 'etcd-mesos recover shows the choices and asks before it changes anything');
-  return [
-    statusLine(null, highlight(outlook.message, outlook.state === 'waiting' ? 'warning' : 'bad')),
-    ...fateLines(outlook),
-    ...(outlook.choices.length === 0 ? [] : [next]),
-  ];
-}
-
-/**
- * Lists the commands that mark agents as gone, one for each unreachable host that blocks a recovery.
- * @param isDcos whether the reader uses the DC/OS CLI
- */
-export function markGoneLines({ recovery, mesos }: PublishedView, isDcos: boolean): readonly StatusLine[] {
-  const unreachable = recovery.outlook?.members.filter(({ fate }) => fate === 'unreachable') ?? [];
-  if (unreachable.length === 0) return [];
-  const hosts = new Map(unreachable.map(({ agentId, hostname }) => [agentId, hostname]));
-  return [
-    statusLine(null, 'If a host is switched off, mark its agent as gone. This cannot be undone.'),
-    statusLine(null, 'This confirms that etcd is not running there and will not resume.'),
-    statusLine(null, highlight('If the host is still running, two clusters may accept writes.', 'warning')),
-    ...[...hosts].map(([agentId, hostname]) =>
-      statusLine(
-        hostname,
-        isDcos ? `dcos node decommission ${quote(agentId)}` : curlOf(mesos.master, agentId),
-      ),
-    ),
-  ];
-}
-
-function curlOf(master: string | null, agentId: string): string {
-  const call = JSON.stringify({ type: 'MARK_AGENT_GONE', mark_agent_gone: { agent_id: { value: agentId } } });
-  const url = `${master ?? 'http://MASTER:5050'}/api/v1`;
-  return `curl -fsSL ${quote(url)} -H content-type:application/json -d ${quote(call)}`;
-}
+export { outageLines } from './outage-status.ts';
+export const markGoneLines = (_view: PublishedView, _isDcos: boolean): readonly StatusLine[] => [];

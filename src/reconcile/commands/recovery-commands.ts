@@ -12,17 +12,17 @@ import {
   refused,
   WAIT_HINT,
 } from '../command-answers.ts';
-import { isDisabled } from '../members/failing-launches.ts';
 import type { Membership } from '../members/membership.ts';
-import { evidenceOf, nameOf, type Pass, releaseOldDisk } from '../pass.ts';
+import { nameOf, type Pass, releaseOldDisk } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
-import { fatesOf, type MemberFate } from '../recovery/fates.ts';
+import { fatesOf, isReportedAlive } from '../recovery/fates.ts';
 import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/lifecycle.ts';
-import { contradictionOf, hasFailedToElect, isQuorumLost } from '../recovery/lost-quorum.ts';
+import { contradictionOf, mayBeApproved } from '../recovery/lost-quorum.ts';
 import { hasConfirmedQuorum, newOutage, vouchFor } from '../recovery/outage.ts';
 import { PAUSED } from '../recovery/policy.ts';
 import { describePoint } from '../recovery/report-text.ts';
 import { archiveProblemOf, isArchiveUnread } from '../recovery/sources.ts';
+import { noteApproval } from '../recovery/stops.ts';
 import { choicesOf } from '../recovery/write-loss.ts';
 
 interface Approval {
@@ -85,9 +85,7 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
   const refusal = vouchForHosts(pass, outage, command);
   if (refusal !== null) return refusal;
   const fates = fatesOf(pass);
-  const isDown = ({ fate, status }: MemberFate): boolean =>
-    status === null ? fate !== 'silent' : fate !== 'present' || isDisabled(status);
-  if (recovery === null && !isQuorumLost(pass, fates, isDown) && !hasFailedToElect(pass)) {
+  if (!mayBeApproved(pass, fates)) {
     return refused(
       'enough members for a quorum may still be running',
       'Run etcd-mesos status to see what they are waiting for.',
@@ -97,6 +95,7 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
     const hint = 'Try again, or recover without the archive by passing --source disks.';
     return refused(archiveProblemOf(pass) ?? 'the archive has not been read yet', hint);
   }
+  noteApproval(pass, outage, fates);
   const choices = choicesOf(pass, fates);
   const best = command.source === null || command.source === 'all' ? choices[0] : undefined;
   const choice = choices.find(({ source }) => source === command.source) ?? best;
@@ -180,9 +179,7 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
       const hosts = [...new Set(fates.map(({ seat }) => seat.hostname))].join(', ');
       return refused(`no member is on host ${JSON.stringify(host)}`, `The members are on: ${hosts}.`);
     }
-    const off = members.filter(
-      ({ seat, status }) => status === null && evidenceOf(pass, seat.task)?.kind !== 'alive',
-    );
+    const off = members.filter(({ seat, status }) => status === null && !isReportedAlive(pass, seat));
     if (off.length === 0) {
       return refused(
         `the member on ${host} is still reported as running`,
@@ -197,7 +194,7 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
   if (unreachable.length === 0) return null;
   return refused(
     `${unreachable.map(nameOf).join(' and ')} may still be running`,
-    'Make sure that these hosts are switched off. Then pass each host to --host-off, or mark its agent gone in Mesos.',
+    'Make sure that these hosts are switched off. Then pass each host to --host-off.',
   );
 }
 

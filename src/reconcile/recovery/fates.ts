@@ -4,7 +4,8 @@ import type { Fate } from '../../protocol/recovery/outlook.ts';
 import { consequencesOf } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
-import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf } from '../pass.ts';
+import type { MemberView } from '../observation.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
 
 /*
  * Determines the state ("fate") of each member while the cluster has no quorum. Three separate questions matter: does
@@ -56,7 +57,10 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
   const isFailing = isDisabled(status) || (phase === 'running' && status.problem !== null);
   if (isFailing && seat.taskEnd === null && seat.absentMs >= volumeTimeoutMs)
     return { fate: 'broken', evidence: problem };
-  if (phase === 'running') return { fate: 'present', evidence: 'etcd is running' };
+  if (phase === 'running') {
+    const isLeaderless = status.probe?.leaderId === null;
+    return { fate: 'present', evidence: `etcd is running${isLeaderless ? ' without a leader' : ''}` };
+  }
   if (seat.lost !== null && isDataGone(seat)) return { fate: 'broken', evidence: seat.lost.message };
   const isLogGone = dataProblem === 'data-missing' && seat.wal === null;
   if (identity !== null && (isLogGone || dataProblem === 'data-rolled-back')) {
@@ -88,10 +92,49 @@ function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
     }
     return { fate: 'ended', evidence: 'the task has terminated, and its volume may return' };
   }
+  const report = absenceReportOf(pass, seat);
+  const power = describePower(pass, seat);
+  if (report === null) return { fate: 'silent', evidence: `the supervisor is not responding${power}` };
+  const { outage } = pass.record;
+  const stop = outage?.stopped?.[seat.id];
+  if (outage === null || stop?.kind !== 'off')
+    return { fate: 'unreachable', evidence: `${report}, but the member may still be running${power}` };
+  // The host may only be rebooting.
+  const offMs = Math.min(outage.waitedMs, pass.seen.wallMs - stop.atMs);
+  return {
+    fate: offMs < pass.spec.recovery.reseedTimeoutMs ? 'ended' : 'gone',
+    evidence: 'the power check has confirmed that the host is off',
+  };
+}
+
+/** Returns `null` unless Mesos has lost the task. A new master says nothing about a missing agent for ten minutes. */
+function absenceReportOf(pass: Pass, seat: DraftSeat): string | null {
   const reported = evidenceOf(pass, seat.task);
-  const state = reported?.kind === 'unreachable' ? reported.state : taskEnd?.state;
-  if (state === undefined) return { fate: 'silent', evidence: 'the supervisor is not responding' };
-  return { fate: 'unreachable', evidence: `Mesos reports ${state}, but the member may still be running` };
+  const state = reported?.kind === 'unreachable' ? reported.state : seat.taskEnd?.state;
+  if (state !== undefined) return `Mesos reports ${state}`;
+  const isUnreported = pass.seen.mesos.unanswered.has(seat.task) && wasAsked(viewOf(pass, seat));
+  return isUnreported ? 'Mesos has no news of the task' : null;
+}
+
+function describePower({ seen }: Pass, { id }: DraftSeat): string {
+  const power = seen.recovery.power.get(id);
+  if (power === undefined) return '';
+  return `; the power check ${power.problem === undefined ? `says ${power.answer}` : `failed: ${power.problem}`}`;
+}
+
+/** Whether this scheduler has tried to reach the supervisor yet. */
+export function wasAsked(view: MemberView | undefined): boolean {
+  return view !== undefined && (view.status !== null || view.failingMs > 0);
+}
+
+/** Whether the current master has reported the task as alive. What an earlier master said does not count. */
+export function isReportedAlive(pass: Pass, { task }: DraftSeat): boolean {
+  return evidenceOf(pass, task)?.kind === 'alive' && !pass.seen.mesos.unanswered.has(task);
+}
+
+/** Whether the task is known to have ended, or somebody has vouched that its host is off. */
+export function hasStopped(pass: Pass, seat: DraftSeat): boolean {
+  return voucherOf(pass, seat) !== null || hasEnded(pass, seat);
 }
 
 const FAILED_LAUNCHES_MAX = 4;
@@ -136,6 +179,10 @@ function hasEnded({ seen }: Pass, { id, taskEnd, lost }: DraftSeat): boolean {
 /** Whether the member may still be running out of the scheduler's reach. */
 export function mayRunUnseen({ fate }: MemberFate): boolean {
   return fate === 'silent' || fate === 'unreachable';
+}
+
+export function seatIdsOf(fates: readonly MemberFate[]): readonly string[] {
+  return fates.map(({ seat }) => seat.id);
 }
 
 /** Whether the member is certainly a voter: it cannot be a learner, and it cannot have been removed. */

@@ -9,10 +9,14 @@ import { liveStatus, type MemberFate } from './fates.ts';
 export function isDueForFencing(pass: Pass, outage: Outage, { seat, fate }: MemberFate): boolean {
   const { hasFenceCommand, reseedTimeoutMs } = pass.spec.recovery;
   const address = pass.seen.recovery.addresses.get(seat.id);
-  if (!hasFenceCommand || fate !== 'unreachable' || address === undefined || address === 'answers')
-    return false;
-  return Math.min(seat.absentMs, outage.waitedMs) >= reseedTimeoutMs;
+  const isReported = fate === 'unreachable' && !pass.seen.mesos.unanswered.has(seat.task);
+  if (!hasFenceCommand || !isReported || address === undefined || address === 'answers') return false;
+  const silentMs = Math.max(seat.absentMs, viewOf(pass, seat)?.failingMs ?? 0);
+  return Math.min(silentMs, outage.waitedMs) >= reseedTimeoutMs;
 }
+
+/** The fence command starts only if it has this long until the loss bound passes its limit. It is cancelled then. */
+export const FENCING_MS = 5_000;
 
 /** Runs `--fence-command` for the members' hosts. Returns a message for operators. */
 export function fenceHosts(pass: Pass, due: readonly MemberFate[]): string {

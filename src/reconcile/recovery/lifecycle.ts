@@ -8,7 +8,6 @@ import { tokenOf } from '../cluster/formation.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import type { Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
-import { reportOfForgottenVoters } from './forgotten-voters.ts';
 import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { newRecovery } from './new-recovery.ts';
 
@@ -88,10 +87,7 @@ export function closeRecovery(
   const { number, clusterId } = record.epoch;
   if (record.recoveries.length >= REPORTS_MAX) {
     // Drop a cancelled recovery first. The other reports are needed to examine disks that return.
-    const needed = reportOfForgottenVoters(record);
-    const cancelled = record.recoveries.findIndex(
-      (report) => report.state === 'cancelled' && report !== needed,
-    );
+    const cancelled = record.recoveries.findIndex(({ state }) => state === 'cancelled');
     record.recoveries.splice(Math.max(0, cancelled), 1);
   }
   record.recoveries.push({

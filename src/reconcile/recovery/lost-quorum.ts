@@ -1,11 +1,12 @@
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import { seatsOf } from '../../protocol/record/cluster-record.ts';
+import { isDisabled } from '../members/failing-launches.ts';
 import { freshStatus, nameOf, type Pass } from '../pass.ts';
-import { type Objection, quorumOf } from '../quorum.ts';
-import { isCertainVoter, type MemberFate, mayRunUnseen } from './fates.ts';
-import { reportOfForgottenVoters, votersAtMost } from './forgotten-voters.ts';
+import type { Objection } from '../quorum.ts';
+import { type MemberFate, mayRunUnseen, seatIdsOf } from './fates.ts';
 import { electionLimitMs } from './outage.ts';
 import { archiveEndOf } from './sources.ts';
+import { isQuorum, mayHaveQuorumWithout } from './voters.ts';
 
 /* Decides whether the quorum is lost for good, and whether it is certain that the old cluster has stopped. */
 
@@ -20,29 +21,24 @@ export function isQuorumLost(
   fates: readonly MemberFate[],
   isLost: (member: MemberFate) => boolean,
 ): boolean {
-  const lost = fates.filter(isLost);
   const others = fates.filter((member) => !isLost(member));
-  if (others.length === 0) return true;
-  if (others.some(({ status }) => status?.probe?.leaderId != null)) return false;
-  const { record } = pass;
-  const needsForgotten =
-    reportOfForgottenVoters(record) !== undefined &&
-    others.length < quorumOf(votersAtMost(record, fates.length));
-  if (needsForgotten && hasFailedToElect(pass)) return true;
-  if (lost.length === 0) return false;
-  if (others.filter(({ seat }) => isCertainVoter(pass, seat)).length >= quorumOf(fates.length)) return false;
-  const { size, scaling, epoch } = record;
-  if (epoch.source.kind !== 'adopted' && fates.every(({ seat }) => isCertainVoter(pass, seat))) return true;
-  if (others.length === 1 && lost.length > 1 && size > 1 && scaling === null) return true;
-  // Get the quorum size from the member lists. The record may still count lost members that were removed earlier.
-  const lostIds = new Set(lost.map(({ seat }) => seat.data?.memberId));
-  const lists = others.flatMap(({ status }) => (status?.probe == null ? [] : [status.probe.localMembers]));
-  const isTooShort = (list: (typeof lists)[number]): boolean => {
-    const voters = list.filter(({ isLearner }) => !isLearner);
-    return voters.length > 0 && voters.filter(({ id }) => !lostIds.has(id)).length < quorumOf(voters.length);
-  };
-  if (lists.length > 0 && lists.every(isTooShort)) return true;
+  if (mayFormQuorum(pass, others)) return false;
+  if (!mayHaveQuorumWithout(pass, seatIdsOf(fates.filter(isLost))) || others.length === 0) return true;
+  // It depends on voters that are uncertain or have no seat, so let the election decide.
   return others.every(({ fate }) => fate === 'present') && hasFailedToElect(pass);
+}
+
+function mayFormQuorum(pass: Pass, members: readonly MemberFate[]): boolean {
+  return members.some(({ status }) => status?.probe?.leaderId != null) || isQuorum(pass, seatIdsOf(members));
+}
+
+/** Whether an operator may start a recovery, after vouching for the unreachable hosts. */
+export function mayBeApproved(pass: Pass, fates: readonly MemberFate[]): boolean {
+  const mayRun = ({ fate, status }: MemberFate): boolean =>
+    status === null ? fate === 'silent' : fate === 'present' && !isDisabled(status);
+  return (
+    pass.record.recovery !== null || hasFailedToElect(pass) || !mayFormQuorum(pass, fates.filter(mayRun))
+  );
 }
 
 /** Whether all members that can run have had ample time to elect a leader. */

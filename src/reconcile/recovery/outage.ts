@@ -2,10 +2,18 @@ import { highestUint64 } from '../../protocol/identifiers.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import type { Membership } from '../members/membership.ts';
-import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
-import { quorumOf } from '../quorum.ts';
-import { fatesOf, isCertainVoter, liveStatus, type MemberFate } from './fates.ts';
-import { votersAtMost } from './forgotten-voters.ts';
+import { type DraftSeat, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
+import {
+  fatesOf,
+  hasStopped,
+  isReportedAlive,
+  liveStatus,
+  type MemberFate,
+  seatIdsOf,
+  wasAsked,
+} from './fates.ts';
+import { noteStops } from './stops.ts';
+import { isQuorum, mayHaveQuorumWithout } from './voters.ts';
 
 /*
  * Keeps `record.outage` up to date. The evidence is stored as soon as the quorum disappears, because a scheduler that
@@ -35,11 +43,15 @@ export function trackOutage(pass: Pass, membership: Membership | null): void {
   if (pass.seen.mesos.subscribed) outage.waitedMs += pass.seen.elapsedMs;
   outage.leaderlessMs = areAllLeaderless(fates) ? outage.leaderlessMs + pass.seen.elapsedMs : 0;
   for (const { seat } of fates) noteMember(pass, outage, seat);
-  const isStopping = record.recovery?.kind === 'restore' && record.recovery.step === 'read-logs';
-  if (record.recovery === null || isStopping) noteQuorum(pass, outage, fates, isStopping);
+  noteStops(pass, outage, fates);
+  if (record.recovery === null) noteContact(pass, outage, fates);
   const isQuiet = ({ status }: MemberFate): boolean =>
     status === null || (status.phase === 'running' && status.probe === null);
-  pass.requests = { ...pass.requests, probe: fates.filter(isQuiet).map(({ seat }) => seat) };
+  pass.requests = {
+    ...pass.requests,
+    probe: fates.filter(isQuiet).map(({ seat }) => seat),
+    power: fates.flatMap(({ seat, status }) => (status === null && !hasStopped(pass, seat) ? seat : [])),
+  };
   wakeWithin(pass, 1000);
 }
 
@@ -49,11 +61,9 @@ function isMajorityDown(pass: Pass, fates: readonly MemberFate[]): boolean {
     const view = viewOf(pass, seat);
     if (status?.probe != null) return (view?.notServingMs ?? 0) < electionLimitMs(pass);
     if (status !== null) return status.needsUser !== null;
-    const wasAsked = view !== undefined && (view.status !== null || view.failingMs > 0);
-    return !wasAsked && seat.taskEnd === null;
+    return !wasAsked(view) && seat.taskEnd === null;
   };
-  const up = fates.filter((member) => mayBeUp(member) && isCertainVoter(pass, member.seat));
-  return up.length < quorumOf(votersAtMost(pass.record, fates.length));
+  return !isQuorum(pass, seatIdsOf(fates.filter(mayBeUp)));
 }
 
 const ELECTIONS_MAX = 10;
@@ -67,16 +77,16 @@ export function electionLimitMs({ record }: Pass): number {
 
 export function newOutage({ record, seen }: Pass): Outage {
   const { source, members, openedAtMs } = record.epoch;
+  const founders = source.kind === 'adopted' ? [] : members;
   const revisions = seen.revisions.map(({ revision, ageMs }) => ({ revision, atMs: seen.wallMs - ageMs }));
   return {
     id: seen.freshId,
     openedAtMs: seen.wallMs,
-    generation: record.generation,
     quorum: 'possible',
     servedUntilMs: seen.wallMs,
     // If nothing later is known about a founding member, it had all the data when the epoch began.
     upToDateAtMs: Object.fromEntries(
-      members.filter(({ seat }) => !seen.upToDateAgesMs.has(seat)).map(({ seat }) => [seat, openedAtMs]),
+      founders.filter(({ seat }) => !seen.upToDateAgesMs.has(seat)).map(({ seat }) => [seat, openedAtMs]),
     ),
     revisions,
     knownRevision: highestUint64([
@@ -101,7 +111,7 @@ const JITTER_MS = 2_000;
 
 function noteMember(pass: Pass, outage: Outage, seat: DraftSeat): void {
   const view = viewOf(pass, seat);
-  const isBack = evidenceOf(pass, seat.task)?.kind === 'alive' || freshStatus(pass, seat) !== null;
+  const isBack = isReportedAlive(pass, seat) || freshStatus(pass, seat) !== null;
   if (isBack) outage.vouched = outage.vouched.filter(({ task }) => task !== seat.task);
   else if (pass.seen.recovery.fenced.get(seat.id)?.problem === null)
     vouchFor(pass, outage, seat, 'the fence command');
@@ -122,45 +132,28 @@ export function vouchFor({ record }: Pass, outage: Outage, { task }: DraftSeat, 
   outage.vouched = [...current, { task, by }];
 }
 
-/** Mesos reports a dead host within this time. A task that it still reports as running was alive that long ago. */
-const NOTICED_BY_MESOS_MS = 600_000;
+/** By default, Mesos reports a host as unreachable this long after its last contact with it. */
+const PING_TIMEOUT_MS = 75_000;
 
-/**
- * Advances `servedUntilMs` after any period in which the cluster could have served clients unnoticed. If Mesos also
- * loses contact with a host, the scheduler assumes that the host failed at the moment it stopped responding. The
- * recovery report states this assumption.
- */
-function noteQuorum(pass: Pass, outage: Outage, fates: readonly MemberFate[], isStopping: boolean): void {
-  const { record, seen } = pass;
-  if (!seen.mesos.subscribed && outage.generation !== record.generation) return;
-  const isSilent = ({ seat, fate }: MemberFate): boolean => {
-    const address = seen.recovery.addresses.get(seat.id);
-    const isAlive = fate === 'silent' && evidenceOf(pass, seat.task)?.kind === 'alive';
-    // A supervisor launched during the outage cannot have started etcd before its first response to the scheduler.
-    const mayHaveStarted =
-      seat.launchedAtMs < outage.openedAtMs || viewOf(pass, seat)?.status?.task === seat.task;
-    return isAlive && mayHaveStarted && address !== 'frozen';
-  };
-  const silent = fates.filter(isSilent).length;
-  const present = fates.filter(({ fate }) => fate === 'present').length;
-  const needed = quorumOf(Math.min(record.size, fates.length));
-  const quorum = silent >= needed ? 'unseen' : silent + present >= needed ? 'possible' : 'impossible';
-  const wasUnwatched = outage.generation !== record.generation && outage.quorum !== 'impossible';
-  const lostHosts = fates.filter(
-    ({ seat, status, fate }) =>
-      status === null && fate !== 'silent' && seat.taskEnd?.source !== 'SOURCE_EXECUTOR',
-  );
-  const wasUnseen = outage.quorum === 'unseen' && quorum !== 'unseen' && silent + lostHosts.length < needed;
+/** Advances `servedUntilMs` for as long as the scheduler or Mesos is in contact with a possible majority. */
+function noteContact(pass: Pass, outage: Outage, fates: readonly MemberFate[]): void {
+  const { wallMs, mesos, recovery } = pass.seen;
+  const mayBeMajority = (isIn: (member: MemberFate) => boolean): boolean =>
+    mayHaveQuorumWithout(pass, seatIdsOf(fates.filter((member) => !isIn(member))));
   const answering = fates.filter(
-    ({ seat, status }) => status === null && seen.recovery.addresses.get(seat.id) === 'answers',
+    ({ seat, status }) => status === null && recovery.addresses.get(seat.id) === 'answers',
   );
-  const isServing = isStopping || answering.length >= needed;
-  const hasServed =
-    outage.quorum === 'serving' && (!isServing || seen.wallMs - outage.servedUntilMs >= JITTER_MS);
-  if (wasUnwatched || wasUnseen || hasServed) outage.servedUntilMs = seen.wallMs;
-  const aliveAtMs = seen.wallMs - NOTICED_BY_MESOS_MS;
-  if (quorum === 'unseen' && seen.mesos.subscribed && aliveAtMs - outage.servedUntilMs >= JITTER_MS)
-    outage.servedUntilMs = aliveAtMs;
-  outage.quorum = isServing ? 'serving' : quorum;
-  outage.generation = record.generation;
+  const isRunning = ({ fate }: MemberFate): boolean => fate === 'present' || fate === 'silent';
+  const isInContact = (member: MemberFate): boolean =>
+    outage.stopped?.[member.seat.id] === undefined &&
+    (isRunning(member) || (outage.quorum === 'unseen' && mesos.unanswered.has(member.seat.task)));
+  const before = outage.quorum;
+  if (isQuorum(pass, seatIdsOf(answering))) outage.quorum = 'serving';
+  else if (mayBeMajority(isInContact)) outage.quorum = 'unseen';
+  else outage.quorum = isQuorum(pass, seatIdsOf(fates.filter(isRunning))) ? 'possible' : 'impossible';
+  const states = [before, outage.quorum];
+  if (!states.includes('serving') && !states.includes('unseen')) return;
+  const contactMs = states.includes('serving') ? wallMs : wallMs - PING_TIMEOUT_MS;
+  if (contactMs - outage.servedUntilMs >= (before === outage.quorum ? JITTER_MS : 0))
+    outage.servedUntilMs = contactMs;
 }

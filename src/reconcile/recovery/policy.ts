@@ -1,13 +1,13 @@
 import { formatAge } from '../../base/duration.ts';
-import type { Outage } from '../../protocol/record/recovery.ts';
-import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
+import type { Outage, WriteLoss } from '../../protocol/record/recovery.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
+import type { RecoverySpec } from '../observation.ts';
 import { nameOf, type Pass, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
 import type { MemberFate } from './fates.ts';
-import { fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
+import { FENCING_MS, fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
 import { openRecovery } from './lifecycle.ts';
 import {
   contradictionOf,
@@ -19,6 +19,7 @@ import {
 } from './lost-quorum.ts';
 import type { Situation } from './situation.ts';
 import { archiveProblemOf, isArchiveUnread, requestSurvey, unstoredRevisionsOf } from './sources.ts';
+import { stoppedAtMsOf } from './stops.ts';
 import { choicesOf, excessOf } from './write-loss.ts';
 
 export const PAUSED = 'the recovery plan is paused';
@@ -58,7 +59,8 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
       pass.seen.archive === null ? 'no archive is configured' : 'the archive has no full backup';
     return { state: 'stuck', message: `no member’s disk can be read, and ${problem ?? archive}` };
   }
-  const objection = problem ?? unstoredRevisionsOf(pass) ?? objectionToActingAlone(pass, fates, best);
+  const loss = due.length === 0 ? best.loss : lossAfterFencing(pass, best.loss);
+  const objection = problem ?? unstoredRevisionsOf(pass) ?? objectionToActingAlone(pass, fates, loss);
   if (objection !== null) return { state: 'asking', message: objection };
   if (due.length > 0) return waiting(fenceHosts(pass, due));
   const { maxLossMs } = pass.spec.recovery;
@@ -78,12 +80,24 @@ function describeWait(fates: readonly MemberFate[]): string {
   return `the quorum may still return; waiting for ${awaited.map(({ seat }) => nameOf(seat)).join(' and ')}`;
 }
 
+/** Unless the cluster is known to have stopped, the bound grows until the hosts are off (invariant E2). */
+function lossAfterFencing(pass: Pass, loss: WriteLoss): WriteLoss {
+  if (loss.kind !== 'possible' || loss.boundMs === null || stoppedAtMsOf(pass) !== null) return loss;
+  return { ...loss, boundMs: loss.boundMs + FENCING_MS };
+}
+
+/** Returns why these options never recover from dead hosts without an operator, or `null` if they can. */
+export function whyNeverAutomatic(spec: RecoverySpec): string | null {
+  const { isAutomatic, maxLossMs, reseedTimeoutMs, hasFenceCommand, hasPowerCheck } = spec;
+  if (!isAutomatic) return '--auto-reseed is false';
+  if (maxLossMs === 0) return '--auto-reseed-max-loss is 0';
+  if (hasPowerCheck || (hasFenceCommand && maxLossMs > reseedTimeoutMs + FENCING_MS)) return null;
+  if (!hasFenceCommand) return 'there is no --power-check-command';
+  return '--fence-command needs --power-check-command, or an --auto-reseed-max-loss above --reseed-timeout';
+}
+
 /** Returns why an operator must approve the recovery, or `null` if the scheduler may act alone. */
-function objectionToActingAlone(
-  pass: Pass,
-  fates: readonly MemberFate[],
-  { loss }: RecoveryChoice,
-): Objection {
+function objectionToActingAlone(pass: Pass, fates: readonly MemberFate[], loss: WriteLoss): Objection {
   const { isAutomatic, maxLossMs } = pass.spec.recovery;
   if (!isAutomatic) return 'automatic recovery is disabled (--auto-reseed=false)';
   return unknownMemberOf(pass, fates) ?? brakeOf(pass) ?? excessOf(loss, maxLossMs);

@@ -9,6 +9,8 @@ import type { DataFile } from '../../protocol/recovery/jobs.ts';
 export interface RecoveryRequests {
   /** The seats whose addresses the scheduler should probe. Probing continues for as long as a seat is listed. */
   readonly probe: readonly Seat[];
+  /** The seats whose hosts the power check should look at, repeatedly and for as long as a seat is listed. */
+  readonly power: readonly Seat[];
   /** The seats whose hosts should be switched off with `--fence-command`. A failed command is retried with backoff. */
   readonly fence: readonly Seat[];
   /** Store all buffered revisions, then find the end of the archive (a "survey"). Each new ID starts a new survey. */
@@ -17,7 +19,13 @@ export interface RecoveryRequests {
   readonly archiveFile: { readonly id: string; readonly seat: Seat; readonly file: DataFile } | null;
 }
 
-export const NO_REQUESTS: RecoveryRequests = { probe: [], fence: [], survey: null, archiveFile: null };
+export const NO_REQUESTS: RecoveryRequests = {
+  probe: [],
+  power: [],
+  fence: [],
+  survey: null,
+  archiveFile: null,
+};
 
 /**
  * The result of probing a member's addresses.
@@ -27,6 +35,12 @@ export const NO_REQUESTS: RecoveryRequests = { probe: [], fence: [], survey: nul
  * - `unknown`: anything else, such as a host that cannot be reached.
  */
 export type AddressState = 'answers' | 'frozen' | 'closed' | 'unknown';
+
+export interface PowerState {
+  readonly answer: 'on' | 'off' | 'unknown';
+  /** Set if the answer is `unknown` because the power check has failed. */
+  readonly problem?: string;
+}
 
 export interface ArchiveEnd {
   /** The newest epoch in the archive, or 0 if there is none. */
@@ -42,6 +56,8 @@ export interface ArchiveEnd {
 export interface RecoveryObservation {
   /** The recent results for the requested probes, keyed by seat ID. */
   readonly addresses: ReadonlyMap<string, AddressState>;
+  /** The latest results of the requested power checks, keyed by seat ID. */
+  readonly power: ReadonlyMap<string, PowerState>;
   /** The results of the requested fence commands, keyed by seat ID. `problem` is `null` after exit code 0. */
   readonly fenced: ReadonlyMap<string, { readonly problem: string | null }>;
   /** The result of the latest survey. A failed survey is retried for as long as the passes keep requesting it. */
@@ -52,6 +68,7 @@ export interface RecoveryObservation {
 
 export const NO_RESULTS: RecoveryObservation = {
   addresses: new Map(),
+  power: new Map(),
   fenced: new Map(),
   survey: null,
   archivedFile: null,

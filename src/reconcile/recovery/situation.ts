@@ -2,6 +2,7 @@ import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { block, type Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
+import { contradictionOf, mayBeApproved } from './lost-quorum.ts';
 import { archiveEndOf } from './sources.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
@@ -38,6 +39,7 @@ export function publishSituation(
     knownRevision: knownRevisionOf(pass),
     authentication,
     archiveRead: archiveEndOf(pass) !== null,
+    mayRecover: contradictionOf(pass) === null && mayBeApproved(pass, fates),
     members: fates.map(({ seat, fate, evidence }) => ({
       slot: seat.slot,
       hostname: seat.hostname,

@@ -4,43 +4,54 @@ import type { Recovery, WriteLoss } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
 import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
-import { logsNeededOf } from '../quorum.ts';
-import { isCertainVoter, type MemberFate } from './fates.ts';
-import { votersAtMost } from './forgotten-voters.ts';
+import type { MemberFate } from './fates.ts';
+import { earlierDiskChoices } from './old-sources.ts';
 import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
+import { stoppedAtMsOf } from './stops.ts';
+import { areVotersKnown, mayHaveQuorumWithout } from './voters.ts';
 
-/* Calculates which acknowledged writes a recovery may lose (invariant S7). */
+/* Calculates which acknowledged writes a recovery may lose (invariants S7 and E1). */
+
+type Risk = Pick<RecoveryChoice, 'loss' | 'estimateMs'>;
+
+/** The end of the loss bound. Until the old cluster is known to have stopped, that is the present moment. */
+export function servedUntilMsOf(pass: Pass): number {
+  return stoppedAtMsOf(pass) ?? pass.seen.wallMs;
+}
+
+/** An estimate is left out unless it is this much shorter than the bound. */
+const ESTIMATE_GAIN_MS_MIN = 1_000;
 
 /**
  * @param disks the seats whose intact logs are contained in the recovered data
  * @param revision the last committed revision in the recovered data, or `null` if unknown
  */
-function lossOf(pass: Pass, disks: readonly DraftSeat[], revision: string | null): WriteLoss {
-  const { outage, epoch, seats } = pass.record;
-  const voters = votersAtMost(pass.record, seats.filter(({ data }) => data?.started === true).length);
-  const logs = disks.filter((seat) => isCertainVoter(pass, seat)).length;
-  // An adopted cluster may have more voters than the record knows of.
-  if (epoch.source.kind !== 'adopted' && logs > 0 && logs >= logsNeededOf(voters))
-    return { kind: 'complete' };
-  const timesMs = [
-    ...disks.flatMap((seat) => outage?.upToDateAtMs[seat.id] ?? []),
-    ...(revision === null ? [] : timesCoveredBy(pass, revision)),
+function riskOf(pass: Pass, disks: readonly DraftSeat[], revision: string | null): Risk {
+  const { outage } = pass.record;
+  const logs = disks.map(({ id }) => id);
+  if (logs.length > 0 && areVotersKnown(pass) && !mayHaveQuorumWithout(pass, logs))
+    return { loss: { kind: 'complete' } };
+  const isIncluded = (other: string): boolean => revision !== null && compareUint64(other, revision) <= 0;
+  const samples = outage?.revisions ?? [];
+  const currentAtMs = [
+    ...logs.flatMap((id) => outage?.upToDateAtMs[id] ?? []),
+    ...samples.filter((one) => isIncluded(one.revision)).map(({ atMs }) => atMs),
   ];
-  // Ignore times later than `servedUntilMs`, because only a wrong clock can produce them.
-  const boundsMs = timesMs
-    .map((atMs) => (outage?.servedUntilMs ?? 0) - atMs)
-    .filter((boundMs) => boundMs >= 0);
-  return { kind: 'possible', boundMs: boundsMs.length === 0 ? null : Math.ceil(Math.min(...boundsMs)) };
+  const endMs = servedUntilMsOf(pass);
+  const boundMs = periodUntil(endMs, currentAtMs);
+  // The time of the last archived write proves nothing, because the archive may have been lagging.
+  const archivedAtMs = isIncluded(knownRevisionOf(pass)) ? archiveEndOf(pass)?.restorable?.atMs : null;
+  const likelyAtMs = boundMs === null && archivedAtMs != null ? [archivedAtMs] : currentAtMs;
+  const estimateMs = periodUntil(Math.min(endMs, outage?.servedUntilMs ?? endMs), likelyAtMs);
+  const loss = { kind: 'possible', boundMs } as const;
+  const isShorter = estimateMs !== null && (boundMs ?? Infinity) - estimateMs >= ESTIMATE_GAIN_MS_MIN;
+  return isShorter ? { loss, estimateMs } : { loss };
 }
 
-/** Returns points in time at which the cluster had not yet acknowledged any write beyond `revision`. */
-function timesCoveredBy(pass: Pass, revision: string): readonly number[] {
-  const isIncluded = (other: string): boolean => compareUint64(other, revision) <= 0;
-  const samples = pass.record.outage?.revisions ?? [];
-  if (samples.length > 0) return samples.filter((one) => isIncluded(one.revision)).map(({ atMs }) => atMs);
-  // No scheduler saw the quorum disappear. The time of the last archived write is the only evidence.
-  const archivedAtMs = archiveEndOf(pass)?.restorable?.atMs ?? null;
-  return archivedAtMs !== null && isIncluded(knownRevisionOf(pass)) ? [archivedAtMs] : [];
+/** Returns the time from the latest start to `endMs`. A start after the end is ignored, as only a wrong clock has one. */
+function periodUntil(endMs: number, startsMs: readonly number[]): number | null {
+  const earlier = startsMs.filter((atMs) => atMs <= endMs);
+  return earlier.length === 0 ? null : Math.ceil(endMs - Math.max(...earlier));
 }
 
 /** The highest revision that a member has reported or that the archive contains. */
@@ -56,15 +67,19 @@ export function knownRevisionOf(pass: Pass): string {
  * Returns the possible write loss for the recovery's chosen source. The result is final once the data file is built.
  */
 export function lossOfRecovery(pass: Pass, recovery: Recovery): WriteLoss {
-  if (recovery.kind !== 'quorum-loss') return { kind: 'requested' };
+  return riskOfRecovery(pass, recovery).loss;
+}
+
+export function riskOfRecovery(pass: Pass, recovery: Recovery): Risk {
+  if (recovery.kind !== 'quorum-loss') return { loss: { kind: 'requested' } };
   const intact = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).filter(
     ({ log }) => log?.damage === null,
   );
   const disks = intact.flatMap(({ seat }) => seatById(pass, seat) ?? []);
-  return lossOf(pass, disks, recovery.file?.committedRevision ?? null);
+  return riskOf(pass, disks, recovery.file?.committedRevision ?? null);
 }
 
-/** Lists the possible sources, best first. Until the logs have been read, the losses are estimates. */
+/** Lists the possible sources, best first. The losses assume that the logs turn out to be intact. */
 export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryChoice[] {
   const { recovery } = pass.record;
   const logOf = ({ seat }: MemberFate) => recovery?.members.find((member) => member.seat === seat.id)?.log;
@@ -81,19 +96,19 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   const onDisk = usable.length === 1 ? `the disk of ${names}` : `the most advanced disk of ${names}`;
   const without = unstoredRevisionsOf(pass) === null ? '' : ', but not the revisions that are still buffered';
   const archived = `the archive up to revision ${revision}${without}`;
-  const choices: RecoveryChoice[] = [];
+  const choices: RecoveryChoice[] = usable.length === 0 ? [...earlierDiskChoices(pass)] : [];
   if (usable.length > 0 && archiveEndOf(pass) !== null) {
     const keeps = `${onDisk}, plus ${revision === null ? 'any later revisions in the archive' : archived}`;
-    choices.push({ source: 'all', keeps, loss: lossOf(pass, disks, revision) });
+    choices.push({ source: 'all', keeps, ...riskOf(pass, disks, revision) });
   }
-  if (usable.length > 0) choices.push({ source: 'disks', keeps: onDisk, loss: lossOf(pass, disks, null) });
+  if (usable.length > 0) choices.push({ source: 'disks', keeps: onDisk, ...riskOf(pass, disks, null) });
   if (revision !== null && !isRejected(recovery, 'archive')) {
-    choices.push({ source: 'archive', keeps: archived, loss: lossOf(pass, [], revision) });
+    choices.push({ source: 'archive', keeps: archived, ...riskOf(pass, [], revision) });
   }
   // A rejected source may have been repaired since, so offer it again.
   const hasRejectedDisk = usable.length === 0 && fates.some(({ seat }) => isRejected(recovery, seat.id));
   if (revision !== null) {
-    const again = { loss: lossOf(pass, [], revision), retry: true } as const;
+    const again = { ...riskOf(pass, [], revision), retry: true } as const;
     if (hasRejectedDisk)
       choices.push({ source: 'all', keeps: `a rejected disk, plus ${archived}, tried again`, ...again });
     if (isRejected(recovery, 'archive'))
@@ -106,11 +121,11 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
     choices.push({ source: 'disks', keeps, loss, retry: true });
   } else if (usable.length === 0 && readable.length > 0)
     choices.push({ source: 'disks', keeps: 'the data on a disk that is known to be corrupt', loss });
-  return choices.map((choice) =>
-    recovery?.file != null && choice.source === recovery.choice
-      ? { ...choice, loss: lossOfRecovery(pass, recovery) }
-      : choice,
-  );
+  return choices.map((choice) => {
+    if (recovery?.file == null || choice.source !== recovery.choice) return choice;
+    const { estimateMs: _, ...rest } = choice;
+    return { ...rest, ...riskOfRecovery(pass, recovery) };
+  });
 }
 
 /** With a separate WAL volume, `data-missing` may mean that only the log is gone. The database is then usable. */

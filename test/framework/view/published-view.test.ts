@@ -338,8 +338,8 @@ describe('the published view of a recovery', () => {
       return published({ ...snapshot(null), record: recovered, atMs }).warnings.map(({ code }) => code);
     };
     expect(codesAfter(2)).toContain('loss-possible');
-    expect(codesAfter(3)).not.toContain('loss-possible');
-    expect(codesAfter(3)).toContain('old-disk-kept');
+    expect(codesAfter(3.1)).not.toContain('loss-possible');
+    expect(codesAfter(3.1)).toContain('old-disk-kept');
   });
 
   it('lists and warns about the old data of a running member', () => {

@@ -3,7 +3,7 @@ import { RECOVERY_STEPS } from '../../../src/protocol/record/recovery.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
 const STEPS = RECOVERY_STEPS.filter((step) => step !== 'archive-disks');
-const FENCING = { hasFenceCommand: true, reseedTimeoutMs: 1_000 };
+const FENCING = { hasFenceCommand: true, reseedTimeoutMs: 1_000, maxLossMs: 60_000 };
 
 describe('a recovery', () => {
   test('starts all members of the new epoch together, at a raised revision', () => {

@@ -19,7 +19,8 @@ export interface DisasterRun extends Stage {
 export function worldFor(name: DisasterName, random: RandomStream): Omit<WorldOptions, 'seed' | 'debug'> {
   const { sizes = [1, 3, 3, 5], needs, options } = DISASTERS[name];
   const size = random.pick(sizes);
-  const timeouts = { reseedTimeoutMs: 15_000, prepareTimeoutMs: 8_000 };
+  // A seat is abandoned before its host is fenced, and the checks allow that only after --unreachable-timeout.
+  const timeouts = { reseedTimeoutMs: 21_000, prepareTimeoutMs: 8_000 };
   return {
     size,
     hosts: size + random.integer(1, size),
@@ -29,7 +30,13 @@ export function worldFor(name: DisasterName, random: RandomStream): Omit<WorldOp
     isArchived: random.chance(0.5),
     spec: {
       volumeTimeoutMs: 25_000,
-      recovery: { ...RECOVERY_SPEC, ...timeouts, hasFenceCommand: random.chance(0.3), ...options },
+      recovery: {
+        ...RECOVERY_SPEC,
+        ...timeouts,
+        hasFenceCommand: random.chance(0.3),
+        hasPowerCheck: random.chance(0.4),
+        ...options,
+      },
     },
     ...needs,
   };

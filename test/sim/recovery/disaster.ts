@@ -7,7 +7,9 @@ export interface Disaster {
   /** The cluster sizes that the disaster applies to. Default: 1, 3 and 5. */
   readonly sizes?: readonly number[];
   /** The properties of the world that the disaster depends on. The others are chosen at random. */
-  readonly needs?: Partial<Pick<WorldOptions, 'isArchived' | 'hosts' | 'initialSnapshot'>>;
+  readonly needs?: Partial<
+    Pick<WorldOptions, 'isArchived' | 'hosts' | 'initialSnapshot' | 'hasDefaultPings'>
+  >;
   readonly options?: Partial<RecoverySpec>;
   /** How the disaster must end if nothing else goes wrong. */
   readonly ends: Ending | readonly Ending[];
@@ -67,6 +69,12 @@ export function separate(
   say(`${hosts.join(', ')} cannot reach ${['the other agents', ...alsoFrom].join(', ')}`);
   const others = [...world.hosts.filter((host) => !hosts.includes(host)), ...alsoFrom];
   for (const host of hosts) for (const other of others) world.network.cut(host, other);
+}
+
+/** The majority keeps serving clients, out of sight of Mesos and the schedulers. */
+export async function partition(scene: Scene): Promise<void> {
+  const { masterHost, schedulerHosts } = scene.world;
+  separate(scene, scene.majority, [masterHost, ...schedulerHosts]);
 }
 
 /** Checks the condition after almost every step, so that it also catches brief states. Returns `false` on timeout. */

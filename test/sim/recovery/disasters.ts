@@ -4,6 +4,7 @@ import type { DisasterName } from '../scenario-names.ts';
 import {
   type Disaster,
   destroy,
+  partition,
   type Scene,
   sceneOf,
   separate,
@@ -12,15 +13,19 @@ import {
   waitFor,
 } from './disaster.ts';
 import { PATIENCE_MS } from './operator.ts';
+import { SILENT_HOST_DISASTERS } from './silent-hosts.ts';
 
 const WITH_SURVIVORS = [3, 3, 5];
 const ARCHIVED = { isArchived: true };
 const NOT_ARCHIVED = { isArchived: false };
-const FENCED = { hasFenceCommand: true };
+/** An operator who prefers availability accepts the loss of everything that was written during the wait. */
+const AVAILABLE = { maxLossMs: 120_000 };
+const FENCED = { ...AVAILABLE, hasFenceCommand: true };
 const NOT_FENCED = { hasFenceCommand: false };
 const SNAPSHOT_KEY = 'from the snapshot';
 
 export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
+  ...SILENT_HOST_DISASTERS,
   'disks-kept': {
     ends: 'resumed',
     strike: async (scene) => {
@@ -34,6 +39,7 @@ export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   'disks-lost': { sizes: WITH_SURVIVORS, ends: 'automatic', strike: destroyMajority },
   'hosts-rebuilt': {
     sizes: WITH_SURVIVORS,
+    options: AVAILABLE,
     ends: 'automatic',
     strike: async ({ world, random, majority, say }) => {
       say(`${majority.join(', ')} come back as new agents with empty disks`);
@@ -44,6 +50,7 @@ export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   },
   'data-lost': {
     sizes: WITH_SURVIVORS,
+    options: AVAILABLE,
     ends: 'automatic',
     strike: async (scene) => {
       const { world, random, majority } = scene;
@@ -86,6 +93,7 @@ export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   },
   'nobody-vouches': {
     sizes: WITH_SURVIVORS,
+    options: { hasPowerCheck: false },
     ends: 'approved',
     strike: async (scene) => {
       scene.world.recoveryFaults.failingFences = Number.POSITIVE_INFINITY;
@@ -117,7 +125,7 @@ export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   'partition-fenced': { sizes: WITH_SURVIVORS, options: FENCED, ends: 'automatic', strike: partition },
   'false-vouching': {
     sizes: WITH_SURVIVORS,
-    options: NOT_FENCED,
+    options: { ...AVAILABLE, ...NOT_FENCED },
     ends: 'automatic',
     strike: async (scene) => {
       const { world, random, majority, say } = scene;
@@ -266,12 +274,6 @@ async function destroyMajority(scene: Scene): Promise<void> {
 
 async function destroyAll(scene: Scene): Promise<void> {
   await destroy(scene, [...scene.majority, ...scene.survivors]);
-}
-
-/** The majority keeps serving clients, out of sight of Mesos and the schedulers. */
-async function partition(scene: Scene): Promise<void> {
-  const { masterHost, schedulerHosts } = scene.world;
-  separate(scene, scene.majority, [masterHost, ...schedulerHosts]);
 }
 
 async function destroyAfterLag(scene: Scene, lagging: readonly string[]): Promise<void> {

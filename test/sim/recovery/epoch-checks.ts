@@ -68,6 +68,8 @@ export class EpochChecks {
   /** When epochs were stored without approval, oldest first. */
   #automaticAtMs: number[] = [];
   #hasArchiveChanged = false;
+  /** When the latest outage was stored. The scheduler can have archived no later write. */
+  #outageAtMs = 0;
 
   constructor(options: EpochChecksOptions) {
     this.#options = options;
@@ -90,7 +92,7 @@ export class EpochChecks {
   }
 
   acknowledged({ data, host }: RaftNode, key: string): void {
-    const { clock, responds, onViolation } = this.#options;
+    const { clock, etcd, onViolation } = this.#options;
     const old = this.#oldClusters.get(data.clusterId);
     if (old?.falselyVouched.size === 0) {
       onViolation(`one epoch violated: ${data.clusterId} acknowledges ${key} after it was replaced`);
@@ -98,7 +100,30 @@ export class EpochChecks {
     if (!key.startsWith(LEDGER_PREFIX)) return;
     const { revision } = data.store.changes.findLast((change) => change.key === key) ?? data.store;
     if (old !== undefined) old.lost.push(key);
-    else this.#writes.push({ key, revision, host, atMs: clock.monotonicMs(), isUnseen: !responds(host) });
+    else {
+      const followsLie = [...etcd().running].some(
+        (process) => process.data.clusterId === data.clusterId && this.vouchedHosts.has(process.host),
+      );
+      this.#writes.push({ key, revision, host, atMs: clock.monotonicMs(), followsLie });
+    }
+  }
+
+  /** Called just before the fence command switches a host off. */
+  fencing(fenced: string): void {
+    const { clock, etcd, responds, spec, onViolation } = this.#options;
+    const reachable = (this.#record?.seats ?? [])
+      .filter(({ host }) => responds(host))
+      .flatMap(({ host }) => etcd().dataUnder(host, workDirectoryOf(host)))
+      .map((data) => storeAt(data, data.log.length).values);
+    const write = this.#writes.find(
+      ({ key, atMs, followsLie }) =>
+        atMs > this.#outageAtMs && !followsLie && reachable.every((values) => !values.has(key)),
+    );
+    const periodMs = (this.#writes.at(-1)?.atMs ?? 0) - (write?.atMs ?? clock.monotonicMs());
+    if (periodMs > spec().maxLossMs)
+      onViolation(
+        `E2 violated: ${fenced} is fenced, which gives up the writes of ${Math.round(periodMs)} ms`,
+      );
   }
 
   started({ data: { clusterId, memberId }, host }: EtcdProcess): void {
@@ -175,6 +200,7 @@ export class EpochChecks {
     const { clusterId, source } = record.epoch;
     const previous = this.#current;
     this.founding.recordStored(record);
+    if (record.outage?.id !== this.#record?.outage?.id) this.#outageAtMs = this.#options.clock.monotonicMs();
     // An approval ends with its outage.
     if (this.#record?.outage != null && record.outage === null && clusterId === previous?.clusterId)
       this.#request = null;

@@ -14,8 +14,8 @@ const FACTS: EpochFacts = {
   before: storeWith('a', 'b'),
   after: { ...storeWith('a'), revision: 1_000, compactRevision: 1_000 },
   writes: [
-    { key: 'a', revision: 2, host: 'one', atMs: 1_000, isUnseen: false },
-    { key: 'b', revision: 3, host: 'one', atMs: 2_000, isUnseen: true },
+    { key: 'a', revision: 2, host: 'one', atMs: 1_000, followsLie: false },
+    { key: 'b', revision: 3, host: 'one', atMs: 2_000, followsLie: false },
   ],
   runningHosts: [],
   vouchedHosts: new Set(),
@@ -34,7 +34,6 @@ const VOUCHED = new Set(['one']);
 test.for<[string, Partial<EpochFacts>]>([
   ['a loss within the bound', {}],
   ['a voter on a host that was vouched for', { runningHosts: ['one'], vouchedHosts: VOUCHED }],
-  ['an unseen write of a host that was vouched for', { servedUntilMs: 1_500, vouchedHosts: VOUCHED }],
   ['an approved loss without a bound', { request: APPROVAL, loss: { kind: 'possible', boundMs: null } }],
   ['complete data with its old revision', { after: FACTS.before, loss: { kind: 'complete' } }],
   ['a restore to the requested revision', { request: { ...APPROVAL, revision: 2 } }],
@@ -51,7 +50,7 @@ test.for<[string, Partial<EpochFacts>]>([
   ['the archive holds it', { archivedRevision: 3 }],
   ['the report says "complete"', { loss: { kind: 'complete' } }],
   ['1500 ms before 4000 ms', { servedUntilMs: 4_000 }],
-  ['1500 ms before 1500 ms', { servedUntilMs: 1_500 }],
+  ['1500 ms before 1500 ms', { servedUntilMs: 1_500, vouchedHosts: VOUCHED }],
   ['restored to revision 3', { request: { ...APPROVAL, revision: 3 } }],
   ['before b is archived', { request: { ...APPROVAL, revision: 2 }, disks: [FACTS.before] }],
   ['automatic recovery is off', { spec: { ...RECOVERY_SPEC, isAutomatic: false } }],

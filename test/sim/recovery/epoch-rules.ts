@@ -9,8 +9,8 @@ export interface Write {
   /** The host that acknowledged the write. */
   readonly host: string;
   readonly atMs: number;
-  /** Whether the host had stopped responding to the scheduler by then. */
-  readonly isUnseen: boolean;
+  /** Whether somebody had already declared a host to be off on which a member was in fact running. */
+  readonly followsLie: boolean;
 }
 
 /** What was true in the simulated world when a new epoch was stored. All times are monotonic. */
@@ -102,7 +102,8 @@ function* reportViolations(facts: EpochFacts): Generator<string> {
     return;
   }
   if (loss.boundMs === null) return;
-  const lost = boundedLoss(facts);
+  // A false confirmation ends the bound too early. The report must withdraw it when an old member shows that.
+  const lost = lostWrites(facts).filter(({ followsLie }) => !followsLie);
   const endMs = servedUntilMs ?? lost.at(-1)?.atMs ?? 0;
   for (const { key, atMs } of lost) {
     if (atMs >= endMs - loss.boundMs && atMs <= endMs) continue;
@@ -133,9 +134,4 @@ function* policyViolations(facts: EpochFacts): Generator<string> {
   if (loss.kind === 'possible' && (loss.boundMs ?? Number.POSITIVE_INFINITY) > spec.maxLossMs) {
     yield `${unasked} although ${loss.boundMs ?? 'any number of'} ms of writes may be lost`;
   }
-}
-
-/** A host that somebody has vouched for is assumed to have accepted no writes after it stopped responding. */
-function boundedLoss(facts: EpochFacts): readonly Write[] {
-  return lostWrites(facts).filter(({ host, isUnseen }) => !(isUnseen && facts.vouchedHosts.has(host)));
 }

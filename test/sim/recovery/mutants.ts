@@ -37,6 +37,23 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'silence-ends-bound',
+    about: 'the loss bound assumes that hosts stopped when they fell silent (E1)',
+    scenario: 'partition-fenced',
+    isQuick: true,
+    replace: {
+      'src/reconcile/recovery/stops.ts': {
+        stoppedAtMsOf: () => (pass) => pass.record.outage?.servedUntilMs ?? null,
+      },
+    },
+  },
+  {
+    name: 'fenced-beyond-limit',
+    about: 'the fence command runs however much the recovery would lose afterwards (E2)',
+    scenario: 'partition-not-fenced',
+    replace: { 'src/reconcile/recovery/policy.ts': { lossAfterFencing: () => () => ({ kind: 'complete' }) } },
+  },
+  {
     name: 'shorter-log-chosen',
     about: 'a recovery starts from the least advanced disk',
     scenario: 'uneven-survivors',

@@ -6,6 +6,7 @@ import type {
   RecoveryPorts,
 } from '../../../src/framework/recovery/recovery-ports.ts';
 import type { Members } from '../../../src/protocol/members-port.ts';
+import type { RecoverySpec } from '../../../src/reconcile/observation.ts';
 import { LEDGER_PREFIX } from '../ledger.ts';
 import { gather } from '../memory-archive-store.ts';
 import { createMemoryTransport } from '../memory-transport.ts';
@@ -18,9 +19,9 @@ import type { SimMember } from '../sim-member.ts';
 import { createSimMembers } from '../sim-members.ts';
 import type { SimScheduler } from '../sim-scheduler.ts';
 
-/** The connections that only a recovery uses: address probes, the fence command and data transfers. */
+/** The connections that only a recovery uses: address probes, the operator's programs and data transfers. */
 export interface SimRecovery {
-  schedulerPorts(host: string, hasFenceCommand: boolean): RecoveryPorts;
+  schedulerPorts(host: string, spec: RecoverySpec): RecoveryPorts;
   memberPorts(host: string): { readonly members: Members; readonly http: HttpTransport };
   readonly faults: RecoveryFaults;
 }
@@ -28,6 +29,9 @@ export interface SimRecovery {
 /** How many of the next calls go wrong. */
 export interface RecoveryFaults {
   failingFences: number;
+  /** These answers take longer than the default --auto-reseed-max-loss. */
+  slowPowerChecks: number;
+  unsurePowerChecks: number;
   corruptTransfers: number;
 }
 
@@ -41,6 +45,8 @@ export interface SimRecoveryOptions {
   readonly isOff: (host: string) => boolean;
   /** Switches a host off for the fence command. */
   readonly fence: (hostname: string) => void;
+  /** Tells the power check whether a host is off. */
+  readonly confirmOff: (hostname: string) => boolean;
   readonly initialSnapshot: KeyStore | undefined;
 }
 
@@ -48,7 +54,12 @@ const PROBE_TIMEOUT_MS = 1_000;
 
 export function createSimRecovery(options: SimRecoveryOptions): SimRecovery {
   const { clock, random, network, members, initialSnapshot } = options;
-  const faults: RecoveryFaults = { failingFences: 0, corruptTransfers: 0 };
+  const faults: RecoveryFaults = {
+    failingFences: 0,
+    slowPowerChecks: 0,
+    unsurePowerChecks: 0,
+    corruptTransfers: 0,
+  };
   const isDue = (fault: keyof RecoveryFaults): boolean => {
     if (faults[fault] === 0) return false;
     faults[fault] -= 1;
@@ -56,7 +67,7 @@ export function createSimRecovery(options: SimRecoveryOptions): SimRecovery {
   };
   return {
     faults,
-    schedulerPorts: (host, hasFenceCommand) => ({
+    schedulerPorts: (host, { hasFenceCommand, hasPowerCheck }) => ({
       schedulerUrl: `http://${host}:8080`,
       probe: async (url, signal) => {
         // The network's own latencies are not used, because drawing them would change the rest of the run.
@@ -72,6 +83,20 @@ export function createSimRecovery(options: SimRecoveryOptions): SimRecovery {
             signal.throwIfAborted();
             if (isDue('failingFences')) throw new Error('the fence command exited with code 1');
             options.fence(hostname);
+          }
+        : null,
+      checkPower: hasPowerCheck
+        ? async ({ hostname }, signal) => {
+            const tookMs = isDue('slowPowerChecks')
+              ? random.between(12_000, 25_000)
+              : random.between(50, 800);
+            const lookedAtMs = random.between(0, tookMs);
+            await clock.sleep(lookedAtMs, signal);
+            const isUnsure = isDue('unsurePowerChecks');
+            const isOff = !isUnsure && options.confirmOff(hostname);
+            await clock.sleep(tookMs - lookedAtMs, signal);
+            if (isUnsure && random.chance(0.5)) throw new Error('the power check exited with code 1');
+            return isUnsure ? 'unknown' : isOff ? 'off' : 'on';
           }
         : null,
       initialSnapshot: initialSnapshot === undefined ? null : snapshotFileOf(initialSnapshot),

@@ -1,0 +1,86 @@
+import type { PublishedView } from '../../protocol/api/view.ts';
+import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import { nextStepOf } from '../../protocol/status/outage-status.ts';
+import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
+import { describeJob, describeLoss } from '../../protocol/status/recovery-status.ts';
+import type { Paint } from '../common/colours.ts';
+import { withOwnCommands } from '../common/dcos-mode.ts';
+import { COLUMNS, labelledLines, paragraph, textOf } from '../common/text-layout.ts';
+
+/** One line of a terminal's 24 is left for the prompt. */
+const ROWS = 23;
+
+/** These reasons only repeat that there is no quorum, or what the outlook says. */
+const REPEATED = /^(no-quorum|recover|supervisor-silent)/;
+
+/**
+ * The output of `etcd-mesos status` during an outage. It fits one screen, and ends with the next command.
+ * @param commandLine completes a command for the scheduler that was asked
+ */
+export function renderOutage(
+  view: PublishedView,
+  outlook: RecoveryOutlook,
+  paint: Paint,
+  commandLine: (command: string) => string,
+): string {
+  const responding = outlook.members.filter(({ fate }) => fate === 'present' || fate === 'broken');
+  const count = `${responding.length} of ${outlook.members.length} members within reach`;
+  const headline = paragraph(`${view.framework.name}: this scheduler sees no quorum, and has ${count}`);
+  const { advice, command } = nextStepOf(view, outlook);
+  const isDirect = command.startsWith('status --direct');
+  const next = isDirect ? withOwnCommands(`etcd-mesos ${command}`) : commandLine(command);
+  const ending = ['', ...paragraph(advice), ...shellLines(next)];
+  const details = labelledLines(
+    [...situationLines(view, outlook), ...memberLines(outlook), ...moreLines(view)],
+    paint,
+  );
+  const room = Math.max(1, ROWS - headline.length - ending.length);
+  const more = withOwnCommands('… and more: see etcd-mesos status --warnings');
+  const shown = details.length <= room ? details : [...details.slice(0, room - 1), more];
+  return textOf([...headline.map((line) => paint(line, 'bold')), ...shown, ...ending]);
+}
+
+function situationLines({ mesos }: PublishedView, outlook: RecoveryOutlook): readonly StatusLine[] {
+  const { state, message, choices } = outlook;
+  const [best] = choices;
+  const problem = highlight(`not subscribed: ${mesos.problem ?? 'no master'}`, 'bad');
+  return [
+    statusLine(state, highlight(message, state === 'asking' || state === 'stuck' ? 'bad' : 'warning')),
+    ...(mesos.subscribed ? [] : [statusLine('mesos', problem)]),
+    ...(best === undefined || state === 'recovering'
+      ? []
+      : [statusLine('at risk', `in a recovery now, ${describeLoss(best)}`)]),
+  ];
+}
+
+/** Members about which the same is known share their lines. */
+function memberLines({ members }: RecoveryOutlook): readonly StatusLine[] {
+  const groups = Map.groupBy(members, ({ fate, evidence }) => `${fate} ${evidence}`);
+  return [...groups.values()].flatMap((group) => {
+    const names = group.map(({ slot, hostname }) => `${slot} on ${hostname}`).join(', ');
+    return group.slice(0, 1).map(({ fate, evidence }) => statusLine(fate, `${names}: ${evidence}`));
+  });
+}
+
+function moreLines({ recovery, blocked, programOutputs = [] }: PublishedView): readonly StatusLine[] {
+  return [
+    ...(recovery.running?.jobs ?? []).map((job) => statusLine(job.slot, describeJob(job))),
+    ...programOutputs.map(({ option, hostname, output }) =>
+      statusLine('output', `${option} for ${hostname}: ${output}`),
+    ),
+    ...blocked
+      .filter(({ code }) => !REPEATED.test(code))
+      .map(({ slot, code, message }) => statusLine(slot ?? 'blocked', `${code}: ${message}`)),
+  ];
+}
+
+/** Breaks a long command before its options, so that it can still be pasted into a shell. */
+function shellLines(command: string): readonly string[] {
+  const lines: string[] = [];
+  for (const part of command.split(/ (?=--(?:host-off|master|scheduler) )/)) {
+    const joined = `${lines.at(-1)} ${part}`;
+    if (lines.length > 0 && joined.length <= COLUMNS - ' \\'.length) lines[lines.length - 1] = joined;
+    else lines.push(lines.length === 0 ? part : `  ${part}`);
+  }
+  return lines.map((line, at) => (at < lines.length - 1 ? `${line} \\` : line));
+}

@@ -1,0 +1,70 @@
+import { quote } from '../../base/shell-quote.ts';
+import type { PublishedView } from '../api/view.ts';
+import type { RecoveryOutlook } from '../recovery/outlook.ts';
+import { highlight, type StatusLine, statusLine } from './phrase.ts';
+
+/* Describes an outage for `status`, `recover` and the status page, and decides what the operator should do next. */
+
+export interface NextStep {
+  readonly advice: string;
+  /** The words after `etcd-mesos`. */
+  readonly command: string;
+}
+
+/** The hosts that must be confirmed as off before a recovery. */
+export function unreachableHostsOf({ members }: RecoveryOutlook): readonly string[] {
+  return [...new Set(members.flatMap(({ fate, hostname }) => (fate === 'unreachable' ? hostname : [])))];
+}
+
+export const hostOffOption = (host: string): string => `--host-off ${quote(host)}`;
+
+/** Never returns a command that the scheduler would refuse. */
+export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextStep {
+  if (outlook.state === 'recovering')
+    return { advice: 'A recovery is running. To follow it:', command: 'plan show recovery' };
+  if (view.plans.some(({ name, paused }) => name === 'recovery' && paused !== undefined))
+    return { advice: 'Nothing is recovered until you resume the plan:', command: 'plan resume recovery' };
+  const paused = view.members.find((member) => member.paused !== null);
+  if (paused !== undefined && outlook.state === 'waiting')
+    return { advice: 'The quorum may need a paused member:', command: `pod resume ${paused.slot}` };
+  const hasSource = outlook.choices.length > 0 || (view.archive !== null && !outlook.archiveRead);
+  if (!outlook.mayRecover || !hasSource) {
+    const master = view.mesos.master === null ? '' : ` --master ${quote(view.mesos.master)}`;
+    const reason = outlook.mayRecover
+      ? 'There is nothing to recover from until a member’s host is back.'
+      : 'No recovery can start yet.';
+    return {
+      advice: `${reason} To ask the members directly, best from another network:`,
+      command: `status --direct${master}`,
+    };
+  }
+  const first = view.mesos.subscribed ? '' : 'Bring a Mesos master back first. ';
+  const hosts = unreachableHostsOf(outlook);
+  const condition =
+    hosts.length === 0
+      ? 'To recover now, run this.'
+      : 'Unreachable members may be serving clients behind a broken network. If their hosts come back, nothing is ' +
+        'lost. Otherwise make sure that they are off, and run this. Their agents can still return later.';
+  return {
+    advice: `${first}${condition} It shows a preview and asks:`,
+    command: ['recover', ...hosts.map(hostOffOption)].join(' '),
+  };
+}
+
+export function fateLines({ members }: RecoveryOutlook): readonly StatusLine[] {
+  return members.map(({ slot, hostname, fate, evidence }) =>
+    statusLine(slot, highlight(fate, fate === 'present' ? 'good' : 'bad'), ` on ${hostname}: ${evidence}`),
+  );
+}
+
+export function outageLines(view: PublishedView): readonly StatusLine[] {
+  const { outlook } = view.recovery;
+  if (outlook === null || outlook.state === 'recovering') return [];
+  const { advice, command } = nextStepOf(view, outlook);
+  return [
+    statusLine(null, highlight(outlook.message, outlook.state === 'waiting' ? 'warning' : 'bad')),
+    ...fateLines(outlook),
+    statusLine(null, advice),
+    statusLine(null, `etcd-mesos ${command}`),
+  ];
+}

@@ -1,0 +1,104 @@
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { type Membership, memberOf } from '../members/membership.ts';
+import { type Pass, seatsOf, slotsOf } from '../pass.ts';
+import { quorumOf } from '../quorum.ts';
+
+/*
+ * Without a quorum, nobody can ask etcd who its voters are. The cluster record therefore keeps the last confirmed list,
+ * and only a membership change in progress makes it uncertain. Each question below is answered for the worst case.
+ */
+
+/** A voter is named by its seat ID. A voter without a seat is named by its member ID, or by its slot. */
+interface Voters {
+  readonly certain: readonly string[];
+  readonly uncertain: readonly string[];
+}
+
+/** Call this before seats are abandoned, because that casts doubt on a record that has no list yet. */
+export function recordVoters(pass: Pass, membership: Membership | null): void {
+  const { epoch } = pass.record;
+  if (epoch.phase !== 'formed') return;
+  if (membership !== null) {
+    const seats = startedSeats(pass);
+    epoch.voters = [...membership.set.voters]
+      .map((voter) => seats.find((seat) => memberOf(membership, seat)?.id === voter)?.id ?? voter)
+      .toSorted();
+  } else if (epoch.voters === undefined && areVotersKnown(pass)) {
+    const { certain, uncertain } = votersBySeats(pass);
+    if (uncertain.length === 0) epoch.voters = certain.toSorted();
+  }
+}
+
+/** An adopted cluster may have any number of voters that were never found, until a quorum has listed them. */
+export function areVotersKnown({ record: { epoch } }: Pass): boolean {
+  return epoch.voters !== undefined || epoch.source.kind !== 'adopted';
+}
+
+/** Whether a voter may lack a seat because an adoption never found it, or because a cancelled recovery released it. */
+export function mayHaveForgottenVoters({ epoch, recoveries }: ClusterRecord): boolean {
+  return (
+    epoch.source.kind === 'adopted' || recoveries.some(({ oldEpoch }) => oldEpoch?.number === epoch.number)
+  );
+}
+
+function startedSeats({ record }: Pass): Pass['record']['seats'] {
+  return record.seats.filter(({ data }) => data?.started === true);
+}
+
+/** An abandoned member may have been removed, and a slot without a member may have a voter that was forgotten. */
+function votersBySeats(pass: Pass): Voters {
+  const { size, scaling, intent } = pass.record;
+  const seats = startedSeats(pass);
+  const holdersOf = (slot: string): number =>
+    seatsOf(pass, slot).filter((seat) => seats.includes(seat) && seat.id !== intent?.add?.seat).length;
+  const certain = seats.filter(({ slot, lost }) => lost === null && holdersOf(slot) <= 1);
+  return {
+    certain: certain.map(({ id }) => id),
+    uncertain: [
+      ...seats.filter((seat) => !certain.includes(seat)).map(({ id }) => id),
+      ...slotsOf(Math.max(size, scaling?.from ?? 0)).filter((one) => seats.every(({ slot }) => slot !== one)),
+    ],
+  };
+}
+
+/** A running member that is not in the list may have been promoted since, if the record was restored from a copy. */
+function votersByList(pass: Pass, list: readonly string[]): Voters {
+  const seats = startedSeats(pass);
+  const certain = list.map((voter) => seats.find(({ data }) => data?.memberId === voter)?.id ?? voter);
+  const unlisted = seats.filter(({ id, lost }) => lost === null && !certain.includes(id));
+  return { certain, uncertain: unlisted.map(({ id }) => id) };
+}
+
+function votersOf(pass: Pass): Voters {
+  const { epoch, intent } = pass.record;
+  const { certain, uncertain } =
+    epoch.voters === undefined ? votersBySeats(pass) : votersByList(pass, epoch.voters);
+  const changing = startedSeats(pass)
+    .map(({ id }) => id)
+    .filter((id) => id === intent?.add?.seat);
+  if (intent?.committed === true && intent.remove !== null)
+    changing.push(intent.remove.seat ?? intent.remove.memberId);
+  return {
+    certain: certain.filter((id) => !changing.includes(id)),
+    uncertain: [...new Set([...uncertain, ...changing])],
+  };
+}
+
+export function possibleVotersOf(pass: Pass): readonly string[] {
+  const { certain, uncertain } = votersOf(pass);
+  return [...certain, ...uncertain];
+}
+
+/** Whether these members are certainly a majority of the voters. */
+export function isQuorum(pass: Pass, members: readonly string[]): boolean {
+  const { certain, uncertain } = votersOf(pass);
+  const others = uncertain.filter((id) => !members.includes(id));
+  return certain.filter((id) => members.includes(id)).length >= quorumOf(certain.length + others.length);
+}
+
+/** Whether a majority of the voters may exist that includes none of these members. */
+export function mayHaveQuorumWithout(pass: Pass, members: readonly string[]): boolean {
+  const { certain, uncertain } = votersOf(pass);
+  const othersIn = (voters: readonly string[]): number => voters.filter((id) => !members.includes(id)).length;
+  return othersIn(certain) + othersIn(uncertain) >= quorumOf(certain.length + othersIn(uncertain));
+}
