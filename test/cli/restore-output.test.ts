@@ -11,6 +11,7 @@ import { createFakeMember } from '../backup/fake-member.ts';
 import { never, sampleArchive } from '../backup/sample-log.ts';
 import { PROGRAM } from '../built-program.ts';
 import { clock, until } from '../wait.ts';
+import { atFirstRename } from './at-rename.ts';
 import { runCli } from './run-cli.ts';
 
 const IS_ROOT = process.geteuid?.() === 0;
@@ -27,15 +28,6 @@ function canMount(): boolean {
     return false;
   }
 }
-
-/** A fake etcdutl that creates a data directory with a single file. */
-const ETCDUTL = `#!/bin/sh
-if [ "$1" = version ]; then echo 'etcdutl version: VERSION'; exit 0; fi
-for word in "$@"; do case "$word" in --data-dir=*) target="\${word#--data-dir=}";; esac; done
-mkdir -p "$target/member/snap"
-cat "$3" > "$target/member/snap/db"
-WAIT
-`;
 
 describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
   let shared = '';
@@ -57,14 +49,9 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
     }
     // Some tests read the archive as another user.
     await promisify(execFile)('chmod', ['-R', 'a+rX', archive]);
-    for (const [name, version, wait] of [
-      ['etcdutl', '3.5.30', ''],
-      ['old', '3.4.23', ''],
-      ['older', '3.3.27', ''],
-      ['slow', '3.5.30', 'echo > "$0.ready"; exec sleep 60'],
-    ] as const) {
-      const script = ETCDUTL.replace('VERSION', version).replace('WAIT', wait);
-      await writeFile(path.join(shared, name), script, { mode: 0o755 });
+    for (const version of ['3.4.23', '3.3.27']) {
+      const script = `#!/bin/sh\necho 'etcdutl version: ${version}'\n`;
+      await writeFile(path.join(shared, version), script, { mode: 0o755 });
     }
   });
   afterAll(async () => await rm(shared, { recursive: true }));
@@ -74,20 +61,20 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
   });
   afterEach(async () => await rm(directory, { recursive: true }));
 
-  const argumentsFor = (target: string, program = 'etcdutl'): string[] => [
-    ...['restore', '--archive', archive, '--data-dir', target, '--etcdutl', path.join(shared, program)],
-  ];
+  const argumentsFor = (target: string): string[] => ['restore', '--archive', archive, '--data-dir', target];
   const restore = async (target: string, ...more: readonly string[]) =>
     await runCli([...argumentsFor(target), ...more], {}, null, ENDS_MS_MAX);
   const namesIn = async (name: string): Promise<string[]> =>
     (await readdir(path.join(directory, name))).toSorted();
 
-  /** Starts a restore and waits until etcdutl has written its data. Returns a function that kills the restore. */
+  /** Starts a restore and waits until it has written its data. Returns a function that kills the restore. */
   const startSlow = async (target: string): Promise<() => Promise<void>> => {
     const ready = path.join(shared, 'slow.ready');
     await rm(ready, { force: true });
-    const child = spawn(process.execPath, [PROGRAM, ...argumentsFor(target, 'slow')], { stdio: 'ignore' });
-    await until('etcdutl has written', ENDS_MS_MAX, async () => await stat(ready).catch(() => null));
+    const hang = `fs.writeFileSync(${JSON.stringify(ready)}, ''); await new Promise(() => setInterval(() => {}, 1000));`;
+    const env = { ...process.env, ...atFirstRename(hang) };
+    const child = spawn(process.execPath, [PROGRAM, ...argumentsFor(target)], { stdio: 'ignore', env });
+    await until('the data to be written', ENDS_MS_MAX, async () => await stat(ready).catch(() => null));
     return async () => {
       child.kill('SIGKILL');
       await once(child, 'exit');
@@ -112,7 +99,7 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
       `mount -t tmpfs -o size=100m none volume && mkdir volume/lost+found &&
       "$NODE" "$PROGRAM" ${command} && ls -A volume volume/member`,
     );
-    expect(output).toContain('volume:\nlost+found\nmember\n\nvolume/member:\nsnap\n');
+    expect(output).toContain('volume:\nlost+found\nmember\n\nvolume/member:\nsnap\nwal\n');
     expect(code).toBe(0);
     expect(await namesIn('.')).toEqual(['link', 'volume']);
   });
@@ -253,12 +240,18 @@ describe('restore writes its result', { timeout: ENDS_MS_MAX }, () => {
 
   test('from the newest full backup that the etcdutl can read, or reports which etcdutl is needed', async () => {
     const target = path.join(directory, 'data');
-    const old = await runCli([...argumentsFor(target, 'old'), '--to', '11']);
+    const old = await restore(target, '--etcdutl', path.join(shared, '3.4.23'), '--to', '11');
     expect([old.code, old.stdout]).toEqual([
       0,
       expect.stringContaining('full backup  000000000001000-00000001 at revision 11'),
     ]);
-    const older = await runCli([...argumentsFor(path.join(directory, 'other'), 'older'), '--to', '11']);
+    const older = await restore(
+      path.join(directory, 'other'),
+      '--etcdutl',
+      path.join(shared, '3.3.27'),
+      '--to',
+      '11',
+    );
     expect([older.code, older.stderr]).toEqual([
       7,
       expect.stringMatching(

@@ -17,28 +17,10 @@ import { createFakeMember } from '../backup/fake-member.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { never, sampleArchive, sampleRevisions, sampleWriter } from '../backup/sample-log.ts';
 import { clock } from '../wait.ts';
+import { atFirstRename } from './at-rename.ts';
 import { runCli } from './run-cli.ts';
 
 const TIME_MS = Date.UTC(2026, 2, 1, 9, 30);
-
-/** A fake etcdutl that creates a data directory from a snapshot. */
-const ETCDUTL = `#!/bin/sh
-if [ "$1" = version ]; then echo 'etcdutl version: VERSION'; exit 0; fi
-for word in "$@"; do case "$word" in --data-dir=*) target="\${word#--data-dir=}";; esac; done
-echo "$@" > "\${0%/*}/arguments"
-mkdir -p "$target/member/snap"
-cat "$3" > "$target/member/snap/db"
-`;
-
-/** A script that sends SIGINT to its parent, ignores signals itself, and keeps writing. */
-const STUBBORN = `#!/bin/sh
-if [ "$1" = version ]; then echo 'etcdutl version: 3.6.0'; exit 0; fi
-for word in "$@"; do case "$word" in --data-dir=*) target="\${word#--data-dir=}";; esac; done
-echo $$ > "$0.pid"
-trap '' INT TERM
-kill -INT $PPID
-for turn in $(seq 200); do mkdir -p "$target/member"; sleep 0.02; done
-`;
 
 describe('restore', () => {
   let directory = '';
@@ -59,12 +41,9 @@ describe('restore', () => {
     const client = member.connect('http://m0');
     const then = { ...clock, wallMs: () => TIME_MS };
     await takeFull({ ...place, generation: 3, client, clock: then, reason: 'test' }, never);
-    for (const version of ['3.5.30', '3.4.40']) {
-      const script = ETCDUTL.replace('VERSION', version);
-      await writeFile(join(directory, `etcdutl-${version}`), script, { mode: 0o755 });
-    }
-    const failing = `#!/bin/sh\n[ "$1" = version ] && { echo 'etcdutl version: 3.6.0'; exit; }\necho 'Error: no way' >&2; exit 1\n`;
-    await writeFile(join(directory, 'failing'), failing, { mode: 0o755 });
+    await writeFile(join(directory, 'etcdutl-3.4.40'), "#!/bin/sh\necho 'etcdutl version: 3.4.40'\n", {
+      mode: 0o755,
+    });
   });
   afterAll(async () => await rm(directory, { recursive: true }));
 
@@ -114,35 +93,44 @@ describe('restore', () => {
     });
   });
 
-  test('creates a data directory with etcdutl', async () => {
+  test('says how far the revision lies before the chosen time', async () => {
+    const { stdout } = await restore('--snapshot-file', fileOf('late.db'), '--to', '2026-03-01T09:35:00Z');
+    expect(stdout).toMatch(/^restored +revision 40 of .*\n +4m20s before the chosen time/);
+  });
+
+  test('creates a data directory without etcdutl', async () => {
     const data = fileOf('data');
     await mkdir(data);
-    const program = fileOf('etcdutl-3.5.30');
-    const members = 'm0=http://a:2380,m1=http://b:2380';
+    const members = 'm0=http://a:2380,m1=http://b:2380,m0=http://[::1]:2380';
     const { code, stdout } = await restore(
-      ...['--data-dir', data, '--etcdutl', program, '--name', 'm0', '--initial-cluster', members],
+      ...['--data-dir', data, '--etcdutl', fileOf('none'), '--name', 'm0', '--initial-cluster', members],
       ...['--initial-advertise-peer-urls', 'http://a:2380', '--initial-cluster-token', 't1', '--to', '30'],
     );
-    expect(stdout).toContain(`made by      etcdutl 3.5.30, ${program}`);
-    expect(code).toBe(0);
-    const database = createMemoryFile(await readFile(join(data, 'member', 'snap', 'db')));
-    expect((await openBackend(await checkedDatabase(database))).revision).toBe(30n);
-    expect(await readFile(fileOf('arguments'), 'utf8')).toMatch(
-      /^snapshot restore \S+ --data-dir=\S+ --name=m0 --initial-cluster=m0=http:\/\/a:2380,m1=http:\/\/b:2380 --initial-cluster-token=t1 --initial-advertise-peer-urls=http:\/\/a:2380\n$/,
+    expect([code, stdout]).toEqual([0, expect.stringContaining('--etcdutl was ignored: ')]);
+    const backend = await openBackend(createMemoryFile(await readFile(join(data, 'member', 'snap', 'db'))));
+    expect(backend.revision).toBe(30n);
+    const stored = (await backend.members()).map(({ description }) => JSON.parse(description) as unknown);
+    expect(stored).toHaveLength(2);
+    expect(stored).toContainEqual(
+      expect.objectContaining({ name: 'm0', peerURLs: ['http://[::1]:2380', 'http://a:2380'] }),
     );
     expect(await temporaryFiles()).toEqual([]);
-    const again = await restore('--data-dir', data, '--etcdutl', program);
+    const again = await restore('--data-dir', data);
     expect([again.code, again.stderr]).toEqual([2, expect.stringContaining('already exists')]);
   });
 
   test.for([
-    [['--data-dir', 'x', '--etcdutl', 'failing'], 7, 'snapshot restore failed: Error: no way'],
     [
       ['--data-dir', 'x', '--etcdutl', 'etcdutl-3.4.40'],
       7,
       'is version 3.4.40, but the backup is from etcd 3.5.30',
     ],
-    [['--data-dir', 'x', '--etcdutl', 'none'], 7, 'none was not found'],
+    [['--data-dir', 'x', '--method', 'replay', '--etcdutl', 'none'], 7, 'none was not found'],
+    [
+      ['--data-dir', 'x', '--initial-cluster', 'default=http://a:1,b=http://a:1'],
+      2,
+      'must not list a URL twice',
+    ],
     [['--snapshot-file', 'no/where/x'], 2, 'there is no directory'],
     [['--snapshot-file', 'x', '--to', '2026-03-01T09:30:20'], 2, 'has no time zone'],
     [['--snapshot-file', 'x', '--to', 'yesterday'], 2, 'is not a valid restore target'],
@@ -176,12 +164,11 @@ describe('restore', () => {
   });
 
   test('does not overwrite files that appear while it runs', async () => {
-    const taking = ETCDUTL.replace('VERSION', '3.5.30').replace(
-      'mkdir',
-      `mkdir -p "\${0%/*}/taken/x"; mkdir`,
+    const taking = atFirstRename(`fs.mkdirSync(${JSON.stringify(fileOf('taken/x'))});`);
+    const { code, stderr } = await runCli(
+      ['restore', '--archive', archive, '--data-dir', fileOf('taken')],
+      taking,
     );
-    await writeFile(fileOf('taking'), taking, { mode: 0o755 });
-    const { code, stderr } = await restore('--data-dir', fileOf('taken'), '--etcdutl', fileOf('taking'));
     expect([code, stderr]).toEqual([
       2,
       expect.stringContaining('taken/x already exists\n  Existing data is never overwritten'),
@@ -196,17 +183,20 @@ describe('restore', () => {
 
   const INTERRUPTED = 'the command was interrupted, and its temporary files were removed\n';
 
-  test('stops etcdutl and removes its files after Ctrl-C', async () => {
-    await writeFile(fileOf('stubborn'), STUBBORN, { mode: 0o755 });
+  test('removes its files after Ctrl-C', async () => {
+    const interrupting = atFirstRename(`await new Promise((resolve) => {
+      const alive = setInterval(() => {}, 1000);
+      process.once('SIGINT', () => resolve(clearInterval(alive)));
+      process.kill(process.pid, 'SIGINT');
+    });`);
     const before = await readdir(directory);
-    const { code, stdout, stderr } = await restore(
-      ...['--data-dir', fileOf('ended'), '--etcdutl', fileOf('stubborn')],
+    const { code, stdout, stderr } = await runCli(
+      ['restore', '--archive', archive, '--data-dir', fileOf('ended')],
+      interrupting,
     );
     expect(stderr).toContain(INTERRUPTED);
     expect([code, stdout]).toEqual([1, '']);
-    expect(await readdir(directory)).toEqual([...before, 'stubborn.pid'].toSorted());
-    const pid = (await readFile(fileOf('stubborn.pid'), 'utf8')).trim();
-    expect(existsSync(`/proc/${pid}`)).toBe(false);
+    expect(await readdir(directory)).toEqual(before);
   });
 
   test('exits on Ctrl-C while the archive is unresponsive', async () => {
@@ -265,6 +255,7 @@ test('the output of a restore has all details', async () => {
       program: { path: '/usr/bin/etcdutl', kind: 'etcdutl', version: '3.5.30', minor: 5 },
       notes: ['/var/lib/etcd belongs to user 998, the restored files to user 1000'],
     },
+    'head',
     plain,
   );
   await expect(text).toMatchFileSnapshot('golden/restore.txt');

@@ -234,13 +234,15 @@ describe('members whose etcd cannot start', () => {
     expect(artifacts(world)).toEqual([FIXED, FIXED, FIXED]);
   });
 
-  it('are not upgraded to the next minor version before the cluster is healthy', () => {
+  it('are not upgraded to the next minor version before they run a bugfix release', () => {
     const world = brokenWorld('etcd-0', 'etcd-1');
     restartWith(world, { artifact: served('c', '3.7.1') });
-    tell(world, 'start', { force: true });
+    expect(tell(world, 'start', { force: true })).toMatchObject({
+      outcome: 'refused',
+      message: expect.stringContaining('first upgrade to 3.6.11'),
+    });
     idle(world, 300);
     expect(killed(world)).toEqual([]);
-    expect(blockedBy(world, 'update-waits')).toContain('for the entire cluster to be healthy and stable');
   });
 });
 

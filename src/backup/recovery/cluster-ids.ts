@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
+import { peerUrlsIn } from './raft-snapshot.ts';
 
-/** Returns the ID that etcd gives to a founding member with one peer URL. */
+/** Returns the ID that etcd gives to a founding member. */
 export function memberIdOf(peerUrl: string, token: string): bigint {
-  return idOf(Buffer.from(peerUrl + token));
+  return idOf(Buffer.from(peerUrlsIn(peerUrl).join('') + token));
 }
 
 /** Returns the ID that etcd gives to a cluster with these founding members. */

@@ -6,7 +6,7 @@ import { BoltWriter } from '../bolt/writer.ts';
 import { type RaftPosition, SEGMENT_BYTES, type WalOwner } from '../wal/format.ts';
 import { WalEncoder } from '../wal/writer.ts';
 import { clusterIdOf, memberIdOf } from './cluster-ids.ts';
-import { encodeConfState, type RaftMember } from './raft-snapshot.ts';
+import { encodeConfState, peerUrlsIn, type RaftMember } from './raft-snapshot.ts';
 
 /** Everything in a new data directory except the stored keys, leases and users. */
 export interface DirectoryContent extends WalOwner {
@@ -27,6 +27,15 @@ export interface Founder {
   /** All founding members, including this one. */
   readonly members: readonly { readonly name: string; readonly peerUrl: string }[];
   readonly etcdMinor: number;
+}
+
+/** Lists the members in the value of etcd's flag `--initial-cluster`, where a name is repeated for each of its URLs. */
+export function membersIn(initialCluster: string): Founder['members'] {
+  const entries = initialCluster.split(',').map((entry) => entry.split(/=(.*)/));
+  return [...Map.groupBy(entries, ([name = '']) => name)].map(([name, own]) => ({
+    name,
+    peerUrl: own.map(([, url]) => url).join(','),
+  }));
 }
 
 /**
@@ -59,7 +68,7 @@ export async function reassignDatabase(file: EditableFile, content: DirectoryCon
   writer.begin(BUCKETS.members);
   const members = content.members.map((member) => ({ ...member, key: Buffer.from(member.id.toString(16)) }));
   for (const { key, id, name, peerUrl } of members.sort((left, right) => left.key.compare(right.key))) {
-    const json = `{"id":${id},"peerURLs":${JSON.stringify([peerUrl])},"name":${JSON.stringify(name)}}`;
+    const json = `{"id":${id},"peerURLs":${JSON.stringify(peerUrlsIn(peerUrl))},"name":${JSON.stringify(name)}}`;
     writer.append(key, Buffer.from(json));
   }
   writer.begin(BUCKETS.membersRemoved);

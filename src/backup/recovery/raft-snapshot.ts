@@ -5,8 +5,12 @@ import { fileNumber, type RaftPosition } from '../wal/format.ts';
 export interface RaftMember {
   readonly id: bigint;
   readonly name: string;
+  /** Several URLs are separated by commas, as in etcd's flags. */
   readonly peerUrl: string;
 }
+
+/** Lists a member's peer URLs in the order in which etcd stores and hashes them. */
+export const peerUrlsIn = (peerUrl: string): readonly string[] => peerUrl.split(',').toSorted();
 
 /** A directory of etcd's v2 store. Each entry is a subdirectory or the value of a key. */
 interface StoreTree {
@@ -47,7 +51,10 @@ export function encodeSnapFile(
 function storeJson(members: readonly RaftMember[]): string {
   const entries = members.map(({ id, name, peerUrl }): [string, StoreTree] => [
     id.toString(16),
-    { attributes: JSON.stringify({ name }), raftAttributes: JSON.stringify({ peerURLs: [peerUrl] }) },
+    {
+      attributes: JSON.stringify({ name }),
+      raftAttributes: JSON.stringify({ peerURLs: peerUrlsIn(peerUrl) }),
+    },
   ]);
   // etcd keeps its own data under /0, and the keys of v2 clients under /1.
   const root = storeNode('', { 0: { members: Object.fromEntries(entries) }, 1: {} });

@@ -21,7 +21,7 @@ export function noRoom(directory: string, cause: unknown, reason = describeError
   return new RestoreError('no-room', `the disk that holds ${directory} is full: ${reason}`, {
     cause,
     hint:
-      'A restore needs free space of about twice the size of the full backup. Creating a data directory needs ' +
-      'another 64 MiB for etcd’s WAL. No files were left behind.',
+      'A snapshot file needs free space of about twice the size of the full backup. A data directory needs that ' +
+      'size once, and 64 MiB for etcd’s WAL. No files were left behind.',
   });
 }

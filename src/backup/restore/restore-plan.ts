@@ -13,6 +13,7 @@ import {
   timeOfRevision,
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
+import { findGapAfter } from './gap-at-time.ts';
 import { RestoreError } from './restore-error.ts';
 import { type RestoreTarget, timeText } from './restore-target.ts';
 
@@ -76,6 +77,8 @@ export async function planRestore(
     throw unreachable(ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
   }
   const atMs = await timeOfRevision(archive, ancestry, revision, signal);
+  if (target.kind === 'time' && atMs !== target.atMs)
+    await refuseGap(archive, ancestry, { revision, atMs: target.atMs }, signal);
   return { ancestry, revision, atMs, fulls, skipped: damagedAfter(newest, ancestry) };
 }
 
@@ -151,6 +154,33 @@ async function revisionFor(
   return laterOf(archived, BigInt(parent.forkRevision));
 }
 
+/** Rejects if the cluster may have moved on from `revision` before the given time, by writes that are not archived. */
+async function refuseGap(
+  archive: Archive,
+  ancestry: Ancestry,
+  { revision, atMs }: Moment,
+  signal: AbortSignal,
+): Promise<void> {
+  const gap = await findGapAfter(archive, ancestry, { revision, atMs }, signal);
+  if (gap === null) return;
+  const { epoch } = ancestry.epoch.document;
+  const resumed = gap.epoch === epoch ? ancestry : await findAncestry(archive, gap.epoch, signal);
+  const before = pointText(revision, await timeOfRevision(archive, ancestry, revision, signal));
+  const after = (await restorableRanges(archive, resumed, signal)).find(({ from }) => from > gap.after);
+  const where = gap.epoch === epoch ? '' : ` of --epoch ${gap.epoch}`;
+  throw new RestoreError(
+    'unreachable',
+    `${timeText(atMs)} of epoch ${epoch} cannot be restored: it lies in a gap of the archive. ` +
+      `The writes after revision ${gap.after} are missing, and some may have been made before that time`,
+    { hint: `${nearestText(before, after, where)} Pass one of these revisions to --to.` },
+  );
+}
+
+function nearestText(before: string, after: RestorableRange | undefined, where = ''): string {
+  const later = after === undefined ? 'none yet' : `revision ${pointText(after.from, after.fromMs)}${where}`;
+  return `The nearest point before the gap is revision ${before}. The nearest point after it is ${later}.`;
+}
+
 /** Returns the full backups from which `revision` can be restored, newest first. */
 function fullsFor({ runs, fulls }: Ancestry, revision: bigint): readonly Full[] {
   const run = runs.find(({ after, last }) => after < revision && revision <= last);
@@ -206,11 +236,17 @@ function unreachable(
   const { epoch } = ancestry.epoch.document;
   const possible = ranges.map(rangeText).join('; ');
   const why = whyUnreachable(ancestry, target, revision);
+  const before = ranges.findLast(({ from }) => revision !== null && from <= revision);
+  const isInGap =
+    before !== undefined && revision !== null && before.to < revision && revision <= ancestry.head;
+  const nearest = isInGap
+    ? `${nearestText(pointText(before.to, before.toMs), ranges[ranges.indexOf(before) + 1])} `
+    : '';
   return new RestoreError('unreachable', `${asked} of epoch ${epoch} cannot be restored: ${why}`, {
     hint:
       possible === ''
         ? 'This epoch has no restorable revisions. Run `etcd-mesos backup list` to see the other epochs.'
-        : `Restorable revisions: ${possible}. Specify a revision or time within these ranges.`,
+        : `${nearest}Restorable revisions: ${possible}. Specify a revision or time within these ranges.`,
   });
 }
 
@@ -236,7 +272,8 @@ function whyUnreachable(ancestry: Ancestry, target: RestoreTarget, revision: big
 
 /** Formats a range, for example `11 (2026-03-01T09:30:00.000Z) to 60 (…)`. */
 export function rangeText({ from, to, fromMs, toMs }: RestorableRange): string {
-  const end = (revision: bigint, atMs: number | null): string =>
-    atMs === null ? String(revision) : `${revision} (${timeText(atMs)})`;
-  return from === to ? end(from, fromMs) : `${end(from, fromMs)} to ${end(to, toMs)}`;
+  return from === to ? pointText(from, fromMs) : `${pointText(from, fromMs)} to ${pointText(to, toMs)}`;
 }
+
+const pointText = (revision: bigint, atMs: number | null): string =>
+  atMs === null ? String(revision) : `${revision} (${timeText(atMs)})`;

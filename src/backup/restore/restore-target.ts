@@ -1,3 +1,4 @@
+import { formatAge } from '../../base/duration.ts';
 import { RestoreError } from './restore-error.ts';
 
 export type RestoreTarget =
@@ -34,6 +35,14 @@ export function parseTarget(text: string): RestoreTarget {
 
 /** Formats a time so that {@link parseTarget} accepts it. Shows milliseconds, since revisions can be 1 ms apart. */
 export const timeText = (ms: number): string => new Date(ms).toISOString();
+
+/** Says how far a revision that was archived at `atMs` lies before the target. Returns `null` unless that is a time. */
+export function distanceText(target: string, atMs: number | null): string | null {
+  const parsed = parseTarget(target);
+  if (parsed.kind !== 'time') return null;
+  const distance = atMs === null ? 'an unknown time' : formatAge(Math.max(0, parsed.atMs - atMs));
+  return `${distance} before the chosen time; no later revision had been archived by then`;
+}
 
 /** Normalizes a time zone to ISO 8601. Also accepts `+0000` and `UTC`, which the `date` command prints. */
 function offsetOf(zone: string): string {

@@ -1,12 +1,9 @@
-import { BackendError } from '../backend/backend-error.ts';
-import { makeDataDirectory, type NewDataDirectory, type RestoreProgram } from './data-directory.ts';
+import { hasUnknownFormat } from '../backend/backend-error.ts';
 import type { EtcdHost, EtcdPrograms } from './private-etcd.ts';
 import { restoreByReplay } from './replay-restore.ts';
 import { RestoreError } from './restore-error.ts';
 import type { RestoredSnapshot, RestoreOptions } from './restore-options.ts';
 import { onlyReadableBy } from './restore-plan.ts';
-import type { RestoreReport } from './restore-report.ts';
-import { restoreBySplice } from './splice-restore.ts';
 
 export interface SnapshotOptions extends RestoreOptions {
   /**
@@ -19,15 +16,20 @@ export interface SnapshotOptions extends RestoreOptions {
   readonly findPrograms: () => Promise<EtcdPrograms>;
 }
 
-/** Builds an etcd snapshot from the archive, at the revision selected by `options.plan`. */
-export async function restoreSnapshot(options: SnapshotOptions): Promise<RestoredSnapshot> {
+/**
+ * Builds an etcd snapshot from the archive, at the revision selected by `options.plan`.
+ * @param splice carries out the `splice` method
+ */
+export async function restoreSnapshot(
+  options: SnapshotOptions,
+  splice: (options: RestoreOptions) => Promise<RestoredSnapshot>,
+): Promise<RestoredSnapshot> {
   const { method, plan, raiseBy } = options;
   if (method !== 'replay') {
     try {
-      return await restoreBySplice(options);
+      return await splice(options);
     } catch (error) {
-      const isUnknown = error instanceof BackendError && error.code === 'schema-unknown';
-      if (method === 'splice' || !isUnknown) throw error;
+      if (method === 'splice' || !hasUnknownFormat(error)) throw error;
     }
   }
   if (raiseBy !== undefined) {
@@ -37,21 +39,4 @@ export async function restoreSnapshot(options: SnapshotOptions): Promise<Restore
   }
   const programs = await options.findPrograms();
   return await restoreByReplay({ ...options, programs, plan: onlyReadableBy(programs.restore, plan) });
-}
-
-/** Creates an etcd data directory from the archive, at the revision selected by `options.plan`. */
-export async function restoreDataDirectory(
-  options: SnapshotOptions,
-  program: RestoreProgram,
-  target: NewDataDirectory,
-): Promise<RestoreReport> {
-  const { host, signal } = options;
-  const { file, report } = await restoreSnapshot(options);
-  try {
-    await file.close();
-    await makeDataDirectory(program, file.path, target, { processes: host.processes, signal });
-    return report;
-  } finally {
-    await file.remove();
-  }
 }

@@ -11,7 +11,7 @@ import { registerPrune } from './backup-prune.ts';
 import { progressOn } from './progress.ts';
 
 const WORK_DIR =
-  'Directory for temporary files (needs twice the size of a full backup); default: the system temp directory';
+  'Directory for temporary files (needs up to twice the size of a full backup); default: the system temp directory';
 
 /** Registers `etcd-mesos backup`. Most subcommands open the archive directly, without a scheduler or Mesos. */
 export function register(command: Command): void {

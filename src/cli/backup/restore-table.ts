@@ -1,21 +1,28 @@
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { Synthesis } from '../../runtime/archive/archive-place.ts';
-import { disagreementText, type RestoreOutcome, timeText } from '../../runtime/restore/run-restore.ts';
+import {
+  disagreementText,
+  distanceText,
+  type RestoreOutcome,
+  timeText,
+} from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
 
 type Line = readonly [label: string, text: string];
 
-/** The output of `etcd-mesos restore`. */
-export function renderRestore(restored: RestoreOutcome, paint: Paint): string {
+/** The output of `etcd-mesos restore`. @param target the value of `--to` */
+export function renderRestore(restored: RestoreOutcome, target: string, paint: Paint): string {
   const outcome = printableAll(restored);
   const { full, passedOver, revision, headRevision, atMs, unknownLeases, program } = outcome;
   const time = atMs === null ? '' : ` of ${timeText(atMs)}`;
+  const distance = distanceText(target, atMs);
   return linesOf([
     [
       'restored',
       `${paint(`revision ${revision}`, 'bold')}${time}, epoch ${outcome.epoch}, cluster ${outcome.clusterId}`,
     ],
+    ...(distance === null ? [] : [['', distance] as const]),
     ['archive', `${outcome.archiveId} in ${outcome.place}`],
     ['full backup', `${full.name} at revision ${full.revision}`],
     ...passedOver.map(({ full: name, why }): Line => ['skipped', paint(`${name}: ${why}`, 'yellow')]),
@@ -45,7 +52,12 @@ export function renderRestore(restored: RestoreOutcome, paint: Paint): string {
     ...outcome.notes.map((note): Line => ['note', paint(note, 'yellow')]),
     ...(program === null
       ? []
-      : [['made by', `${program.kind} ${program.version}, ${program.path}`] as const]),
+      : [
+          [
+            outcome.method === 'replay' ? 'made by' : 'made for',
+            `${program.kind} ${program.version}, ${program.path}`,
+          ] as const,
+        ]),
   ]);
 }
 

@@ -57,7 +57,7 @@ export function register(command: Command): void {
         .conflicts('dataDir')
         .argParser(parsePath),
     )
-    .option('--data-dir <directory>', 'Write a data directory for etcd; needs etcdutl or etcdctl', parsePath)
+    .option('--data-dir <directory>', 'Write a data directory for etcd', parsePath)
     .option('--name <name>', 'With --data-dir: name of the member', parseNonEmpty, 'default')
     .option(
       '--initial-cluster <members>',
@@ -82,7 +82,10 @@ export function register(command: Command): void {
       parsePath,
     )
     .option('--ignore-free-space', 'Restore even if the disk may be too small')
-    .option('--etcdutl <program>', 'Path to etcdutl (etcdctl 3.4 or 3.5 also works); default: search PATH')
+    .option(
+      '--etcdutl <program>',
+      'etcdutl (or etcdctl 3.4 or 3.5) for the replay method; default: search PATH. With --data-dir: write for its etcd version',
+    )
     .addOption(
       new Option(
         '--method <method>',
@@ -110,8 +113,8 @@ If clients may have seen revisions after the restore point, use
 --into-cluster always raises the revision.
 
 Exit code: 0 on success, 1 if the target is not in the archive or the restore
-is declined or cancelled, 2 for invalid input, 7 if there is no suitable
-etcdutl.`,
+is declined or cancelled, 2 for invalid input, 7 if the replay method lacks a
+suitable etcd or etcdutl.`,
     )
     .action(async (flags: Flags) => {
       checkOptions(command, flags);
@@ -121,7 +124,10 @@ etcdutl.`,
       }
       const output = outputOf(flags);
       if (output === null) command.error('error: --snapshot-file or --data-dir is required');
-      if (output.kind === 'data-directory' && !`,${output.initialCluster}`.includes(`,${output.name}=`)) {
+      if (
+        output.kind === 'data-directory' &&
+        !output.initialCluster.split(',').some((entry) => entry.split('=')[0] === output.name)
+      ) {
         const { initialCluster: members, name } = output;
         command.error(
           `error: --initial-cluster ${members} has no member named ${name}. Add that member, or change --name`,
@@ -132,7 +138,7 @@ etcdutl.`,
       const text =
         flags.json === true
           ? `${prettyJson(outcome)}\n`
-          : renderRestore(outcome, paintFor(process.stdout, process.env));
+          : renderRestore(outcome, flags.to, paintFor(process.stdout, process.env));
       process.stdout.write(text);
     });
 }
@@ -197,7 +203,12 @@ function outputOf(flags: Flags): RestoreRequest['output'] | null {
     name,
     token,
     peerUrls,
-    initialCluster: flags.initialCluster ?? `${name}=${peerUrls}`,
+    initialCluster:
+      flags.initialCluster ??
+      peerUrls
+        .split(',')
+        .map((url) => `${name}=${url}`)
+        .join(','),
   };
   return output;
 }
@@ -206,7 +217,8 @@ function outputOf(flags: Flags): RestoreRequest['output'] | null {
 const PEER_URL = /^(?:https?|unixs?):\/\/(?:\[[^\]/]+\]|[^/:[\]]+):\d{1,5}$/;
 
 function parsePeerUrls(text: string): string {
-  if (text.split(',').every((url) => PEER_URL.test(url))) return text;
+  const urls = text.split(',');
+  if (urls.every((url) => PEER_URL.test(url)) && new Set(urls).size === urls.length) return text;
   throw new InvalidArgumentError(
     'It must be a URL with a port, such as http://10.0.0.1:2380, or a comma-separated list of such URLs.',
   );
@@ -215,7 +227,10 @@ function parsePeerUrls(text: string): string {
 function parseInitialCluster(text: string): string {
   const isMember = (entry: string): boolean =>
     /^[^=]+=/.test(entry) && PEER_URL.test(entry.replace(/^[^=]+=/, ''));
-  if (text.split(',').every(isMember)) return text;
+  const entries = text.split(',');
+  if (new Set(entries.map((entry) => entry.replace(/^[^=]+=/, ''))).size < entries.length)
+    throw new InvalidArgumentError('It must not list a URL twice.');
+  if (entries.every(isMember)) return text;
   throw new InvalidArgumentError(
     'It must be a list of members, such as m0=http://10.0.0.1:2380,m1=http://10.0.0.2:2380.',
   );

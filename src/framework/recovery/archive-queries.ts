@@ -3,12 +3,19 @@ import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { revisionOf, scanFulls } from '../../backup/log/full.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
+import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
+import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { planRestore, restorableRanges } from '../../backup/restore/restore-plan.ts';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { withDeadline } from '../../base/deadline.ts';
+import { formatAge } from '../../base/duration.ts';
 import type { Clock } from '../../base/ports.ts';
+import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { RestorePreview, RestoreQuery } from '../../protocol/api/recoveries.ts';
+import { untestedOf } from '../../protocol/etcd-versions.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Observation } from '../../reconcile/observation.ts';
 import type { ArchiveEnd } from '../../reconcile/recovery/requests.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 
@@ -45,7 +52,9 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
   }
   // Include the end of the log, which may be a gap. The revisions in a gap existed, but were not archived.
   revisions.push(ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
-  const last = (await restorableRanges(archive, ancestry, signal)).at(-1);
+  // A backup in an unknown format is no source for a recovery.
+  const fulls = ancestry.fulls.filter(({ document }) => document.revision !== null);
+  const last = (await restorableRanges(archive, { ...ancestry, fulls }, signal)).at(-1);
   return {
     newestEpoch: ancestry.epoch.document.epoch,
     highestRevision: String(revisions.reduce(laterOf)),
@@ -53,16 +62,66 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
   };
 }
 
+/**
+ * Returns a function that surveys the archive. For a restore that has yet to stop the members, it also finds out, once,
+ * whether the chosen point and the members' own data can be read.
+ */
+export function surveyFor(
+  {
+    record: { recovery },
+    seen,
+  }: { readonly record: ClusterRecord; readonly seen: Pick<Observation, 'members'> },
+  clock: Clock,
+): (
+  archive: Archive | null,
+  signal: AbortSignal,
+) => Promise<ArchiveEnd & { readonly pointProblem?: string }> {
+  let point = recovery?.step === 'read-logs' ? recovery.point : null;
+  const etcdVersions = [...seen.members.values()].flatMap(({ status }) => status?.program ?? []);
+  const [untested] = etcdVersions.flatMap((version) => untestedOf(version) ?? []);
+  let pointProblem =
+    point === null || untested === undefined
+      ? null
+      : `the members’ data has an unknown format, and cannot be archived first: ${untested}`;
+  return async (archive, signal) => {
+    if (archive !== null && point !== null) {
+      pointProblem ??= await whyUnreadable(archive, point, { etcdVersions, nowMs: clock.wallMs(), signal });
+      point = null;
+    }
+    const end = await findArchiveEnd(archive, signal);
+    return pointProblem === null ? end : { ...end, pointProblem };
+  };
+}
+
 export async function resolveRestore(
-  { archiving, clock }: { readonly archiving: Pick<Archiving, 'open'>; readonly clock: Clock },
+  { archiving, clock }: { readonly archiving: Pick<Archiving, 'open' | 'view'>; readonly clock: Clock },
   { to, epoch }: RestoreQuery,
 ): Promise<RestorePreview> {
   const target = parseTarget(to);
   return await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
+    const [status, nowMs] = [archiving.view(), clock.wallMs()];
     const archive = await requireArchive(archiving, signal);
-    const plan = await planRestore(archive, target, { epoch, nowMs: clock.wallMs(), signal });
+    const plan = await planRestore(archive, target, { epoch, nowMs, signal });
+    if (status !== null && target.kind === 'time')
+      refuseUnarchived(status, plan.revision, nowMs - target.atMs);
     // Do not replace a target time with a revision, because the time also decides which users and roles are restored.
     const point = { epoch: plan.ancestry.epoch.document.epoch, target: to };
     return { point, revision: String(plan.revision), atMs: plan.atMs };
   });
+}
+
+/** Throws if the archive's last revision was chosen only because the later ones are still waiting to be archived. */
+function refuseUnarchived(
+  { archivedRevision, lagMs }: PublishedArchive,
+  revision: bigint,
+  agoMs: number,
+): void {
+  if (revision !== BigInt(archivedRevision) || lagMs <= agoMs) return;
+  throw new RestoreError(
+    'unreachable',
+    `that time cannot be restored yet: the archive is ${formatAge(lagMs)} behind the cluster`,
+    {
+      hint: `Try again when etcd-mesos backup status shows no lag, or pass --to ${revision}, the last archived revision.`,
+    },
+  );
 }

@@ -15,7 +15,7 @@ import { assertEmpty, type FileOwner, type OutputPlace } from './output-place.ts
 /** The destination of a restore that is in progress. */
 export interface OpenOutput {
   readonly work: WorkDirectory;
-  /** The temporary path where etcdutl creates the data directory, on the same disk as the destination. */
+  /** The temporary path where the data directory is created, on the same disk as the destination. */
   readonly newDataDirectory: string;
   /** The directories that need free space: `result` for the restored data, and `work` for temporary files. */
   readonly written: { readonly result: string; readonly work: string };
@@ -71,7 +71,7 @@ export async function openOutput(
     // Set the owner early, so that an interrupted restore does not leave a directory with the wrong owner.
     if (isNew && owner !== null) await chown(home, owner.uid, owner.gid);
     const work = createWorkDirectory(temporary);
-    const results = isDirectory ? work : createWorkDirectory(besideResult);
+    const results = createWorkDirectory(besideResult);
     const newDataDirectory = path.join(besideResult, 'data');
     return {
       // Write the snapshot to the same disk as its destination, so that a rename can move the file into place.

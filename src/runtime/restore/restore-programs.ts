@@ -14,7 +14,7 @@ import { createSystemRandom } from '../machine/random.ts';
 const VERSION_TIMEOUT_MS = 20_000;
 /** The last etcd minor version whose etcdctl can restore snapshots. Later versions require etcdutl. */
 const LAST_ETCDCTL_MINOR = 5;
-const HINT = 'Set --etcdutl to the path of etcdutl (or etcdctl 3.4 or 3.5), or use --snapshot-file instead.';
+const HINT = 'Set --etcdutl to the path of etcdutl (or etcdctl 3.4 or 3.5).';
 
 /** Each value is either a path or a command name to look up in PATH. */
 export interface NamedPrograms {

@@ -38,19 +38,14 @@ export async function assertFreeSpace(
   }
 }
 
-/**
- * Estimates the space needed in each directory. The input and output of a restore step are on disk at the same time.
- */
+/** Estimates the space needed in each directory. */
 function needsOf(
   { fulls }: RestorePlan,
   kind: 'snapshot' | 'data-directory',
   { result, work }: OpenOutput['written'],
 ): readonly RoomNeed[] {
   const bytes = fulls[0]?.document.sizeBytes ?? 0;
-  const log = kind === 'snapshot' ? 0 : WAL_BYTES;
-  if (work === result) return [{ directory: result, bytes: 2 * bytes + log }];
-  return [
-    { directory: work, bytes: kind === 'snapshot' ? bytes : 2 * bytes },
-    { directory: result, bytes: bytes + log },
-  ];
+  // A data directory is the copy of the full backup, edited in place.
+  if (kind === 'data-directory') return [{ directory: result, bytes: bytes + WAL_BYTES }];
+  return [result, work].map((directory) => ({ directory, bytes }));
 }

@@ -1,9 +1,20 @@
 import path from 'node:path';
-import type { NewDataDirectory, RestoreProgram } from '../../backup/restore/data-directory.ts';
-import { restoreDataDirectory, restoreSnapshot, type SnapshotOptions } from '../../backup/restore/restore.ts';
+import { minorOf, openBackend } from '../../backup/backend/backend.ts';
+import { membersIn } from '../../backup/recovery/data-directory.ts';
+import {
+  makeDataDirectory,
+  type NewDataDirectory,
+  type RestoreProgram,
+} from '../../backup/restore/data-directory.ts';
+import { restoreAsRecovery } from '../../backup/restore/recovery-restore.ts';
+import { restoreSnapshot, type SnapshotOptions } from '../../backup/restore/restore.ts';
 import { onlyReadableBy, planRestore } from '../../backup/restore/restore-plan.ts';
 import type { RestoreReport } from '../../backup/restore/restore-report.ts';
 import type { RestoreTarget } from '../../backup/restore/restore-target.ts';
+import { restoreBySplice } from '../../backup/restore/splice-restore.ts';
+import { describeError } from '../../base/errors.ts';
+import { withRestoreErrors } from '../machine/local-work-directory.ts';
+import { writeDataDirectory } from '../recovery/write-data-directory.ts';
 import { findOutputPlace } from './output-place.ts';
 import { type OpenOutput, openOutput } from './restore-output.ts';
 import {
@@ -15,7 +26,7 @@ import {
 import { assertFreeSpace } from './restore-room.ts';
 
 export { disagreementText } from '../../backup/restore/restore-proofs.ts';
-export { parseTarget, timeText } from '../../backup/restore/restore-target.ts';
+export { distanceText, parseTarget, timeText } from '../../backup/restore/restore-target.ts';
 
 export interface RestoreRequest
   extends Pick<SnapshotOptions, 'archive' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax'> {
@@ -42,7 +53,7 @@ export interface DataDirectoryOutput extends NewDataDirectory {
 export interface RestoreOutcome extends RestoreReport {
   /** The absolute path of the restored file or data directory. */
   readonly output: string;
-  /** The program that created the data directory, or `null` if the output is a snapshot. */
+  /** The program that replayed into the data directory, or for whose etcd version it was written. Otherwise `null`. */
   readonly program: RestoreProgram | null;
   readonly notes: readonly string[];
 }
@@ -58,7 +69,8 @@ export async function restoreTo(
   const { archive, target, epoch, output, programs } = request;
   const name = path.resolve(output.kind === 'snapshot' ? output.file : output.directory);
   const place = await findOutputPlace(output.kind, name);
-  const program = output.kind === 'snapshot' ? null : await findRestoreProgram(programs.etcdutl);
+  const notes: string[] = [];
+  const program = output.kind === 'snapshot' ? null : await findNamedProgram(programs, notes);
   const found = await planRestore(archive, target, { epoch, nowMs: Date.now(), signal });
   const plan = program === null ? found : onlyReadableBy(program, found);
   const open = await openOutput(place, request);
@@ -73,34 +85,71 @@ export async function restoreTo(
       onProgress,
       signal,
     };
-    const report =
-      output.kind === 'snapshot' || program === null
+    const written =
+      output.kind === 'snapshot'
         ? await writeSnapshot(open, options)
-        : await writeDataDirectory(open, options, program, output);
-    return { ...report, output: name, program, notes: open.notes };
+        : await writeDirectory(open, options, program, output);
+    return { ...written, output: name, notes: [...notes, ...open.notes] };
   } finally {
     await open.close();
   }
 }
 
-async function writeSnapshot(open: OpenOutput, options: SnapshotOptions): Promise<RestoreReport> {
-  const { file, report } = await restoreSnapshot(options);
+type WrittenOutput = Omit<RestoreOutcome, 'output' | 'notes'>;
+
+/** A data directory needs no etcdutl. If one is named, the directory is written for that etcd version. */
+async function findNamedProgram({ etcdutl }: NamedPrograms, notes: string[]): Promise<RestoreProgram | null> {
+  if (etcdutl === undefined) return null;
+  return await findRestoreProgram(etcdutl).catch((error: unknown) => {
+    notes.push(`--etcdutl was ignored: ${describeError(error)}`);
+    return null;
+  });
+}
+
+async function writeSnapshot(open: OpenOutput, options: SnapshotOptions): Promise<WrittenOutput> {
+  const { file, report } = await restoreSnapshot(options, restoreBySplice);
   try {
     await open.keepSnapshot(file);
-    return report;
+    return { ...report, program: null };
   } finally {
     await file.remove();
   }
 }
 
-async function writeDataDirectory(
+async function writeDirectory(
   open: OpenOutput,
   options: SnapshotOptions,
-  program: RestoreProgram,
+  named: RestoreProgram | null,
   output: DataDirectoryOutput,
-): Promise<RestoreReport> {
-  const made = { ...output, directory: open.newDataDirectory };
-  const report = await restoreDataDirectory(options, program, made);
-  await open.keepDataDirectory();
-  return report;
+): Promise<WrittenOutput> {
+  const { host, signal } = options;
+  const directory = open.newDataDirectory;
+  const { file, report } = await restoreSnapshot(options, restoreAsRecovery);
+  try {
+    // A replayed snapshot may have a format that only etcd's own tool knows.
+    const tool = report.method === 'replay' ? (await options.findPrograms()).restore : null;
+    if (tool === null) {
+      const etcdMinor = named?.minor ?? minorOf(await openBackend(file));
+      const founder = { ...output, members: membersIn(output.initialCluster), etcdMinor };
+      const target = { dataDirectory: directory, logDirectory: null };
+      await file.close();
+      await withRestoreErrors(
+        open.written.result,
+        async () => await writeDataDirectory({ ...founder, database: file.path, target }),
+      );
+    } else {
+      await file.close();
+      await makeDataDirectory(
+        tool,
+        file.path,
+        { ...output, directory },
+        { processes: host.processes, signal },
+      );
+    }
+    signal.throwIfAborted();
+    await open.keepDataDirectory();
+    return { ...report, program: tool ?? named };
+  } finally {
+    await file.remove();
+  }
 }

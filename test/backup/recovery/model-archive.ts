@@ -71,10 +71,10 @@ export class ModelArchive {
     return new ModelArchive(this.store, this.archive, child);
   }
 
-  /** Adds a full backup and returns the key of its data. */
+  /** Adds a full backup and returns the key of its data. One in an unknown format counts as revision 1. */
   async full(snapshot: Buffer): Promise<string> {
     const { archive, epoch } = this;
-    const { revision } = await openBackend(createMemoryFile(snapshot));
+    const { revision } = await openBackend(createMemoryFile(snapshot)).catch(() => ({ revision: 1n }));
     this.#generation += 1;
     const { name } = await putFull(
       { archive, epoch, generation: this.#generation, clock: { ...clock, wallMs: () => Number(revision) } },
