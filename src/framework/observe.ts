@@ -6,6 +6,7 @@ import {
   type MemberView,
   type Observation,
   type ObservedArchive,
+  type Stray,
 } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { withForgotten, withSeatsFromOffers } from './adoption/seats-found-in-offers.ts';
@@ -87,6 +88,7 @@ export function createObserver(parts: ObserverParts): Observer {
         forgotten,
         releases,
         pinned: { artifact: config.spec.artifact, etcd: config.spec.etcd },
+        resources: config.spec.resources,
         isConfirmed: firstStartCheck.isConfirmed,
         wallMs,
         monotonicMs: atMs,
@@ -131,6 +133,7 @@ export interface CorrectionInput {
   readonly forgotten: readonly string[];
   readonly releases: ReleaseState;
   readonly pinned: ClusterRecord['seats'][number]['pinned'];
+  readonly resources: ClusterRecord['seats'][number]['resources'];
   readonly isConfirmed: boolean;
   readonly wallMs: number;
   readonly monotonicMs: number;
@@ -164,7 +167,7 @@ export function observe(input: {
   readonly view: MesosView;
   readonly offers: readonly AgentOffer[];
   /** Offered seats that belong to this cluster but are missing from the cluster record. */
-  readonly strays: readonly Ownership[];
+  readonly strays: readonly Stray[];
   readonly members: ReadonlyMap<string, MemberView>;
   readonly role: string;
   readonly wallMs: number;
@@ -191,7 +194,7 @@ export function observe(input: {
       agentsGone: agentsGoneOf(view, record),
       markedGone: view.markedGone,
       maintenance: maintenanceAhead(view.maintenance, input),
-      strays: input.strays.map(({ seat, slot }) => ({ seat, slot })),
+      strays: input.strays,
     },
     members: input.members,
     archive: input.archive,

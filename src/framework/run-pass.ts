@@ -148,7 +148,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
 function watchTargetsOf({ seats, oldDisks }: ClusterRecord, { mesos }: Observation): readonly WatchTarget[] {
   // The host of an old disk may never return. Poll the supervisor there only while Mesos reports the task as alive.
   const returned = oldDisks
-    .filter(({ state, seat }) => state !== 'kept' && mesos.tasks.get(seat.task)?.kind === 'alive')
+    .filter(({ seat }) => mesos.tasks.get(seat.task)?.kind === 'alive')
     .map(({ seat }) => seat);
   return [...seats, ...returned]
     .filter(({ taskEnd }) => taskEnd === null || taskEnd.standing === 'asserted')

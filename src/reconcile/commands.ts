@@ -1,5 +1,6 @@
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import { type AppliedCommand, already, type CommandContext, refused, WAIT_HINT } from './command-answers.ts';
+import { applyDiscardCommand, type DiscardCommand } from './commands/discard-command.ts';
 import { applyPlanCommand, type PlanCommand } from './commands/plan-commands.ts';
 import { applyPodCommand, type MoveLeaderCommand, type PodCommand } from './commands/pod-commands.ts';
 import { applyRecoveryCommand, type RecoveryCommand } from './commands/recovery-commands.ts';
@@ -22,6 +23,7 @@ export type OperatorCommand =
   | DisarmCommand
   | ScaleCommand
   | RecoveryCommand
+  | DiscardCommand
   | PlanCommand;
 
 /** Computes the result of a command. The caller must store the returned record before sending the response. */
@@ -40,9 +42,9 @@ export function applyCommand(
       ? { record, answer: already('the plan is not paused') }
       : refuseWhileUninstalling(record);
   }
-  if (command.kind === 'recover' || command.kind === 'restore' || command.kind === 'discard-disk') {
+  if (command.kind === 'discard-disk') return applyDiscardCommand(record, command, context);
+  if (command.kind === 'recover' || command.kind === 'restore')
     return applyRecoveryCommand(record, command, context);
-  }
   if (record.recovery !== null && command.kind !== 'plan') {
     return { record, answer: refused('a recovery is in progress', WAIT_HINT) };
   }

@@ -30,6 +30,7 @@ import {
 import { quorumOf } from './quorum.ts';
 import { finishRecovery } from './recovery/finish.ts';
 import { cancelRecovery } from './recovery/lifecycle.ts';
+import { listKeptData, noteOldData } from './recovery/old-data-proofs.ts';
 import { tendOldDisks } from './recovery/old-disks.ts';
 import { recover } from './recovery/recover.ts';
 import { compactExpired } from './space/compaction.ts';
@@ -49,8 +50,9 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   // Do not bootstrap if a running member is missing from the cluster record. The record may be stale.
   const isRecordStale = forming && unknownMembers(pass).length > 0;
   if (forming && !isRecordStale) formOrAdopt(pass);
+  if (pass.record.epoch.phase === 'formed') noteOldData(pass, membershipOf(pass));
   if (!forming) {
-    tendOldDisks(pass);
+    tendOldDisks(pass, membershipOf(pass));
     recover(pass, membershipOf(pass));
   }
   const membership = membershipOf(pass);
@@ -114,6 +116,7 @@ function decisionOf(
 ): Decision {
   const { actions, givenUp, membership } = rest;
   const members = memberStatesOf(pass, membership);
+  listKeptData(pass);
   return {
     record: pass.record,
     wants: pass.seen.mesos.subscribed ? pass.wants.filter((want) => isReconciled(pass, want)) : [],
@@ -151,6 +154,7 @@ function isReconciled(pass: Pass, want: Want): boolean {
         (seat) => !unanswered.has(seat.task) || agentsGone.has(seat.agentId),
       );
     case 'relaunch':
+    case 'vacate':
       return !unanswered.has(seatById(pass, want.seat)?.task ?? '');
     case 'name': {
       const seat = seatById(pass, want.seat);

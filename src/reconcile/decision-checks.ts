@@ -3,6 +3,7 @@ import { isClusterChange, type OrderBody } from '../protocol/orders.ts';
 import { type ClusterRecord, isUninstalling, seatsOf } from '../protocol/record/cluster-record.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Decision } from './decision.ts';
+import { isVolumeGone, objectionToDestroying, type Target } from './destruction.ts';
 import { consequencesOf } from './losses.ts';
 import { isServing, memberOf } from './members/membership.ts';
 import type { Observation } from './observation.ts';
@@ -167,7 +168,8 @@ const forgottenStart: Check = ({ before, after }) => {
   // Skip this check while adopting a cluster, because the `started` flags are then reloaded from the volumes.
   const isAdopting = before.epoch.phase === 'adopting' || after.epoch.phase === 'adopting';
   if (isOtherAttempt || isAdopting) return null;
-  const seats = new Map(seatsOf(after).map((seat) => [seat.id, seat]));
+  // The data of an old disk is protected as old data.
+  const seats = new Map(seatsOf({ ...after, oldDisks: [] }).map((seat) => [seat.id, seat]));
   return firstOf(before.seats, ({ id, data }) => {
     const isForgotten = data?.started === true && seats.has(id) && seats.get(id)?.data?.started !== true;
     return isForgotten
@@ -214,6 +216,50 @@ const earlyRelease: Check = ({ before, seen, decision: { listed }, after }) => {
     return isSurplus || isReplaced
       ? null
       : `seat ${seat.id} would be released before the replacement for ${seat.slot} has become a voter`;
+  });
+};
+
+const forbiddenDestruction: Check = (proposal) =>
+  firstOf(targetsOf(proposal), ([id, target]) => {
+    if (target === undefined) return `${id} would be released although nothing is known about it`;
+    const { seen, decision } = proposal;
+    const refusal = objectionToDestroying({ record: decision.record, seen }, decision.listed, target);
+    return refusal === null ? null : `data on ${id} would be destroyed, but must be kept ${refusal.why}`;
+  });
+
+/** Lists everything that the decision destroys, by seat ID. */
+function targetsOf({ seen, decision }: Proposal): readonly (readonly [string, Target | undefined])[] {
+  const seats = seatsOf(decision.record);
+  const released = decision.wants.flatMap((want) => (want.kind === 'release' ? [want.seat] : []));
+  // A sandbox is destroyed with its task. S9 covers the tasks of the current members.
+  const killed = seatsOf({ ...decision.record, seats: [] }).filter(
+    ({ storage, task }) =>
+      storage === 'sandbox' &&
+      decision.actions.some((action) => action.kind === 'kill' && action.task === task),
+  );
+  const volumes = [...released, ...killed.map(({ id }) => id)].map((id): [string, Target | undefined] => {
+    const seat = seats.find((one) => one.id === id);
+    const stray = seen.mesos.strays.find((one) => one.seat === id);
+    return [id, seat === undefined ? stray && { kind: 'stray', stray } : { kind: 'volume', seat }];
+  });
+  const oldData = decision.actions.flatMap((action): [string, Target][] =>
+    action.kind === 'order' && action.body.kind === 'discard' && action.body.args.what === 'old-epochs'
+      ? [[action.seat.id, { kind: 'old-data', seat: action.seat }]]
+      : [],
+  );
+  return [...volumes, ...oldData];
+}
+
+/** A volume whose data is not marked as old when its epoch ends would later pass for empty. */
+const unmarkedData: Check = ({ before, seen, after }) => {
+  if (before.epoch.phase !== 'formed' || after.epoch.phase !== 'formed') return null;
+  if (before.epoch.number === after.epoch.number) return null;
+  return firstOf(seatsOf(after), (seat) => {
+    const hadData = seatsOf(before).some(({ id, data }) => id === seat.id && data?.started === true);
+    const isEmpty = isVolumeGone(seat) || seen.members.get(seat.id)?.status?.phase === 'idle';
+    return hadData && !isEmpty && seat.oldData === undefined
+      ? `the data of epoch ${before.epoch.number} on ${seat.id} would be forgotten`
+      : null;
   });
 };
 
@@ -266,4 +312,6 @@ const CHECKS: readonly (readonly [invariant: string, problemOf: Check])[] = [
   ['seats', revivedSeat],
   ['S8', earlyRelease],
   ['S9', riskyStop],
+  ['E4', forbiddenDestruction],
+  ['E4', unmarkedData],
 ];

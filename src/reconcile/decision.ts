@@ -25,6 +25,8 @@ export type Want =
     }
   /** Launch a name task, using the resources that the seat reserves for that task. */
   | { readonly kind: 'name'; readonly seat: string; readonly task: string; readonly reason: string }
+  /** If a `place` finds no offer, unreserve this seat's CPU, memory and ports. Its volume is kept. */
+  | { readonly kind: 'vacate'; readonly seat: string; readonly reason: string }
   /** Destroy the volume and release the reservation. */
   | { readonly kind: 'release'; readonly seat: string; readonly reason: string };
 

@@ -66,29 +66,18 @@ const CONSEQUENCES: Readonly<Record<Loss['cause'], Consequences>> = {
   surplus: BY_CHOICE,
 };
 
-/**
- * The messages stored when etcd or a quorum confirms that a member's data is permanently unusable. Do not reword them,
- * because the scheduler recognizes these cases by their text. A new `cause` value would be cleaner, but older releases
- * could not read it.
- */
-export const PROVEN = {
-  removed: 'etcd says that this member was removed from its cluster',
-  unlisted: 'the cluster does not list its member any more',
-  notAdopted: 'the cluster that was adopted does not list it',
-  /** A message prefix. The caller appends the details that the supervisor reported. */
-  cut: 'its log lacks what its member had reported',
-  /** A message prefix. The caller appends how many voters agree, and the revision at which they were compared. */
-  differs: 'its data differs from that of',
-} as const;
+export const NOT_LISTED: Loss = {
+  cause: 'data',
+  message: 'the cluster does not list its member any more',
+  proof: 'removed',
+};
 
 /** Whether a majority of the voters has shown that the member's data is wrong. */
 export function isCorrupt({ lost }: Pick<Seat, 'lost'>): boolean {
-  return lost?.cause === 'data' && lost.message.startsWith(PROVEN.differs);
+  return lost?.proof === 'differs';
 }
 
 export function consequencesOf({ lost }: Pick<Seat, 'lost'>): Consequences | null {
   if (lost === null) return null;
-  const isProven =
-    lost.cause === 'data' && Object.values(PROVEN).some((text) => lost.message.startsWith(text));
-  return isProven ? FINAL : CONSEQUENCES[lost.cause];
+  return lost.proof === undefined ? CONSEQUENCES[lost.cause] : FINAL;
 }

@@ -1,7 +1,7 @@
 import type { MemberStatus } from '../protocol/member-status.ts';
 import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
-import { OLD_DISKS_MAX, type OldDisk } from '../protocol/record/recovery.ts';
+import { OLD_DISKS_MAX } from '../protocol/record/recovery.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Blocked, Decision, Want } from './decision.ts';
 import { FRESH_MS, type MemberView, type Observation, type Spec, type TaskEvidence } from './observation.ts';
@@ -21,6 +21,12 @@ export interface Pass {
   outlook: Decision['outlook'];
   /** The next pass is due after this many milliseconds. */
   wakeMs: number;
+}
+
+/** The part of a pass that is enough to judge evidence. */
+export interface Facts {
+  readonly seen: Observation;
+  readonly record: ClusterRecord;
 }
 
 export type Draft<T> = T extends readonly (infer U)[]
@@ -90,12 +96,12 @@ export function objectionToOrder(pass: Pass, seat: DraftSeat, kind: OrderKind): 
   return `the supervisor of ${seat.slot} (build ${status.build}) is too old to support ${kind} requests; ${rollOut}`;
 }
 
-export function viewOf(pass: Pass, seat: DraftSeat): MemberView | undefined {
+export function viewOf(pass: Facts, seat: Seat): MemberView | undefined {
   return pass.seen.members.get(seat.id);
 }
 
 /** Returns the status of the seat's current task, or `null` if the status is missing or stale. */
-export function freshStatus(pass: Pass, seat: DraftSeat): MemberStatus | null {
+export function freshStatus(pass: Facts, seat: Seat): MemberStatus | null {
   const view = viewOf(pass, seat);
   // Treat the status as stale if a later request to the supervisor failed, because the supervisor may have died.
   if (view === undefined || view.status === null || view.ageMs > FRESH_MS || view.failingMs > 0) return null;
@@ -115,6 +121,11 @@ export function seatsOf(pass: Pass, slot: string): DraftSeat[] {
   return pass.record.seats.filter((seat) => seat.slot === slot);
 }
 
+/** Includes the old disks and the seats that are queued for release. */
+export function everySeatOf({ record }: Pass): DraftSeat[] {
+  return [...record.seats, ...[...record.leaving, ...record.oldDisks].map(({ seat }) => seat)];
+}
+
 export function nameOf({ slot, hostname }: Pick<Seat, 'slot' | 'hostname'>): string {
   return `${slot} on ${hostname}`;
 }
@@ -132,45 +143,33 @@ export function isSurplus({ record }: Pass, slot: string): boolean {
   return slotIndexOf(slot) >= record.size;
 }
 
-/**
- * Takes a seat out of service: its task is killed, its volume is destroyed and its reservation is released. If the
- * volume holds old data that only an operator may discard, the seat moves to `record.oldDisks` instead.
- */
+/** Takes a seat out of service and queues it for release. Whether its data may be destroyed is decided then. */
 export function retire(pass: Pass, seat: DraftSeat, reason: string): void {
-  if (pass.record.keptOldData.includes(seat.id) && seat.lost?.cause !== 'agent-gone') {
-    setAside(pass, seat, { recovery: null, state: 'kept' });
-    return;
-  }
-  pass.record.seats = pass.record.seats.filter((other) => other.id !== seat.id);
+  removeSeat(pass, seat);
   pass.record.leaving.push({ seat, reason, sinceMs: pass.seen.wallMs });
   wakeWithin(pass, BUSY_WAKE_MS);
 }
 
-/** Forgets an old disk and queues its volume for destruction, unless its agent is gone. */
-export function releaseOldDisk(pass: Pass, disk: Draft<OldDisk>, reason: string): void {
-  pass.record.oldDisks = pass.record.oldDisks.filter((other) => other !== disk);
-  if (disk.seat.lost?.cause !== 'agent-gone') retire(pass, disk.seat, reason);
+/**
+ * Moves a seat with old data to `record.oldDisks`. If that list is full, drops the oldest disk that is not `kept`, or
+ * else the oldest one. The volume of a dropped disk is kept.
+ * @param recovery the ID of the recovery that leaves the seat behind
+ */
+export function setAside(pass: Pass, seat: DraftSeat, recovery: string | null): void {
+  const { record, seen } = pass;
+  removeSeat(pass, seat);
+  const dropped = Math.max(
+    0,
+    record.oldDisks.findIndex(({ state }) => state !== 'kept'),
+  );
+  if (record.oldDisks.length >= OLD_DISKS_MAX) record.oldDisks.splice(dropped, 1);
+  // An examination reads only the newest data on a volume.
+  const isUnread = seat.data === null && seat.oldData?.at(-1)?.containedIn === null;
+  record.oldDisks.push({ seat, recovery, sinceMs: seen.wallMs, state: isUnread ? 'unread' : 'kept' });
 }
 
-/**
- * Moves a seat to `record.oldDisks`. If that list is full, drops the oldest disk that is not `kept`. If all disks are
- * `kept`, drops the oldest one.
- */
-export function setAside(
-  { record, seen }: Pass,
-  seat: DraftSeat,
-  entry: Pick<OldDisk, 'recovery' | 'state'>,
-): void {
-  record.seats = record.seats.filter(({ id }) => id !== seat.id);
-  record.keptOldData = record.keptOldData.filter((id) => id !== seat.id);
-  if (record.oldDisks.length >= OLD_DISKS_MAX) {
-    record.oldDisks.splice(
-      Math.max(
-        0,
-        record.oldDisks.findIndex(({ state }) => state !== 'kept'),
-      ),
-      1,
-    );
-  }
-  record.oldDisks.push({ seat, sinceMs: seen.wallMs, ...entry });
+export function removeSeat({ record }: Pass, { id }: DraftSeat): void {
+  record.seats = record.seats.filter((seat) => seat.id !== id);
+  record.leaving = record.leaving.filter(({ seat }) => seat.id !== id);
+  record.oldDisks = record.oldDisks.filter(({ seat }) => seat.id !== id);
 }

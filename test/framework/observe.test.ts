@@ -21,6 +21,7 @@ describe('the stored record', () => {
       forgotten: [],
       releases: NOTHING_MISSING,
       pinned: RUN,
+      resources: { cpus: 1, memMb: 512, diskMb: 1024 },
       isConfirmed: true,
       ...NOW,
     }).record;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { OrderBody } from '../../src/protocol/orders.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
-import type { Seat } from '../../src/protocol/record/seat.ts';
+import { type Seat, unknownOldData } from '../../src/protocol/record/seat.ts';
 import { decide } from '../../src/reconcile/decide.ts';
 import type { Action } from '../../src/reconcile/decision.ts';
 import { type Proposal, violationOf } from '../../src/reconcile/decision-checks.ts';
@@ -23,6 +23,7 @@ const voters = [...ids].sort();
 function planted(change: {
   readonly record?: Partial<ClusterRecord>;
   readonly actions?: readonly Action[];
+  readonly wants?: Proposal['decision']['wants'];
   readonly blocked?: Proposal['decision']['blocked'];
   /** IDs of the healthy members; by default all. */
   readonly healthy?: readonly string[];
@@ -31,11 +32,11 @@ function planted(change: {
   const listed = decision.listed;
   if (listed === null) throw new Error('no quorum lists the members');
   const set = { ...listed.set, healthy: new Set(change.healthy ?? ids) };
-  const { actions = [], blocked = [] } = change;
+  const { actions = [], wants = [], blocked = [] } = change;
   return {
     ...sound,
     after: record,
-    decision: { ...decision, record, actions, blocked, listed: { ...listed, set } },
+    decision: { ...decision, record, actions, wants, blocked, listed: { ...listed, set } },
   };
 }
 
@@ -45,7 +46,13 @@ const order = (body: OrderBody, seat = first, reason = 'a bug'): Action => {
 };
 const removal = order({ kind: 'member-remove', args: { memberId: third, voters } });
 const promotion = order({ kind: 'member-promote', args: { memberId: third, voters } });
-const kill: Action = { kind: 'kill', task: first.task, agentId: first.agentId, graceMs: 1, reason: 'a bug' };
+const kill: Action & { kind: 'kill' } = {
+  kind: 'kill',
+  task: first.task,
+  agentId: first.agentId,
+  graceMs: 1,
+  reason: 'a bug',
+};
 const start = (changes: object, seat = first): Action => {
   const args = {
     mode: 'resume',
@@ -70,6 +77,8 @@ const lost = { cause: 'volume-gone', message: 'its volume is gone' } as const;
 const seats = (change: (seat: Seat) => Seat | readonly Seat[]): Partial<ClusterRecord> => ({
   seats: sound.before.seats.flatMap((seat) => (seat.id === first.id ? change(seat) : [seat])),
 });
+const withOldData = { ...first, id: 'old', data: null, oldData: unknownOldData() };
+const release = (seat: string) => [{ kind: 'release', seat, reason: 'a bug' }] as const;
 const stranger = { ...first, data: { epoch: 1, attempt: 1, started: true, memberId: 'ffff', floor: null } };
 
 describe('a decision', () => {
@@ -157,6 +166,43 @@ describe('a decision', () => {
       'releases the seat of a member',
       planted({ record: { ...seats(() => []), leaving: [{ seat: first, reason: 'a bug', sinceMs: 0 }] } }),
       /^S8: .* member/,
+    ],
+    [
+      'releases a volume with old data',
+      planted({
+        record: { leaving: [{ seat: withOldData, reason: 'a bug', sinceMs: 0 }] },
+        wants: release('old'),
+      }),
+      /^E4: .* not recovered/,
+    ],
+    [
+      'kills the task of a sandbox with old data',
+      planted({
+        record: {
+          oldDisks: [
+            {
+              seat: { ...withOldData, storage: 'sandbox', task: 'old' },
+              recovery: null,
+              sinceMs: 0,
+              state: 'kept',
+            },
+          ],
+        },
+        actions: [{ ...kill, task: 'old' }],
+      }),
+      /^E4: /,
+    ],
+    [
+      'deletes old data without a proof',
+      planted({ actions: [order({ kind: 'discard', args: { what: 'old-epochs' } }, withOldData)] }),
+      /^E4: /,
+    ],
+    ['releases the volume of a current seat', planted({ wants: release(first.id) }), /^E4: /],
+    ['releases an unknown reservation', planted({ wants: release('unknown') }), /^E4: /],
+    [
+      'starts an epoch without marking the old data',
+      planted({ record: { epoch: { ...sound.before.epoch, number: 2 } } }),
+      /^E4: .* forgotten/,
     ],
     ['kills a task without need', planted({ actions: [kill] }), /^S9: /],
     [

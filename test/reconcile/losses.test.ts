@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { isSameArtifact, tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
-import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
+import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 import { SmallWorld } from './small-world.ts';
 
 const SLOTS = ['etcd-0', 'etcd-1', 'etcd-2'];
@@ -24,7 +24,7 @@ function find(world: SmallWorld, slot: string, dataProblem: 'corrupt' | null): v
 function giveUp(world: SmallWorld, slots: readonly string[], message: string): void {
   const lost = { cause: 'data', message } as const;
   const seats = world.record.seats.map((seat) => (slots.includes(seat.slot) ? { ...seat, lost } : seat));
-  world.record = parseRecord(serializeRecord({ ...world.record, seats }));
+  world.record = parseRecord(Buffer.from(JSON.stringify({ ...world.record, schemaVersion: 5, seats })));
 }
 
 const lostSlots = (world: SmallWorld): readonly string[] =>
@@ -173,7 +173,7 @@ describe('with a quorum', () => {
     expect(world.story).toEqual([]);
   });
 
-  // Stored records contain these exact texts, so they must never be reworded.
+  // A record in schema 5 states a proof in these words.
   it.for([
     'its data differs from that of 2 of 3 voters at revision 7',
     'etcd says that this member was removed from its cluster',

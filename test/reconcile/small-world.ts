@@ -340,6 +340,10 @@ export class SmallWorld {
       this.record = seatReleased(this.record, want.seat);
       return;
     }
+    if (want.kind === 'vacate') {
+      if (!this.offersFit) this.story.push(`vacate ${want.seat}`);
+      return;
+    }
     if (want.kind === 'relaunch') {
       if (!this.offered.has(want.seat)) return;
       this.offered.delete(want.seat);

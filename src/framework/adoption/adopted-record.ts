@@ -7,14 +7,20 @@ import {
   newEpoch,
   RECORD_SCHEMA_VERSION,
 } from '../../protocol/record/cluster-record.ts';
-import type { Seat } from '../../protocol/record/seat.ts';
-import { oldDataToKeep } from '../../reconcile/cluster/adopting.ts';
+import { type Seat, unknownOldData } from '../../protocol/record/seat.ts';
 import { tokenOf } from '../../reconcile/cluster/formation.ts';
-import { PROVEN } from '../../reconcile/losses.ts';
+import { NOT_LISTED } from '../../reconcile/losses.ts';
 import { slotIndexOf } from '../../reconcile/pass.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
-import { type Findings, type FoundSeat, isVisible, recordedSeat, type SeatOptions } from './found-seats.ts';
+import {
+  type Findings,
+  type FoundSeat,
+  isVacated,
+  isVisible,
+  recordedSeat,
+  type SeatOptions,
+} from './found-seats.ts';
 
 /** Pure functions that rebuild a lost cluster record from Mesos's state and the supervisors' status reports. */
 
@@ -32,10 +38,12 @@ export function adoptableSeats(findings: Findings, options: SeatOptions): readon
       `reservations and tasks from ${clusters.length} different clusters: ${clusters.join(', ')}`,
     );
   }
-  const visible = findings.seats.filter(isVisible).map((found) => ({
-    id: found.owner.seat,
-    seat: recordedSeat(found, options),
-  }));
+  const visible = findings.seats
+    .filter((found) => isVisible(found) && !isVacated(found))
+    .map((found) => ({
+      id: found.owner.seat,
+      seat: recordedSeat(found, options),
+    }));
   const incomplete = visible.filter(({ seat }) => seat === null);
   if (incomplete.length > 0) {
     throw notFirstStart(
@@ -72,7 +80,6 @@ export function adoptRecord(input: AdoptionInput): ClusterRecord {
     ...idleRecordFields(),
     ...sizeOf(config.spec.size ?? DEFAULT_CLUSTER_SIZE, staying),
     ...parts,
-    keptOldData: oldDataToKeep(parts.seats, (seat) => statuses.get(seat.id)),
   };
 }
 
@@ -176,9 +183,8 @@ function formedParts(
   const members = confirmed?.confirmedMembers ?? probes[0]?.localMembers ?? null;
   // Abandon a seat only if a linearizable read shows that its member has left the cluster. An abandoned seat keeps its
   // data until the replacement member is a voter (invariant S8).
-  const notListed = { cause: 'data', message: PROVEN.notAdopted } as const;
   const withLoss = (seat: Seat): Seat =>
-    confirmed === undefined || seat.data?.memberId != null ? seat : { ...seat, lost: notListed };
+    confirmed === undefined || seat.data?.memberId != null ? seat : { ...seat, lost: NOT_LISTED };
   return {
     epoch: {
       ...newEpoch({ number, attempt, token, openedAtMs: wallMs }),
@@ -187,7 +193,12 @@ function formedParts(
       clusterId,
     },
     seats: seats.map((seat) =>
-      withLoss(withData(seat, statuses.get(seat.id), members, { epoch: number, attempt })),
+      withLoss(
+        withData(number > 1 ? { ...seat, oldData: unknownOldData() } : seat, statuses.get(seat.id), members, {
+          epoch: number,
+          attempt,
+        }),
+      ),
     ),
     leaving: [],
   };

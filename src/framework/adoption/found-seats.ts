@@ -199,6 +199,11 @@ export function isVisible(found: FoundSeat): boolean {
   return found.host !== '';
 }
 
+/** Whether the seat has given up everything but its volume. Only a seat without a member does that. */
+export function isVacated({ resources, live }: FoundSeat): boolean {
+  return live === null && resources.length > 0 && resources.every(({ name }) => name === 'disk');
+}
+
 export interface SeatOptions {
   readonly pinned: Seat['pinned'];
   readonly wallMs: number;
@@ -265,6 +270,7 @@ export function portsOf(found: FoundSeat): Seat['ports'] | null {
     .flatMap(({ begin, end }) => Array.from({ length: Math.min(8, end - begin + 1) }, (_, at) => begin + at))
     .sort((a, b) => a - b);
   const labelled = layoutOf(found).ports;
+  if (isVacated(found)) return labelled;
   if (labelled !== null)
     return Object.values(labelled).every((port) => held.includes(port)) ? labelled : null;
   const [peer, client, supervisor] = held;

@@ -4,7 +4,7 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import { isDestroying } from '../../reconcile/cluster/uninstall.ts';
 import type { AgentOffer } from '../placement/agent-offers.ts';
 import { adoptingEpoch } from './adopted-record.ts';
-import { type FoundSeat, recordedSeat, reservationsIn } from './found-seats.ts';
+import { type FoundSeat, isVacated, recordedSeat, reservationsIn } from './found-seats.ts';
 
 /**
  * The input for adopting seats that are discovered in offers. Offers include the framework's unused reservations and
@@ -16,6 +16,8 @@ export interface OfferedSeatsInput {
   /** IDs of seats that were removed from the cluster record. A returning agent may still offer these seats. */
   readonly forgotten: readonly string[];
   readonly pinned: Seat['pinned'];
+  /** The configured resources of a member. An old disk that has given up its own gets these when it is read. */
+  readonly resources: Seat['resources'];
   readonly wallMs: number;
 }
 
@@ -23,8 +25,8 @@ export interface OfferedSeatsInput {
  * Adds offered seats to the cluster record in four cases:
  * - While a cluster is being adopted, all of its offered seats are added.
  * - During bootstrap, an unrecorded seat shows that the record is outdated, so the existing cluster is adopted.
- * - An unknown volume that was reserved in an old epoch becomes an unread old disk, unless a recorded recovery knew its
- *   slot (invariant S8). Only reading it shows which epoch's data it holds.
+ * - An unknown volume that was reserved in an old epoch becomes an unread old disk (invariant E4). Only reading it
+ *   shows which epoch's data it holds.
  * - On a first start, if the offers show an existing cluster, the scheduler adopts it instead of creating a new
  *   cluster. If the offers show several clusters, the record is left unchanged and the scheduler refuses to start.
  * An adopted cluster keeps its data, so any recovery for `--initial-snapshot` is dropped.
@@ -88,23 +90,24 @@ function withFoundSeats(record: ClusterRecord, input: OfferedSeatsInput): Cluste
   const known = new Set(seatsOf(record).map(({ id }) => id));
   const seats = seatsIn(input.offers, record)
     .filter(({ owner }) => owner.cluster === record.cluster && !known.has(owner.seat))
-    .flatMap((found) => recordedSeat(found, input) ?? [])
+    .flatMap((found) => (isVacated(found) ? [] : (recordedSeat(found, input) ?? [])))
     .slice(0, SEATS_MAX - record.seats.length);
   return seats.length === 0 ? record : { ...record, seats: [...record.seats, ...seats] };
 }
 
 function withOldDisks(record: ClusterRecord, input: OfferedSeatsInput): ClusterRecord {
   if (record.epoch.number === 1) return record;
-  const known = new Set([...seatsOf(record).map(({ id }) => id), ...input.forgotten]);
-  const isForgotten = ({ epoch, slot }: FoundSeat['owner']): boolean =>
-    epoch < record.epoch.number &&
-    !record.recoveries.some(
-      ({ oldEpoch, result, members }) =>
-        result !== null && oldEpoch?.number === epoch && members.some((member) => member.slot === slot),
-    );
+  const known = new Set(seatsOf(record).map(({ id }) => id));
+  const { cpus, memMb } = input.resources;
   const found = seatsIn(input.offers, record)
-    .filter(({ owner }) => owner.cluster === record.cluster && !known.has(owner.seat) && isForgotten(owner))
-    .flatMap((one) => recordedSeat(one, input) ?? [])
+    .filter(({ owner }) => owner.cluster === record.cluster && !known.has(owner.seat))
+    .filter(({ owner }) => owner.epoch < record.epoch.number)
+    .flatMap((one) => {
+      const seat = recordedSeat(one, input);
+      return seat !== null && isVacated(one)
+        ? { ...seat, resources: { ...seat.resources, cpus, memMb } }
+        : (seat ?? []);
+    })
     .slice(0, OLD_DISKS_MAX - record.oldDisks.length)
     .map((seat) => ({ seat, recovery: null, sinceMs: input.wallMs, state: 'unread' as const }));
   return found.length === 0 ? record : { ...record, oldDisks: [...record.oldDisks, ...found] };

@@ -16,6 +16,7 @@ import type { AgentOffer } from './agent-offers.ts';
 import { choosePlacement, type EvaluatedOffer, type PlacementInput } from './choose-agent.ts';
 import { needOf, type Placement } from './new-seat.ts';
 import { isNameShareAlone, labelledFor, offeredNameShare, offeredSeat } from './offered-seats.ts';
+import { refilledSeat, roomHeldBy } from './old-disk-room.ts';
 import type { SeenValues } from './placement-rules.ts';
 import { NO_PORT_HISTORY, type PortHistory } from './port-history.ts';
 import { claimOf, resourcesToRelease, walVolumeId } from './seat-reservation.ts';
@@ -78,6 +79,7 @@ export function matchOffers(input: MatchInput): Match {
     agents: new Map(),
     awaitHistory: new Set(),
     judged: [],
+    lacksRoom: false,
   };
   const unmatched = input.wants.filter((want) => !tryWant(matching, want));
   const agents = [...matching.agents.values()];
@@ -101,6 +103,8 @@ interface Matching {
   readonly agents: Map<string, AgentOperations>;
   readonly awaitHistory: Set<string>;
   readonly judged: EvaluatedOffer[];
+  /** Whether a new seat has found no suitable offer. */
+  lacksRoom: boolean;
 }
 interface AgentOperations {
   readonly offerIds: readonly string[];
@@ -117,6 +121,8 @@ function tryWant(matching: Matching, want: Want): boolean {
       return relaunchMember(matching, want);
     case 'name':
       return launchNameTask(matching, want);
+    case 'vacate':
+      return vacateSeat(matching, want);
     case 'release':
       return releaseSeat(matching, want);
   }
@@ -138,6 +144,7 @@ function placeMember(matching: Matching, want: Want & { kind: 'place' }): boolea
     portHistory: portHistory ?? NO_PORT_HISTORY,
   });
   matching.judged.push(...judged);
+  matching.lacksRoom ||= placement === null;
   if (placement === null) return false;
   if (portHistory === null) {
     const fitting = judged.filter(({ fits }) => fits).flatMap(({ offer }) => offer.offerIds);
@@ -211,8 +218,11 @@ function relaunchMember(matching: Matching, want: Want & { kind: 'relaunch' }): 
   const { task, run, resources } = want;
   const { role } = input.config.framework;
   const resized = resources === undefined ? null : resizedSeat(offer, seat, resources, role);
-  const unchanged = resized === null ? offeredSeat(offer, seat, role) : null;
-  const available = resized ?? (unchanged?.found.complete === true ? unchanged : null);
+  const unchanged = offeredSeat(offer, seat, role);
+  const isOldDisk = !record.seats.includes(seat);
+  const changed =
+    isOldDisk && unchanged?.found.complete === false ? refilledSeat(offer, seat, role) : resized;
+  const available = changed ?? (unchanged?.found.complete === true ? unchanged : null);
   if (available === null) return false;
   matching.record = seatRelaunched(record, seat.id, {
     task,
@@ -224,8 +234,8 @@ function relaunchMember(matching: Matching, want: Want & { kind: 'relaunch' }): 
   const copy = copyToLaunch(input.config.spec, seat, run);
   const agent = operationsOn(matching, available.rest);
   agent.operations.push(
-    ...unreserveOperations(resized?.unreserve ?? []),
-    ...reserveOperations(resized?.reserve ?? []),
+    ...unreserveOperations(changed?.unreserve ?? []),
+    ...reserveOperations(changed?.reserve ?? []),
     launchOperation(matching, next, available.task, copy),
   );
   const text = `launched again on ${next.hostname}`;
@@ -248,6 +258,14 @@ function launchNameTask(matching: Matching, want: Want & { kind: 'name' }): bool
   agent.operations.push({ type: 'LAUNCH', launch: { task_infos: [info] } });
   const text = `pointing the member’s client DNS name to ${seat.hostname}`;
   agent.launched.push({ task, slot: seat.slot, text, reason: want.reason });
+  return true;
+}
+
+function vacateSeat(matching: Matching, want: Want & { kind: 'vacate' }): boolean {
+  const found = matching.lacksRoom ? seatAndOffer(matching, want.seat) : null;
+  const room = found === null ? [] : roomHeldBy(found.offer, found.seat);
+  if (found === null || room.length === 0) return false;
+  operationsOn(matching, found.offer).operations.push(...unreserveOperations(room));
   return true;
 }
 

@@ -1,7 +1,7 @@
 import type { Resource } from '../../mesos/wire.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import type { OfferedSeat } from '../../reconcile/observation.ts';
+import type { OfferedSeat, Stray } from '../../reconcile/observation.ts';
 import { type Ownership, ownerOf } from '../mesos/labels.ts';
 import { NAME_SHARE } from '../tasks/name-task.ts';
 import type { AgentOffer } from './agent-offers.ts';
@@ -30,16 +30,19 @@ export function offeredSeats(
 export function straysOf(
   offers: readonly AgentOffer[],
   record: ClusterRecord,
-): { readonly ours: readonly Ownership[]; readonly foreign: readonly Ownership[] } {
+): { readonly ours: readonly Stray[]; readonly foreign: readonly Ownership[] } {
   const known = new Set(seatsOf(record).map((seat) => seat.id));
-  const ours = new Map<string, Ownership>();
+  const ours = new Map<string, Stray>();
   const foreign = new Map<string, Ownership>();
   for (const offer of offers) {
     for (const resource of offer.resources) {
       const owner = ownerOf(resource);
       if (owner === null || owner.framework !== record.framework.name || known.has(owner.seat)) continue;
-      if (owner.cluster === record.cluster) ours.set(owner.seat, owner);
-      else foreign.set(owner.seat, owner);
+      const { seat, slot, epoch } = owner;
+      if (owner.cluster !== record.cluster) foreign.set(seat, owner);
+      else if (epoch !== record.epoch.number && resource.disk?.persistence !== undefined)
+        ours.set(seat, { seat, slot, isOfOtherEpoch: true });
+      else if (!ours.has(seat)) ours.set(seat, { seat, slot });
     }
   }
   return { ours: [...ours.values()], foreign: [...foreign.values()] };

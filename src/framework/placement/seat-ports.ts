@@ -40,17 +40,15 @@ interface PortSource {
 
 /**
  * Checks that the offer has the fixed ports and enough dynamic ports. Ports that belong to another seat on the same
- * host are unavailable until that seat is released. `source` is `null` if the offer lacks the required ports.
+ * host are unavailable until that seat is released, but an old disk gives up fixed ports. `source` is `null` if the offer lacks the required ports.
  */
 function findPorts(
   offer: AgentOffer,
   { record, need, launchFailures }: PortInput,
 ): { readonly source: PortSource | null; readonly problems: readonly OfferRequirement[] } {
-  const taken = new Set(
-    seatsOf(record)
-      .filter((seat) => seat.host === offer.agent.host)
-      .flatMap((seat) => Object.values(seat.ports)),
-  );
+  const portsOf = (seats: readonly Seat[]): readonly number[] =>
+    seats.filter((seat) => seat.host === offer.agent.host).flatMap((seat) => Object.values(seat.ports));
+  const taken = new Set(portsOf(seatsOf({ ...record, oldDisks: [] })));
   const fixed = PORT_NAMES.flatMap((name) => need.ports[name] ?? []);
   const problems = fixed.flatMap((port) => {
     const problem = (offered: string) =>
@@ -61,7 +59,7 @@ function findPorts(
   if (problems.length > 0) return { source: null, problems };
   const count = SEAT_PORTS - fixed.length;
   if (count === 0) return { source: { fixed, any: null }, problems };
-  const used = [...taken, ...fixed];
+  const used = [...portsOf(seatsOf(record)), ...fixed];
   const suspect = launchFailures.get(offer.agent.id)?.ports ?? [];
   const any = freePorts(offer.pools, count, [[...used, ...suspect], used]);
   return { source: any === null ? null : { fixed, any }, problems };

@@ -10,7 +10,7 @@ import { type ArchiveStore, partsOf } from '../../backup/store/store-port.ts';
 import { jsonOf } from '../../base/body.ts';
 import { describeError } from '../../base/errors.ts';
 import type { HttpRequest, HttpResponse } from '../../base/ports.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import { TICKET_HEADER, TicketError } from '../../protocol/recovery/ticket.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 import { requireArchive } from './archive-queries.ts';
@@ -46,7 +46,7 @@ export function createGateway(parts: GatewayParts): Gateway {
     const ticket = headers[TICKET_HEADER] ?? '';
     try {
       const { recipient } = parts.tickets.open(ticket, { cluster: record.cluster, file });
-      if (record.recovery === null || !record.seats.some(({ task }) => task === recipient)) {
+      if (record.recovery === null || !seatsOf(record).some(({ task }) => task === recipient)) {
         return refusal(403, `${recipient} is not taking part in a recovery`);
       }
       if (opened?.ticket !== ticket) opened = { ticket, source: await openSource(parts, file, signal) };

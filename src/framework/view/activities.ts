@@ -183,7 +183,7 @@ function wasDone(disruption: Disruption, { seats }: ClusterRecord): boolean {
 
 function leavingChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
   const was = new Set(before.leaving.map((entry) => entry.seat.id));
-  const is = new Set(after.leaving.map((entry) => entry.seat.id));
+  const is = new Set([...after.leaving, ...after.oldDisks].map((entry) => entry.seat.id));
   return [
     ...after.leaving
       .filter((entry) => !was.has(entry.seat.id))

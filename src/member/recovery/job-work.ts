@@ -61,7 +61,11 @@ async function runJob(job: Job, run: Run): Promise<JobResult> {
     case 'build':
       return {
         kind: job.kind,
-        file: await withNewDataFile(run, async (ports) => await build(job, run, ports)),
+        file: await withNewDataFile(
+          run,
+          async (ports) => await build(job, run, ports),
+          earlierDataOf(job)?.epoch,
+        ),
       };
     case 'fetch':
       await withNewDataFile(run, async (ports) => await download(job, run, ports));
@@ -79,8 +83,21 @@ async function runJob(job: Job, run: Run): Promise<JobResult> {
   }
 }
 
-/** Deletes all earlier work files and lets `write` create the data file. A failed job leaves no files behind. */
-async function withNewDataFile<T>(run: Run, write: (ports: FilePorts) => Promise<T>): Promise<T> {
+function earlierDataOf({
+  source,
+}: Extract<Job, { kind: 'build' }>): { epoch: number; clusterId: string } | null {
+  return source.kind === 'earlier-disk' ? source : null;
+}
+
+/**
+ * Deletes all earlier work files and lets `write` create the data file. A failed job leaves no files behind.
+ * @param epoch the epoch whose data is salvaged
+ */
+async function withNewDataFile<T>(
+  run: Run,
+  write: (ports: FilePorts) => Promise<T>,
+  epoch: number | undefined = run.volume.known.identity?.epoch,
+): Promise<T> {
   const { disk, volume, signal } = run;
   const current: { file: OpenDataFile | null; remainingBytes: number } = { file: null, remainingBytes: 0 };
   const close = async (): Promise<void> => {
@@ -99,10 +116,9 @@ async function withNewDataFile<T>(run: Run, write: (ports: FilePorts) => Promise
       return current.file;
     },
     salvage: async (extent) => {
-      const { identity } = volume.known;
-      if (identity === null) throw new JobError('unusable', 'the volume holds no data');
+      if (epoch === undefined) throw new JobError('unusable', 'the volume holds no data');
       await close();
-      const { committedRevision } = await disk.salvage(identity.epoch, extent, ports);
+      const { committedRevision } = await disk.salvage(epoch, extent, ports);
       current.file = await openDataFile(disk);
       return { file: current.file, committedRevision };
     },
@@ -122,7 +138,7 @@ async function withNewDataFile<T>(run: Run, write: (ports: FilePorts) => Promise
 
 async function build(job: Extract<Job, { kind: 'build' }>, run: Run, ports: FilePorts): Promise<DataFile> {
   const { clock, signal } = run;
-  const { epoch = 0, clusterId = null } = run.volume.known.identity ?? {};
+  const { epoch = 0, clusterId = null } = earlierDataOf(job) ?? run.volume.known.identity ?? {};
   const gateway = { transport: run.http, clock, access: accessOf(run) };
   return await buildDataFile(job, {
     ...ports,

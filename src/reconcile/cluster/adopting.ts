@@ -1,5 +1,6 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { newEpoch } from '../../protocol/record/cluster-record.ts';
+import { unknownOldData } from '../../protocol/record/seat.ts';
 import { witnessesOf } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
@@ -227,7 +228,6 @@ function finishAdoption(
 ): void {
   const { record } = pass;
   const { number, attempt, token, clusterId } = origin;
-  record.keptOldData = oldDataToKeep(record.seats, (seat) => freshStatus(pass, seat));
   Object.assign(record.epoch, {
     number,
     attempt,
@@ -240,6 +240,8 @@ function finishAdoption(
   raiseGeneration(pass);
   const known = new Map(readings.map((reading) => [reading.seat.id, reading]));
   for (const seat of record.seats) {
+    // Any volume may hold data of an earlier epoch until its supervisor has reported otherwise.
+    if (number > 1) seat.oldData = unknownOldData();
     const reading = known.get(seat.id);
     if (reading?.kind === 'held') {
       const { identity, status } = reading;
@@ -253,17 +255,6 @@ function finishAdoption(
       seat.data = dataOf(origin);
     }
   }
-}
-
-/**
- * Returns the IDs of the adopted seats that hold data from before a recovery. Only the lost record knew whether that
- * data may be deleted (invariant S8).
- */
-export function oldDataToKeep<T extends { readonly id: string }>(
-  seats: readonly T[],
-  statusOf: (seat: T) => MemberStatus | null | undefined,
-): string[] {
-  return seats.filter((seat) => statusOf(seat)?.recovery?.hasOldEpochs === true).map(({ id }) => id);
 }
 
 function dataOf({ number, attempt }: ClusterOrigin): NonNullable<DraftSeat['data']> {

@@ -1,40 +1,65 @@
-import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Leaving } from '../../protocol/record/seat.ts';
+import { objectionToDestroying } from '../destruction.ts';
 import { consequencesOf } from '../losses.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
-import { block, evidenceOf, type Pass, wakeWithin } from '../pass.ts';
-import { mayDestroyVolume } from './scaling.ts';
+import { block, type Draft, type DraftSeat, evidenceOf, type Pass, setAside, wakeWithin } from '../pass.ts';
+import { earlierDisksOf } from '../recovery/old-sources.ts';
 
-/** Kills the tasks on seats that are queued for release. Releases each seat once Mesos offers its resources. */
+/**
+ * Kills the tasks on seats that are queued for release, and releases each seat once Mesos offers its resources. A seat
+ * whose data must be kept gives up everything but its volume when a slot is waiting for room.
+ */
 export function releaseLeavingSeats(pass: Pass, membership: Membership | null): void {
-  const { agentsGone, offered } = pass.seen.mesos;
+  const { agentsGone } = pass.seen.mesos;
   pass.record.leaving = pass.record.leaving.filter(
     (leaving) => !agentsGone.has(leaving.seat.agentId) && !hasNothingReserved(pass, leaving),
   );
-  for (const { seat, reason } of pass.record.leaving) {
-    const evidence = evidenceOf(pass, seat.task);
-    if (evidence?.kind === 'alive') {
-      wakeWithin(pass, 1000);
-      const { killGraceMs: graceMs } = pass.spec;
-      pass.actions.push({ kind: 'kill', task: seat.task, agentId: seat.agentId, graceMs, reason });
-    } else if (consequencesOf(seat)?.keepsVolume === true && !isUninstalling(pass.record)) {
-      const message =
-        `the volume ${seat.volumeId} on ${seat.hostname} is kept ` +
-        `because it holds unexpected data: ${seat.lost?.message ?? reason}`;
-      block(pass, 'foreign-volume', seat.slot, message);
-    } else if (!mayDestroyVolume(membership, seat) && !isUninstalling(pass.record)) {
-      const message =
-        `volume ${seat.volumeId} on ${seat.hostname} is no longer used (${reason}), ` +
-        `but is kept until all members are healthy`;
-      block(pass, 'surplus-kept', seat.slot, message);
-    } else if (offered.has(seat.id) && isNameTaskOver(pass, seat)) {
-      // A newly launched task has no status yet, but uses part of the reservation. Releasing the seat now would leave
-      // that part reserved.
-      if (evidence === undefined && offered.get(seat.id)?.complete === false) continue;
-      pass.wants.push({ kind: 'release', seat: seat.id, reason });
-    }
+  for (const leaving of pass.record.leaving) release(pass, membership, leaving);
+  const sources = earlierDisksOf(pass).map(({ seat }) => seat.id);
+  for (const { seat, state } of pass.record.oldDisks) {
+    if (state !== 'unread' && !sources.includes(seat.id)) makeRoom(pass, seat);
   }
+}
+
+function release(pass: Pass, membership: Membership | null, { seat, reason }: Draft<Leaving>): void {
+  const refusal = objectionToDestroying(pass, membership, { kind: 'volume', seat });
+  if (refusal?.code === 'old-data-kept') {
+    setAside(pass, seat, null);
+    return;
+  }
+  const evidence = evidenceOf(pass, seat.task);
+  const offered = pass.seen.mesos.offered.get(seat.id);
+  // Killing a task destroys its sandbox.
+  if (evidence?.kind === 'alive' && (refusal === null || seat.storage === 'persistent'))
+    kill(pass, seat, reason);
+  else if (refusal !== null) {
+    block(
+      pass,
+      refusal.code,
+      seat.slot,
+      `the volume ${seat.volumeId} on ${seat.hostname} is kept ${refusal.why}`,
+    );
+    makeRoom(pass, seat);
+  } else if (offered !== undefined && isNameTaskOver(pass, seat)) {
+    // A newly launched task has no status yet, but uses part of the reservation. Releasing the seat now would leave
+    // that part reserved.
+    if (evidence !== undefined || offered.complete)
+      pass.wants.push({ kind: 'release', seat: seat.id, reason });
+  }
+}
+
+function makeRoom(pass: Pass, seat: DraftSeat): void {
+  const waiting = pass.wants.find((want) => want.kind === 'place');
+  if (waiting === undefined || seat.storage === 'sandbox') return;
+  const reason = `${waiting.slot} is waiting for room; the volume is kept`;
+  if (evidenceOf(pass, seat.task)?.kind === 'alive') kill(pass, seat, reason);
+  else if (seat.taskEnd !== null) pass.wants.push({ kind: 'vacate', seat: seat.id, reason });
+}
+
+function kill(pass: Pass, { task, agentId }: DraftSeat, reason: string): void {
+  wakeWithin(pass, 1000);
+  pass.actions.push({ kind: 'kill', task, agentId, graceMs: pass.spec.killGraceMs, reason });
 }
 
 /** Whether the seat uses sandbox storage and its tasks have terminated, so that there is nothing left to release. */

@@ -1,7 +1,7 @@
-import { abandonSeat, consequencesOf, PROVEN } from '../losses.ts';
+import { abandonSeat, NOT_LISTED } from '../losses.ts';
 import { isRolledBackToEmpty } from '../members/find-loss.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
-import { type DraftSeat, freshStatus, type Pass, retire, seatsOf, setAside } from '../pass.ts';
+import { type DraftSeat, freshStatus, type Pass, retire, seatsOf } from '../pass.ts';
 import { closeIntent, continueIntent } from './current-intent.ts';
 import { isPrepared, orderPrepare } from './formation.ts';
 import { membersWithoutSeat, nextIntent } from './next-intent.ts';
@@ -95,7 +95,7 @@ function abandonUnlisted(pass: Pass, membership: Membership): void {
     if (seat.lost !== null || seat.data?.started !== true || memberOf(membership, seat) !== undefined)
       continue;
     if (freshStatus(pass, seat)?.phase !== 'stopped') continue;
-    abandonSeat(seat, { cause: 'data', message: PROVEN.unlisted });
+    abandonSeat(seat, NOT_LISTED);
   }
 }
 
@@ -111,14 +111,7 @@ function retireReplaced(pass: Pass, membership: Membership): void {
     if (seat.lost === null || seat.data?.started !== true) continue;
     if (isPartOfIntent(pass, seat) || memberOf(membership, seat) !== undefined) continue;
     const isReplaced = seatsOf(pass, seat.slot).some((one) => isServing(membership, one));
-    if (!isReplaced) continue;
-    // The disk that a recovery started from is kept until that recovery has finished.
-    const report = pass.record.recoveries.find(
-      ({ state, result }) => state === 'serving' && result?.sourceSeat === seat.id,
-    );
-    if (report !== undefined && consequencesOf(seat)?.mayServe === true)
-      setAside(pass, seat, { recovery: report.id, state: 'recovered' });
-    else retire(pass, seat, `replaced: ${seat.lost.message}`);
+    if (isReplaced) retire(pass, seat, `replaced: ${seat.lost.message}`);
   }
 }
 
@@ -130,7 +123,9 @@ export function releaseUnusedSeats(pass: Pass, membership: Membership | null): v
   const isMember = (seat: DraftSeat): boolean =>
     membership !== null && memberOf(membership, seat) !== undefined;
   for (const seat of [...pass.record.seats]) {
-    if (seat.data?.started === true || isPartOfIntent(pass, seat) || isMember(seat)) continue;
+    // During an outage, old data may be needed. An abandoned seat is only launched again as an old disk.
+    const isHeld = isPartOfIntent(pass, seat) && (pass.record.outage === null || seat.oldData === undefined);
+    if (seat.data?.started === true || isHeld || isMember(seat)) continue;
     const holder = seatsOf(pass, seat.slot).find((other) => other.id !== seat.id && other.lost === null);
     const isSpare = holder !== undefined && isMember(holder);
     if (seat.lost !== null || isSpare) {

@@ -20,7 +20,7 @@ import {
   slotsOf,
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
-import { isEveryVoterHealthy, type Objection, objectionToRemoval, quorumOf } from '../quorum.ts';
+import { type Objection, objectionToRemoval, quorumOf } from '../quorum.ts';
 import { mayHaveForgottenVoters } from '../recovery/forgotten-voters.ts';
 
 /*
@@ -297,7 +297,7 @@ function closeScaling(pass: Pass, membership: Membership): void {
     record.scaling = null;
 }
 
-/** During a scale-down, queues the seats of removed members for release. See also {@link mayDestroyVolume}. */
+/** During a scale-down, queues the seats of removed members for release. */
 export function retireSurplus(pass: Pass, membership: Membership): void {
   const { intent } = pass.record;
   for (const seat of [...pass.record.seats]) {
@@ -309,11 +309,4 @@ export function retireSurplus(pass: Pass, membership: Membership): void {
     }
     retire(pass, seat, seat.lost.message);
   }
-}
-
-/** In a scale-down, returns `false` until the member has been removed and all voters are healthy (invariant S8). */
-export function mayDestroyVolume(membership: Membership | null, seat: DraftSeat): boolean {
-  if (seat.lost?.cause !== 'surplus' || seat.data?.started !== true) return true;
-  if (membership === null || memberOf(membership, seat) !== undefined) return false;
-  return isEveryVoterHealthy(membership.set);
 }

@@ -2,7 +2,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { unknownTasks } from '../members/unknown-tasks.ts';
-import { block, type DraftSeat, evidenceOf, type Pass, releaseOldDisk, retire, wakeWithin } from '../pass.ts';
+import { block, type DraftSeat, evidenceOf, type Pass, retire, wakeWithin } from '../pass.ts';
 import { releaseLeavingSeats } from './release.ts';
 
 /*
@@ -76,7 +76,7 @@ export function continueUninstall(pass: Pass): boolean {
   }
   const { mesos } = pass.seen;
   for (const seat of [...pass.record.seats]) retire(pass, seat, REASON);
-  for (const disk of [...pass.record.oldDisks]) releaseOldDisk(pass, disk, REASON);
+  for (const { seat } of pass.record.oldDisks) retire(pass, seat, REASON);
   pass.record.intent = null;
   for (const { seat } of [...pass.record.leaving]) skipIfOutOfReach(pass, seat);
   releaseLeavingSeats(pass, null);

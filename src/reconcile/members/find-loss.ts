@@ -1,7 +1,7 @@
 import { excerpt } from '../../base/printable-text.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
-import { type Loss, PROVEN } from '../losses.ts';
+import type { Loss } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from './drafts.ts';
 import { whyHostFails } from './failing-launches.ts';
@@ -50,10 +50,15 @@ function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
     const message = status.problem ?? `volume problem: ${problem}`;
     // If the rolled-back data was detected while etcd was running, the end of etcd's log is definitely missing.
     const isTruncated = problem === 'data-rolled-back' && status.phase === 'running';
-    return { cause, message: isTruncated ? `${PROVEN.cut}: ${message}` : message };
+    if (!isTruncated) return { cause, message };
+    return { cause, message: `its log lacks what its member had reported: ${message}`, proof: 'cut' };
   }
   if (status.phase === 'removed') {
-    return { cause: 'data', message: PROVEN.removed };
+    return {
+      cause: 'data',
+      message: 'etcd says that this member was removed from its cluster',
+      proof: 'removed',
+    };
   }
   // An empty volume on which etcd once ran has lost its data. It must not be reinitialized (invariant S5).
   if (seat.data.started && status.phase === 'idle' && status.identity === null) {

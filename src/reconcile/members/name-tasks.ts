@@ -75,6 +75,7 @@ function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat
   if (membership !== null && memberOf(membership, seat)?.isLearner !== false)
     return 'the member is not a voter';
   if (view === undefined) return null;
+  if (view.serving?.isBlamed === true) return 'the member fails its linearizable reads while others pass';
   const seconds = (durationMs: number) => `${Math.round(durationMs / 1000)} s`;
   const timeoutMs = Math.max(NOT_SERVING_MS, ELECTIONS * seat.pinned.etcd.electionTimeoutMs);
   if (view.failingMs === 0 && view.notServingMs >= timeoutMs) {

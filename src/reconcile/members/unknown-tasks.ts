@@ -1,9 +1,10 @@
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import { seatsOf as allSeatsOf } from '../../protocol/record/cluster-record.ts';
-import { block, evidenceOf, type Pass, seatsOf, slotsOf, wakeWithin } from '../pass.ts';
+import { objectionToDestroying } from '../destruction.ts';
+import { block, evidenceOf, type Pass, wakeWithin } from '../pass.ts';
 import { isEveryVoterHealthy } from '../quorum.ts';
 import type { Membership } from './membership.ts';
-import { isServing, memberOf } from './membership.ts';
+import { memberOf } from './membership.ts';
 
 /**
  * Removes this framework's tasks and reservations if they are missing from the cluster record. This happens only if the
@@ -12,14 +13,18 @@ import { isServing, memberOf } from './membership.ts';
 export function removeUnknown(pass: Pass, membership: Membership | null): void {
   const current = isRecordCurrent(pass, membership);
   const { strays } = pass.seen.mesos;
-  const idle = strays.filter(({ slot }) => current && isReplaced(pass, membership, slot));
-  const reason = 'the reservation is not in the cluster record';
-  for (const { seat } of idle) pass.wants.push({ kind: 'release', seat, reason });
-  for (const { seat, slot } of current ? strays.filter((stray) => !idle.includes(stray)) : []) {
-    const message =
-      `reservation ${seat} is not in the cluster record ` +
-      `and will be released once ${slot} has a healthy voter`;
-    block(pass, 'volume-may-be-needed', slot, message);
+  for (const stray of current ? strays : []) {
+    const { seat, slot } = stray;
+    const refusal = objectionToDestroying(pass, membership, { kind: 'stray', stray });
+    const reason = 'the reservation is not in the cluster record';
+    if (refusal === null) pass.wants.push({ kind: 'release', seat, reason });
+    else
+      block(
+        pass,
+        refusal.code,
+        slot,
+        `reservation ${seat} is not in the cluster record, and is kept ${refusal.why}`,
+      );
   }
   if (!current && strays.length > 0) {
     const names = strays.map(({ seat }) => seat).join(', ');
@@ -64,18 +69,6 @@ export function unknownTasks(pass: Pass): readonly UnknownTask[] {
 interface UnknownTask {
   readonly task: string;
   readonly agentId: string | null;
-}
-
-/**
- * Whether it is safe to destroy a volume that the cluster record does not list (invariant S8). The volume's slot must
- * have a healthy voter on another volume. If a scale-down removed that slot, all remaining voters must be healthy
- * instead.
- */
-function isReplaced(pass: Pass, membership: Membership | null, slot: string): boolean {
-  if (membership === null) return pass.record.epoch.phase !== 'formed';
-  const isWanted = slotsOf(pass.record.size).includes(slot);
-  if (!isWanted) return isEveryVoterHealthy(membership.set);
-  return seatsOf(pass, slot).some((seat) => isServing(membership, seat));
 }
 
 /** Whether every member in etcd's member list has a seat in the cluster record. */

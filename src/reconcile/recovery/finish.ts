@@ -1,17 +1,30 @@
+import { needsOperator, objectionToDestroying } from '../destruction.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
 import { healthOf, type Membership, memberStatesOf } from '../members/membership.ts';
-import { block, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
+import { block, freshStatus, order, type Pass } from '../pass.ts';
 import { hasConfirmedQuorum } from './outage.ts';
 
-/** Completes the latest recovery's report. Deletes work files and old data once they are unneeded (invariant S8). */
+/** Completes the latest recovery's report. Deletes work files, and old data once that is permitted (invariant E4). */
 export function finishRecovery(pass: Pass, membership: Membership | null): void {
+  if (hasConfirmedQuorum(pass, membership)) completeReports(pass, membership);
+  for (const seat of pass.record.seats) {
+    const status = freshStatus(pass, seat);
+    if (status?.recovery === undefined || hasUnstartedDraft(pass, status)) continue;
+    const discard = (what: 'work-files' | 'old-epochs'): void =>
+      order(pass, seat, { kind: 'discard', args: { what } }, 'the recovery is over');
+    if (status.recovery.hasWorkFiles) discard('work-files');
+    const hasOldData = status.recovery.hasOldEpochs && status.phase === 'running';
+    if (hasOldData && objectionToDestroying(pass, membership, { kind: 'old-data', seat }) === null)
+      discard('old-epochs');
+  }
+}
+
+function completeReports(pass: Pass, membership: Membership | null): void {
   const { record, seen } = pass;
-  discard(pass, 'work-files');
   const open = record.recoveries.filter(({ state }) => state === 'starting' || state === 'serving');
-  const hasOldData = record.seats.some((seat) => hasDisposableData(pass, seat));
-  if ((open.length === 0 && !hasOldData) || !hasConfirmedQuorum(pass, membership)) return;
   const latest = open.at(-1);
-  if (latest?.state === 'starting') {
+  if (latest === undefined) return;
+  if (latest.state === 'starting') {
     latest.state = 'serving';
     latest.times.push({ step: 'start', tookMs: Math.max(0, seen.wallMs - latest.decidedAtMs) });
   }
@@ -19,36 +32,16 @@ export function finishRecovery(pass: Pass, membership: Membership | null): void 
   const isArchived = seen.archive === null || record.authentication || seen.archive.verifiedFull !== null;
   if (!isArchived) pass.fullWanted ??= `epoch ${record.epoch.number} has begun`;
   const isWhole = healthOf(pass, membership, memberStatesOf(pass, membership)).healthyVoters >= record.size;
-  if (!isWhole || !isArchived) {
-    const condition = isWhole ? 'a verified full backup' : `${record.size} healthy voters`;
-    block(
-      pass,
-      'old-data-kept',
-      null,
-      `the data from before the recovery is kept until the cluster has ${condition}`,
-    );
+  if (isWhole && isArchived) {
+    for (const report of open) report.state = 'finished';
     return;
   }
-  for (const report of open) report.state = 'finished';
-  discard(pass, 'old-epochs');
-}
-
-function hasDisposableData(pass: Pass, seat: DraftSeat): boolean {
-  return (
-    freshStatus(pass, seat)?.recovery?.hasOldEpochs === true && !pass.record.keptOldData.includes(seat.id)
-  );
-}
-
-function discard(pass: Pass, what: 'work-files' | 'old-epochs'): void {
-  for (const seat of pass.record.seats) {
-    const status = freshStatus(pass, seat);
-    if (status?.recovery === undefined || hasUnstartedDraft(pass, status)) continue;
-    if (
-      what === 'work-files'
-        ? status.recovery.hasWorkFiles
-        : hasDisposableData(pass, seat) && status.phase === 'running'
-    ) {
-      order(pass, seat, { kind: 'discard', args: { what } }, 'the recovery is over');
-    }
-  }
+  const condition = isWhole ? 'a verified full backup' : `${record.size} healthy voters`;
+  const disk = record.oldDisks.find(({ seat }) => !needsOperator(record, seat))?.seat;
+  const remedy =
+    disk !== undefined && pass.wants.some(({ kind }) => kind === 'place')
+      ? `. If ${disk.hostname} lacks disk space for a new member, run etcd-mesos recovery discard ${disk.id}`
+      : '';
+  const message = `the data from before the recovery is kept until the cluster has ${condition}`;
+  block(pass, 'old-data-kept', null, message + remedy);
 }

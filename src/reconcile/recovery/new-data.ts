@@ -2,32 +2,27 @@ import { assert } from '../../base/assert.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
-import type { BuildSource, DataFile } from '../../protocol/recovery/jobs.ts';
+import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import { isCorrupt } from '../losses.ts';
-import { type DraftSeat, isSurplus, nameOf, type Pass, seatById } from '../pass.ts';
+import { type DraftSeat, everySeatOf, isSurplus, nameOf, type Pass, seatById } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 import { runJob } from './jobs.ts';
 import { countStall, enterStep, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
 import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
 import { candidatesOf, mayFound } from './new-seats.ts';
+import { maySkipDisk, sourceOf } from './old-source-choice.ts';
 import { cancelled, recovering, type StepResult } from './situation.ts';
-import {
-  archiveEndOf,
-  compareLogs,
-  isRejected,
-  type ReadDisk,
-  rankedDisks,
-  withoutCorrupt,
-} from './sources.ts';
 import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The later steps of a recovery: one member builds the data file, the others fetch it, and all write their drafts. */
 
 export function buildFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
-  const disk = usableDisksOf(pass, recovery)[0]?.seat;
-  const addArchive = recovery.choice === 'all' && (archiveEndOf(pass)?.newestEpoch ?? 0) > 0;
-  const source = disk === undefined ? otherSourceOf(pass, recovery) : ({ kind: 'disk', addArchive } as const);
+  const source = sourceOf(pass, recovery);
+  if (recovery.builder?.earlierEpoch !== undefined && source?.builder?.earlierEpoch === undefined) {
+    startNextAttempt(pass, recovery);
+    return 'next';
+  }
   if (source === null) {
     const problems = recovery.rejected.map(({ problem }) => problem);
     const damage = recovery.members.flatMap((one) =>
@@ -41,61 +36,41 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
   const candidates = candidatesOf(pass);
   // Unless a disk is the source, each attempt picks a different builder, in case the previous builder caused the
   // failure.
-  const chosen = recovery.builder?.seat ?? disk ?? candidates[(recovery.attempt - 1) % candidates.length]?.id;
-  if (chosen === undefined) return stalled(pass, recovery, 'waiting for a member to be launched');
-  recovery.builder = { seat: chosen, fromDisk: disk !== undefined };
-  const seat = seatById(pass, chosen);
+  const anyone = candidates[(recovery.attempt - 1) % candidates.length];
+  recovery.builder ??= source.builder ?? (anyone === undefined ? null : { seat: anyone.id, fromDisk: false });
+  if (recovery.builder === null) return stalled(pass, recovery, 'waiting for a member to be launched');
+  const seat = builderOf(pass, recovery);
   if (seat === undefined || liveStatus(pass, seat) === null) return awaitBuilder(pass, recovery, fates);
   const raiseAbove = lossOfRecovery(pass, recovery).kind === 'complete' ? null : knownRevisionOf(pass);
-  const outcome = runJob(pass, seat, jobIdOf(recovery, 'build'), { kind: 'build', source, raiseAbove });
+  const outcome = runJob(pass, seat, jobIdOf(recovery, 'build'), {
+    kind: 'build',
+    source: source.job,
+    raiseAbove,
+  });
   if (outcome.state === 'running') return recovering(`${nameOf(seat)} is building the data file`);
   if (outcome.state === 'done') {
     recovery.file = outcome.result.file;
     enterStep(pass, recovery, 'fetch');
     return 'next';
   }
-  if (outcome.state === 'unusable')
-    recovery.rejected.push({ source: disk ?? source.kind, problem: outcome.problem });
-  else {
+  const isDisk = source.builder !== null;
+  if (outcome.state !== 'unusable') {
     const message = `building the data file on ${outcome.problem}`;
     if (!countStall(pass, recovery)) return recovering(message);
-    if (disk !== undefined && mayUseNextDisk(pass, recovery))
-      recovery.rejected.push({ source: disk, problem: outcome.problem });
-    else if (disk !== undefined || recovery.kind === 'restore') return { state: 'asking', message };
+    if (isDisk ? !maySkipDisk(pass, recovery) : recovery.kind === 'restore')
+      return { state: 'asking', message };
   }
+  if (isDisk || outcome.state === 'unusable')
+    recovery.rejected.push({ source: source.id, problem: outcome.problem });
   // An approval of any loss was given for the source that has just failed. A corrupt disk needs its own approval.
-  if (disk !== undefined && pass.record.seats.some(isCorrupt))
-    recovery.maxLossMs ??= pass.spec.recovery.maxLossMs;
+  if (isDisk && pass.record.seats.some(isCorrupt)) recovery.maxLossMs ??= pass.spec.recovery.maxLossMs;
   startNextAttempt(pass, recovery);
   return 'next';
 }
 
-/** Returns the disks that the file may be built from, best first. A corrupt disk is only a last resort. */
-function usableDisksOf(pass: Pass, recovery: Recovery): readonly ReadDisk[] {
-  if (recovery.kind !== 'quorum-loss' || recovery.choice === 'archive') return [];
-  const disks = rankedDisks(recovery.members).filter(({ seat }) => !isRejected(recovery, seat));
-  const sound = withoutCorrupt(pass, disks);
-  const acceptsAnyLoss = recovery.choice === 'disks' && recovery.by !== null && recovery.maxLossMs === null;
-  return sound.length === 0 && acceptsAnyLoss ? disks : sound;
-}
-
-/**
- * Whether to fall back to the second-best disk. If that disk's log is shorter, the recovery must have an operator's
- * approval.
- */
-function mayUseNextDisk(pass: Pass, recovery: Recovery): boolean {
-  const [best, next] = usableDisksOf(pass, recovery);
-  if (best === undefined || next === undefined) return false;
-  return recovery.by !== null || compareLogs(next.last, best.last) === 0;
-}
-
-function otherSourceOf(pass: Pass, recovery: Recovery): BuildSource | null {
-  const { kind, choice, point } = recovery;
-  if (kind === 'initial-snapshot') return isRejected(recovery, kind) ? null : { kind };
-  if (choice === 'disks' || isRejected(recovery, 'archive')) return null;
-  if (point !== null) return { kind: 'archive', ...point };
-  const end = archiveEndOf(pass);
-  return end?.restorable == null ? null : { kind: 'archive', epoch: end.newestEpoch, target: 'head' };
+/** The builder may be an old disk. */
+function builderOf(pass: Pass, { builder }: Recovery): DraftSeat | undefined {
+  return everySeatOf(pass).find(({ id }) => id === builder?.seat);
 }
 
 /** Keeps waiting. Only a restore is cancelled after a timeout, because it must not keep a healthy cluster stopped. */
@@ -104,8 +79,8 @@ export function stalled(pass: Pass, recovery: Recovery, message: string): StepRe
 }
 
 function awaitBuilder(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
-  const seat = seatById(pass, recovery.builder?.seat ?? '');
-  const fromDisk = recovery.builder?.fromDisk === true;
+  const seat = builderOf(pass, recovery);
+  const fromDisk = recovery.builder?.fromDisk === true || recovery.builder?.earlierEpoch !== undefined;
   const isGone = fromDisk
     ? fates.some((one) => one.seat === seat && one.fate === 'gone')
     : seat?.taskEnd !== null;
@@ -121,7 +96,7 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   assert(file !== null, 'the data file is built before it is fetched');
   const objection = objectionToFile(pass, recovery, file);
   if (objection !== null) return { state: 'asking', message: objection };
-  const builder = seatById(pass, recovery.builder?.seat ?? '');
+  const builder = builderOf(pass, recovery);
   const status = builder === undefined ? null : liveStatus(pass, builder);
   if (builder === undefined || status === null) return awaitBuilder(pass, recovery, fates);
   if (status.recovery?.job?.id !== jobIdOf(recovery, 'build')) {
@@ -157,7 +132,11 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
 
 /** If only surplus members of a scale-down are left and no other seat is found, the builder founds the epoch alone. */
 function awaitFounder(pass: Pass, recovery: Recovery, builder: DraftSeat, message: string): StepResult {
-  const mayStandIn = recovery.kind === 'quorum-loss' && isSurplus(pass, builder.slot) && mayFound(builder);
+  const mayStandIn =
+    recovery.kind === 'quorum-loss' &&
+    isSurplus(pass, builder.slot) &&
+    mayFound(builder) &&
+    pass.record.seats.includes(builder);
   if (!mayStandIn) return stalled(pass, recovery, message);
   if (!countStall(pass, recovery)) return recovering(message);
   recovery.founders = [builder.id];

@@ -3,16 +3,17 @@ import { peerUrlOf } from '../../protocol/launch.ts';
 import { type Epoch, newEpoch } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { DataDraft, DataFile } from '../../protocol/recovery/jobs.ts';
+import { needsOperator } from '../destruction.ts';
 import { consequencesOf, reinstateSeat } from '../losses.ts';
-import { type DraftSeat, isSurplus, nameOf, type Pass, retire, seatById, setAside } from '../pass.ts';
+import { type DraftSeat, isSurplus, nameOf, type Pass, retire, setAside } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
-import { isAboutToReturn, liveStatus, type MemberFate } from './fates.ts';
+import { isAboutToReturn, type MemberFate } from './fates.ts';
 import { closeRecovery, nextEpochOf } from './lifecycle.ts';
 import { whoMayStillRun } from './lost-quorum.ts';
-import { isTooOldToJoin, mayFound } from './new-seats.ts';
-import { diskToArchive } from './old-data.ts';
+import { isTooOldToJoin } from './new-seats.ts';
+import { closeData } from './old-data-proofs.ts';
 import { describeChoice } from './report-text.ts';
-import { archiveEndOf, disksCoveredBy, isSourceCorrupt, sourceSeatOf } from './sources.ts';
+import { archiveEndOf, isSourceCorrupt, rankedDisks, sourceSeatOf } from './sources.ts';
 import { knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The commit point of a recovery. One write to the cluster record replaces the old epoch (invariant S5). */
@@ -62,14 +63,16 @@ export function startEpoch(
     attempt,
     clusterId,
     founders: founders.map(({ seat }) => seat.slot),
-    sourceSeat: sourceSeatOf(recovery),
+    sourceSeat: sourceSeatOf(recovery) ?? earlierSourceOf(recovery),
     knownRevision: knownRevisionOf(pass),
     servedUntilMs: record.outage?.servedUntilMs ?? wallMs,
     loss: lossOfRecovery(pass, recovery),
     file,
   };
-  keepUnusedData(pass, recovery, founders);
-  closeRecovery(pass, recovery, { reason: describeChoice(pass, recovery), result });
+  const isCorrupt = isSourceCorrupt(pass, recovery);
+  const reason = describeChoice(pass, recovery);
+  closeData(pass, recovery, number);
+  closeRecovery(pass, recovery, { reason, result });
   record.epoch = epoch;
   for (const { seat, draft } of founders) {
     seat.data = { epoch: number, attempt, started: true, memberId: draft.memberId, floor: null };
@@ -80,6 +83,11 @@ export function startEpoch(
   for (const seat of [...record.seats]) {
     if (founders.every((founder) => founder.seat !== seat)) leaveOut(pass, recovery, seat);
     seat.paused = null;
+  }
+  for (const disk of record.oldDisks) {
+    disk.recovery ??= recovery.id;
+    // An examination would only compare the disk with the corrupt data.
+    if (isCorrupt) disk.state = 'kept';
   }
   if (recovery.by === null) record.automaticAtMs = [...record.automaticAtMs.slice(-1), wallMs];
   record.authentication = file.authentication;
@@ -97,57 +105,24 @@ function parentOf(
 ): { epoch: number; revision: string } | null {
   if (recovery.kind === 'initial-snapshot') return null;
   const archived = sourceSeatOf(recovery) === null ? archiveEndOf(pass)?.newestEpoch : undefined;
-  return { epoch: recovery.point?.epoch ?? archived ?? pass.record.epoch.number, revision };
+  return {
+    epoch: recovery.point?.epoch ?? recovery.builder?.earlierEpoch ?? archived ?? pass.record.epoch.number,
+    revision,
+  };
+}
+
+/** A report must not name a seat whose log of the current epoch was read, because that log would count as recovered. */
+function earlierSourceOf({ builder, members }: Recovery): string | null {
+  const hasLog = rankedDisks(members).some(({ seat }) => seat === builder?.seat);
+  return builder?.earlierEpoch === undefined || hasLog ? null : builder.seat;
 }
 
 /** Handles a seat that is not a founder. The seat joins later, is kept as an old disk, or is released. */
 function leaveOut(pass: Pass, recovery: Recovery, seat: DraftSeat): void {
-  const source = sourceSeatOf(recovery);
-  const isCovered = disksCoveredBy(recovery.members, source).some((disk) => disk.seat === seat.id);
-  const isKept = pass.record.keptOldData.includes(seat.id);
-  const isBlank = liveStatus(pass, seat)?.phase === 'idle';
-  const hasNoData = seat.data?.started !== true || seat.lost?.cause === 'volume-gone' || isBlank;
   const isVacant =
     !isSurplus(pass, seat.slot) && pass.record.epoch.members.every(({ slot }) => slot !== seat.slot);
   const mayJoin = seat.lost === null && isVacant && !isTooOldToJoin(pass, seat);
-  if (mayJoin && (hasNoData || (isCovered && seat.id !== source))) seat.data = null;
-  else if (hasNoData || (seat.storage === 'sandbox' && seat.id !== source)) {
-    retire(pass, seat, seat.lost?.message ?? 'the seat is not part of the new epoch');
-  } else
-    setAside(pass, seat, {
-      recovery: recovery.id,
-      state: isKept ? 'kept' : isCovered ? 'recovered' : 'unread',
-    });
-}
-
-/** Keeps the old data on reachable disks if the new epoch does not contain that data (invariant S8). */
-function keepUnusedData(pass: Pass, recovery: Recovery, founders: readonly Founder[]): void {
-  const { record } = pass;
-  // A restore has archived the members' data, unless no disk could be read.
-  const isArchived = recovery.kind === 'restore' && diskToArchive(pass, recovery) !== undefined;
-  if (recovery.kind === 'initial-snapshot' || isArchived) return;
-  // Any other disk that returns may be the only correct copy.
-  if (isSourceCorrupt(pass, recovery)) {
-    const missing = recovery.members
-      .filter((member) => member.missing)
-      .map(({ seat }) => seatById(pass, seat));
-    for (const seat of missing) if (seat !== undefined && mayFound(seat)) record.keptOldData.push(seat.id);
-  }
-  const covered = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).map(({ seat }) => seat);
-  // If an earlier recovery never finished, keep its source disk, which may still hold the best copy.
-  const earlierSources = record.recoveries.flatMap(({ state, result }) =>
-    covered.length === 0 && state !== 'finished' ? (result?.sourceSeat ?? []) : [],
-  );
-  for (const disk of record.oldDisks) if (earlierSources.includes(disk.seat.id)) disk.state = 'kept';
-  const isUnused = ({ seat }: Founder): boolean => {
-    const status = liveStatus(pass, seat);
-    if (earlierSources.includes(seat.id)) return status?.identity != null;
-    const log = recovery.members.find((member) => member.seat === seat.id)?.log;
-    if (log == null || covered.includes(seat.id)) return false;
-    return status?.dataProblem === 'data-missing'
-      ? seat.wal !== null
-      : log.last !== null || log.damage !== null;
-  };
-  const kept = [...record.keptOldData, ...founders.filter(isUnused).map(({ seat }) => seat.id)];
-  record.keptOldData = record.seats.map(({ id }) => id).filter((id) => kept.includes(id));
+  if (mayJoin && !needsOperator(pass.record, seat) && seat.id !== sourceSeatOf(recovery)) seat.data = null;
+  else if (seat.oldData !== undefined) setAside(pass, seat, recovery.id);
+  else retire(pass, seat, seat.lost?.message ?? 'the seat is not part of the new epoch');
 }

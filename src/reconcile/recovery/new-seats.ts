@@ -52,7 +52,7 @@ export function replaceOutdatedSeats(pass: Pass, recovery: Recovery): void {
 export function candidatesOf(pass: Pass): readonly DraftSeat[] {
   const isReady = (seat: DraftSeat): boolean => {
     const status = seat.taskEnd === null ? liveStatus(pass, seat) : null;
-    return status !== null && hasUsableVolume(status) && hasFreePorts(status) && mayFound(seat);
+    return status !== null && canHoldMember(status) && mayFound(seat);
   };
   return slotsOf(pass.record.size).flatMap((slot) => {
     const ready = seatsOf(pass, slot).filter(isReady);
@@ -75,6 +75,10 @@ export function isTooOldToJoin({ record }: Pass, seat: DraftSeat): boolean {
     ({ data }) => data?.started === true && data.epoch === record.epoch.number,
   );
   return members.length > 0 && members.every((member) => isMinorUpgrade(versionOf(seat), versionOf(member)));
+}
+
+export function canHoldMember(status: MemberStatus): boolean {
+  return hasUsableVolume(status) && hasFreePorts(status);
 }
 
 function hasUsableVolume({ dataProblem }: MemberStatus): boolean {

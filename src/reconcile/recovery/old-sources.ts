@@ -1,6 +1,7 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { LogPosition } from '../../protocol/member-status.ts';
 import { seatsOf } from '../../protocol/record/cluster-record.ts';
+import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { OldData, Seat } from '../../protocol/record/seat.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
 import { evidenceOf, nameOf, type Pass } from '../pass.ts';
@@ -30,6 +31,13 @@ export function bestEarlierDisk(pass: Pass): EarlierDisk | undefined {
       !isRejected(pass.record.recovery, sourceIdOf(disk)) &&
       (evidenceOf(pass, disk.seat.task)?.kind === 'alive' ||
         pass.seen.mesos.offered.get(disk.seat.id)?.complete === true),
+  );
+}
+
+/** Returns the earlier disk that the recovery's current attempt builds from, if any. */
+export function earlierDiskOf(pass: Pass, { builder }: Recovery): EarlierDisk | undefined {
+  return earlierDisksOf(pass).find(
+    ({ seat, origin }) => seat.id === builder?.seat && origin.epoch === builder.earlierEpoch,
   );
 }
 

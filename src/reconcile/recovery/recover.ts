@@ -8,6 +8,7 @@ import { contradictionOf } from './lost-quorum.ts';
 import { buildFile, fetchFile, stalled, writeDrafts } from './new-data.ts';
 import { replaceOutdatedSeats, replaceUnusableSeats } from './new-seats.ts';
 import { archiveDisks, readLogs } from './old-data.ts';
+import { describeEarlierDisks } from './old-sources.ts';
 import { hasConfirmedQuorum, trackOutage } from './outage.ts';
 import { considerRecovery, PAUSED, unknownMemberOf } from './policy.ts';
 import { publishSituation, recovering, type Situation, type StepResult } from './situation.ts';
@@ -24,8 +25,13 @@ export function recover(pass: Pass, membership: Membership | null): void {
   const { recovery, outage } = record;
   if (recovery === null && outage === null) return;
   const fates = fatesOf(pass);
-  if (recovery !== null) publishSituation(pass, fates, continueRecovery(pass, recovery, fates, membership));
-  else if (outage !== null) publishSituation(pass, fates, considerRecovery(pass, outage, fates));
+  const publish = ({ state, message }: Situation): void => {
+    const isSettled = state === 'recovering' || (state === 'waiting' && fates.some(({ hasDisk }) => hasDisk));
+    const earlier = isSettled ? null : describeEarlierDisks(pass);
+    publishSituation(pass, fates, { state, message: earlier === null ? message : `${message}. ${earlier}` });
+  };
+  if (recovery !== null) publish(continueRecovery(pass, recovery, fates, membership));
+  else if (outage !== null) publish(considerRecovery(pass, outage, fates));
 }
 
 function continueRecovery(

@@ -1,6 +1,6 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
-import { abandonSeat, PROVEN } from '../losses.ts';
+import { abandonSeat } from '../losses.ts';
 import { doVotersDiffer, hashesAt, verdictOf } from '../members/hashes.ts';
 import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';
 import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
@@ -64,7 +64,8 @@ export function handleCorruption(pass: Pass, membership: Membership, space: Spac
     const isCorrupt = verdict.differing.has(id) || isAlone;
     if (!isCorrupt || seat.lost !== null || !set.voters.has(id)) continue;
     const count = `${verdict.sound.size} of ${set.voters.size} voters`;
-    abandonSeat(seat, { cause: 'data', message: `${PROVEN.differs} ${count} at revision ${revision}` });
+    const message = `its data differs from that of ${count} at revision ${revision}`;
+    abandonSeat(seat, { cause: 'data', message, proof: 'differs' });
   }
   startUnchecked(pass, membership, refusing);
   const gone = alarms.find(({ memberId }) => !members.some(({ id }) => id === memberId));

@@ -8,7 +8,6 @@ import {
   idleRecordFields,
   newEpoch,
 } from '../../../src/protocol/record/cluster-record.ts';
-import type { RecoveryReport } from '../../../src/protocol/record/recovery.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { offer, ROLE, RUN, record, seat } from '../fixtures.ts';
 import { RECOVERY_REPORT } from '../sample-recovery.ts';
@@ -43,7 +42,14 @@ function recordAfterForgetting(
   before: ClusterRecord,
   ...offers: readonly Offer[]
 ): ClusterRecord {
-  const input = { record: before, offers: agentOffersOf(offers, ROLE), forgotten, pinned: RUN, wallMs: 5 };
+  const input = {
+    record: before,
+    offers: agentOffersOf(offers, ROLE),
+    forgotten,
+    pinned: RUN,
+    resources: { cpus: 2, memMb: 300, diskMb: 1 },
+    wallMs: 5,
+  };
   return withSeatsFromOffers(input, true);
 }
 
@@ -75,17 +81,21 @@ describe('an offered seat of a cluster that is being formed', () => {
 });
 
 describe('an unknown volume of an epoch that a recovery has ended', () => {
-  const recovered = (members: RecoveryReport['members']): ClusterRecord =>
-    record({
-      epoch: { ...record().epoch, number: 2, phase: 'formed' },
-      recoveries: [{ ...RECOVERY_REPORT, members }],
-    });
-
-  it('is examined if the recovery knew no member in its slot', () => {
-    expect(recordAfter(recovered([]), offerOf(seat())).oldDisks).toMatchObject([{ state: 'unread' }]);
+  const recovered = record({
+    epoch: { ...record().epoch, number: 2, phase: 'formed' },
+    recoveries: [RECOVERY_REPORT],
   });
 
-  it('is not kept if the recovery knew a later member in its slot', () => {
-    expect(recordAfter(recovered(RECOVERY_REPORT.members), offerOf(seat())).oldDisks).toEqual([]);
+  it('is examined, even if the record once had it', () => {
+    const { oldDisks } = recordAfterForgetting([seat().id], recovered, offerOf(seat()));
+    expect(oldDisks).toMatchObject([{ state: 'unread' }]);
+  });
+
+  it('gets a member’s resources if it has given up its own', () => {
+    const whole = offerOf(seat());
+    const vacated = { ...whole, resources: whole.resources.filter(({ name }) => name === 'disk') };
+    expect(recordAfter(recovered, vacated).oldDisks).toMatchObject([
+      { seat: { ports: seat().ports, resources: { cpus: 2, memMb: 300 } } },
+    ]);
   });
 });

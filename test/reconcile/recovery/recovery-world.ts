@@ -191,8 +191,8 @@ export class RecoveryWorld extends SmallWorld {
   #fileOf(onDisk: string, { source, raiseAbove }: Job & { kind: 'build' }): Omit<DataFile, 'sha256'> {
     const head = 'problem' in this.archiveEnd ? '0' : this.archiveEnd.highestRevision;
     const target = source.kind === 'archive' && source.target !== 'head' ? source.target : head;
-    const diskRevision = source.kind === 'disk' ? onDisk : null;
-    const archiveRevision = source.kind !== 'disk' || source.addArchive ? target : null;
+    const diskRevision = 'addArchive' in source ? onDisk : null;
+    const archiveRevision = !('addArchive' in source) || source.addArchive ? target : null;
     const revision = highestUint64([diskRevision ?? '0', archiveRevision ?? '0']);
     const headRevision =
       raiseAbove === null ? revision : String(BigInt(highestUint64([revision, raiseAbove])) + REVISION_BUMP);

@@ -1,0 +1,41 @@
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import {
+  type AppliedCommand,
+  already,
+  answerCommand,
+  type CommandContext,
+  done,
+  refused,
+} from '../command-answers.ts';
+import { retire, seatById } from '../pass.ts';
+
+/** An operator's word that a seat's data of earlier epochs may be destroyed (invariant E4). */
+export interface DiscardCommand {
+  readonly kind: 'discard-disk';
+  readonly seat: string;
+  readonly by: string;
+}
+
+export function applyDiscardCommand(
+  record: ClusterRecord,
+  { seat: id, by }: DiscardCommand,
+  context: CommandContext,
+): AppliedCommand {
+  return answerCommand(record, context, (pass) => {
+    if (record.leaving.some(({ seat }) => seat.id === id)) return already('the volume is being destroyed');
+    const disk = pass.record.oldDisks.find(({ seat }) => seat.id === id);
+    const seat = disk?.seat ?? seatById(pass, id);
+    // The CLI asks for confirmation only for the seats that `recovery list` shows.
+    if (seat?.oldData === undefined || (disk === undefined && !record.keptOldData.includes(id))) {
+      const known = [...record.oldDisks.map((one) => one.seat.id), ...record.keptOldData];
+      return refused(
+        `${JSON.stringify(id)} is not an old volume`,
+        `Old volumes: ${known.join(', ') || 'none'}.`,
+      );
+    }
+    for (const data of seat.oldData) data.discardedBy = by;
+    if (disk === undefined) return done('the old data will be deleted, and the member keeps running');
+    retire(pass, seat, `discarded by ${by}`);
+    return done(`the old volume on ${seat.hostname} will be destroyed`);
+  });
+}

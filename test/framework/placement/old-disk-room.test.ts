@@ -1,0 +1,51 @@
+import { describe, expect, it } from 'vitest';
+import type { Offer, Resource } from '../../../src/mesos/wire.ts';
+import type { Seat } from '../../../src/protocol/record/seat.ts';
+import type { Want } from '../../../src/reconcile/decision.ts';
+import { CONFIG, offer, RUN, record } from '../fixtures.ts';
+import { amount, launchedOn, match, membersWanted, operationsOf, reservedBy } from './matching.ts';
+
+const placed = match(membersWanted(1), [offer()]);
+const seat = placed.record.seats[0] as Seat;
+const reserved = reservedBy(placed);
+const volume = reserved.filter(({ name }) => name === 'disk');
+const input = {
+  record: record({ oldDisks: [{ seat, recovery: null, sinceMs: 0, state: 'kept' }] }),
+  freshId: 'next',
+};
+const place = membersWanted(2)[1] as Want;
+const vacate: Want = { kind: 'vacate', seat: seat.id, reason: 'room' };
+const relaunch: Want = { kind: 'relaunch', seat: seat.id, task: 'etcd-0__again', run: RUN, reason: 'read' };
+const fullAgent = (more: readonly Resource[]): Offer => offer({ cpus: 0.01, more });
+
+describe('an old disk', () => {
+  it('unreserves everything but its volume if a member finds no room', () => {
+    const room = reserved.filter(({ name }) => name !== 'disk');
+    expect(operationsOf(match([place, vacate], [fullAgent(reserved)], input))).toEqual([
+      { type: 'UNRESERVE', unreserve: { resources: room } },
+    ]);
+    expect(operationsOf(match([place, vacate], [fullAgent(volume)], input))).toEqual([]);
+  });
+
+  it('keeps its room if the member fits next to it', () => {
+    const others = offer({ ports: [{ begin: 32_000, end: 32_009 }], more: reserved });
+    const result = match([place, vacate], [others], input);
+    expect(operationsOf(result).map(({ type }) => type)).toEqual(['RESERVE', 'CREATE', 'LAUNCH']);
+  });
+
+  it('leaves its fixed ports to a new member', () => {
+    const config = { ...CONFIG, ports: seat.ports };
+    const result = match([place], [offer({ more: volume })], { ...input, config });
+    expect(result.record.seats).toMatchObject([{ slot: 'etcd-1', ports: seat.ports }]);
+  });
+
+  it('reserves its room again to be read, if the agent has it', () => {
+    const result = match([relaunch], [offer({ more: volume })], input);
+    const [reserve] = operationsOf(result);
+    const again = reserve?.type === 'RESERVE' ? reserve.reserve.resources : [];
+    for (const name of ['cpus', 'mem', 'ports']) expect(amount(again, name)).toBe(amount(reserved, name));
+    expect(again.map(({ reservations }) => reservations)).toEqual(Array(3).fill(volume[0]?.reservations));
+    expect(launchedOn(result)).toEqual(launchedOn(placed));
+    expect(match([relaunch], [fullAgent(volume)], input).unmatched).toEqual([relaunch]);
+  });
+});
