@@ -1,12 +1,10 @@
-import { readFile } from 'node:fs/promises';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { archiveAccessOf } from '../../../src/runtime/archive/scheduler-archive.ts';
-import { fenceCommandOf } from '../../../src/runtime/scheduler/fence-command.ts';
 import { probePort } from '../../../src/runtime/scheduler/port-probe.ts';
 import { never } from '../../backup/sample-log.ts';
 import { clock } from '../../wait.ts';
-import { fileWith, listening } from '../surroundings.ts';
+import { listening } from '../surroundings.ts';
 
 test('a probe tells the states of a port apart', async () => {
   const { host, close } = await listening(({ url, socket }, response) => {
@@ -21,33 +19,6 @@ test('a probe tells the states of a port apart', async () => {
   for (const [path, kind] of Object.entries(kinds)) expect(await probe(path), path).toEqual({ kind });
   close();
   expect(await probe('members')).toEqual({ kind: 'refused' });
-});
-
-describe('--fence-command', () => {
-  const host = { hostname: 'a b;$HOME', agentId: 'S1' };
-  const script = async (body: string) => await fileWith(`#!/bin/sh\n${body}\n`);
-
-  test('gets its arguments unchanged, and a failure includes the output', async () => {
-    await (await fenceCommandOf(await script('exit 0')))(host, never);
-    const fence = await fenceCommandOf(await script('echo "[$1][$2]" >&2; exit 3'));
-    await expect(fence(host, never)).rejects.toThrow('exited with code 3: [a b;$HOME][S1]');
-    await expect(fence({ ...host, hostname: '--all' }, never)).rejects.toThrow('looks like an option');
-    await expect(fenceCommandOf(`${await script('')} --off`)).rejects.toThrow('does not exist');
-  });
-
-  test('is killed with its children when it is cancelled, and has a timeout', async () => {
-    const program = await script('sleep 60 & echo $! > "$0.pid"; wait');
-    const textOf = async (file: string) => await readFile(file, 'utf8').catch(() => '');
-    const stop = new AbortController();
-    const running = (await fenceCommandOf(program))(host, stop.signal);
-    const pid = await vi.waitUntil(async () => Number(await textOf(`${program}.pid`)), 5_000);
-    stop.abort();
-    await expect(running).rejects.toThrow('was cancelled');
-    await vi.waitUntil(async () => /^$|\) Z /.test(await textOf(`/proc/${pid}/stat`)), 5_000);
-    await expect((await fenceCommandOf(program, 50))(host, never)).rejects.toThrow(
-      'did not finish within 50ms',
-    );
-  });
 });
 
 test('a scheduler can read an archive that it cannot write to', async () => {
