@@ -33,6 +33,7 @@ import { cancelRecovery } from './recovery/lifecycle.ts';
 import { listKeptData, noteOldData } from './recovery/old-data-proofs.ts';
 import { tendOldDisks } from './recovery/old-disks.ts';
 import { recover } from './recovery/recover.ts';
+import { recordVoters } from './recovery/voters.ts';
 import { compactExpired } from './space/compaction.ts';
 import { maintainSpace } from './space/space.ts';
 import { rollOut } from './updates/rollout.ts';
@@ -44,6 +45,7 @@ import { rollOut } from './updates/rollout.ts';
 export function decide(spec: Spec, record: ClusterRecord, seen: Observation): Decision {
   const pass = startPass(spec, record, seen);
   correctOlderCopy(pass);
+  recordVoters(pass, membershipOf(pass));
   recordEvidence(pass);
   if (isUninstalling(pass.record)) return decideUninstall(pass);
   const forming = pass.record.epoch.phase !== 'formed';
@@ -150,8 +152,12 @@ function isReconciled(pass: Pass, want: Want): boolean {
   const { unanswered, agentsGone } = pass.seen.mesos;
   switch (want.kind) {
     case 'place':
+      // A recovery abandons a silent seat only after its host was confirmed as off.
       return seatsOf(pass, want.slot).every(
-        (seat) => !unanswered.has(seat.task) || agentsGone.has(seat.agentId),
+        ({ task, agentId, lost }) =>
+          !unanswered.has(task) ||
+          agentsGone.has(agentId) ||
+          (lost !== null && pass.record.recovery !== null),
       );
     case 'relaunch':
     case 'vacate':

@@ -14,7 +14,7 @@ import { isTooOldToJoin } from './new-seats.ts';
 import { closeData } from './old-data-proofs.ts';
 import { describeChoice } from './report-text.ts';
 import { archiveEndOf, isSourceCorrupt, rankedDisks, sourceSeatOf } from './sources.ts';
-import { knownRevisionOf, lossOfRecovery } from './write-loss.ts';
+import { knownRevisionOf, riskOfRecovery, servedUntilMsOf } from './write-loss.ts';
 
 /* The commit point of a recovery. One write to the cluster record replaces the old epoch (invariant S5). */
 
@@ -57,6 +57,7 @@ export function startEpoch(
     phase: 'formed',
     members: founders.map(({ seat }) => ({ slot: seat.slot, seat: seat.id, peerUrl: peerUrlOf(seat) })),
     clusterId,
+    voters: founders.map(({ seat }) => seat.id).toSorted(),
   };
   const result = {
     epoch: number,
@@ -65,8 +66,8 @@ export function startEpoch(
     founders: founders.map(({ seat }) => seat.slot),
     sourceSeat: sourceSeatOf(recovery) ?? earlierSourceOf(recovery),
     knownRevision: knownRevisionOf(pass),
-    servedUntilMs: record.outage?.servedUntilMs ?? wallMs,
-    loss: lossOfRecovery(pass, recovery),
+    servedUntilMs: servedUntilMsOf(pass),
+    ...riskOfRecovery(pass, recovery),
     file,
   };
   const isCorrupt = isSourceCorrupt(pass, recovery);

@@ -3,14 +3,13 @@ import type { MemberEvidence, Recovery } from '../../protocol/record/recovery.ts
 import type { LogReading } from '../../protocol/recovery/jobs.ts';
 import { isDown } from '../cluster/disruption.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
-import { quorumOf } from '../quorum.ts';
-import { isCertainVoter, type MemberFate } from './fates.ts';
+import type { MemberFate } from './fates.ts';
 import { killSilent, killTask, mayRestart } from './fencing.ts';
-import { votersAtMost } from './forgotten-voters.ts';
 import { PROBLEM_LENGTH_MAX, runJob } from './jobs.ts';
 import { countStall, enterStep, jobIdOf } from './lifecycle.ts';
 import { cancelled, recovering, type StepResult } from './situation.ts';
 import { type ReadDisk, rankedDisks, withoutCorrupt } from './sources.ts';
+import { isQuorum, possibleVotersOf } from './voters.ts';
 
 /* The first steps of a recovery: stop the old members, read their logs and, for a restore, archive their data. */
 
@@ -93,11 +92,9 @@ export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
  */
 export function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
   const disks = withoutCorrupt(pass, rankedDisks(members));
-  const voters = disks.filter(({ seat: id, log }) => {
-    const seat = seatById(pass, id);
-    return log?.damage === null && seat !== undefined && isCertainVoter(pass, seat);
-  });
-  return voters.length === votersAtMost(pass.record, members.length)
-    ? voters[quorumOf(voters.length) - 1]
-    : disks[0];
+  const intact = disks.filter(({ log }) => log?.damage === null);
+  const seats = intact.map(({ seat }) => seat);
+  const areAllRead = possibleVotersOf(pass).every((voter) => seats.includes(voter));
+  const shared = intact.find((_, at) => isQuorum(pass, seats.slice(0, at + 1)));
+  return areAllRead && shared !== undefined ? shared : disks[0];
 }

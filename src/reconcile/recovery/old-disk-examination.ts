@@ -6,6 +6,7 @@ import type { Examination } from '../../protocol/recovery/jobs.ts';
 import { hasArchivedDisks } from '../destruction.ts';
 import { block, type DraftSeat, nameOf, type Pass } from '../pass.ts';
 import { runJob } from './jobs.ts';
+import { reportLateDisk } from './late-disks.ts';
 import { compareLogs, rankedDisks } from './sources.ts';
 
 /* Finds out whether the newest data on an old disk is part of the recovery that ended its epoch. */
@@ -49,9 +50,8 @@ export function examine(pass: Pass, seat: DraftSeat, status: MemberStatus): bool
   if (!hasRun && seat.oldData.length === 1) delete seat.oldData;
   seat.data = null;
   if (report === undefined) return true;
-  const { id, slot, hostname, volumeId } = seat;
-  const entry = { slot, seat: id, hostname, volumeId, atMs: pass.seen.wallMs, found: null, ...verdict };
-  report.lateDisks = [...report.lateDisks.filter((other) => other.seat !== id), entry].slice(-LATE_DISKS_MAX);
+  report.lateDisks = report.lateDisks.filter((other) => other.seat !== seat.id).slice(1 - LATE_DISKS_MAX);
+  reportLateDisk(pass, report, seat, verdict);
   return true;
 }
 

@@ -15,7 +15,12 @@ import type { CommandAnswer } from '../../../src/reconcile/command-answers.ts';
 import type { RecoverCommand } from '../../../src/reconcile/commands/recovery-commands.ts';
 import type { Action, Decision } from '../../../src/reconcile/decision.ts';
 import type { Observation, RecoverySpec } from '../../../src/reconcile/observation.ts';
-import { type AddressState, type ArchiveEnd, NO_REQUESTS } from '../../../src/reconcile/recovery/requests.ts';
+import {
+  type AddressState,
+  type ArchiveEnd,
+  NO_REQUESTS,
+  type PowerState,
+} from '../../../src/reconcile/recovery/requests.ts';
 import { type SmallMember, SmallWorld } from '../small-world.ts';
 
 /**
@@ -25,6 +30,8 @@ import { type SmallMember, SmallWorld } from '../small-world.ts';
 export class RecoveryWorld extends SmallWorld {
   /** The results of address probes, keyed by host name. The default is `unknown`. */
   readonly addresses = new Map<string, AddressState>();
+  /** The answers of the power check, keyed by host name. The default is `unknown`. */
+  readonly power = new Map<string, PowerState['answer']>();
   /** The term of each slot's last log entry. The default is 2. */
   readonly terms = new Map<string, string>();
   /** What is wrong with each slot's log. The default is nothing. */
@@ -110,7 +117,8 @@ export class RecoveryWorld extends SmallWorld {
 
   override observe(elapsedMs: number): Observation {
     const seen = super.observe(elapsedMs);
-    const { probe, fence, survey, archiveFile }: Decision['requests'] = this.last?.requests ?? NO_REQUESTS;
+    const { probe, power, fence, survey, archiveFile }: Decision['requests'] =
+      this.last?.requests ?? NO_REQUESTS;
     this.story.push(...fence.map(({ hostname }) => `switch off ${hostname}`));
     return {
       ...seen,
@@ -121,6 +129,9 @@ export class RecoveryWorld extends SmallWorld {
       },
       recovery: {
         addresses: new Map(probe.map(({ id, hostname }) => [id, this.addresses.get(hostname) ?? 'unknown'])),
+        power: new Map(
+          power.map(({ id, hostname }) => [id, { answer: this.power.get(hostname) ?? 'unknown' }]),
+        ),
         fenced: new Map(fence.map(({ id }) => [id, { problem: this.fenceProblem }])),
         survey: survey === null ? null : { id: survey, ...this.archiveEnd },
         archivedFile: archiveFile && { id: archiveFile.id, problem: this.archivingProblem },
