@@ -5,11 +5,6 @@ export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
-/** Returns how many voters' logs must be read to be sure of finding every committed entry (invariant S7). */
-export function logsNeededOf(voters: number): number {
-  return voters - quorumOf(voters) + 1;
-}
-
 export interface VoterSet {
   readonly voters: ReadonlySet<string>;
   /** The IDs of the healthy members. Learners may be included, but do not count towards the quorum. */

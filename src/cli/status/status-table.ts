@@ -19,6 +19,7 @@ import { statusLine } from '../../protocol/status/phrase.ts';
 import type { Paint } from '../common/colours.ts';
 import { dcosMode, howToRemoveService, withOwnCommands } from '../common/dcos-mode.ts';
 import { archiveLines } from './archive-lines.ts';
+import { renderOutage } from './outage-screen.ts';
 import { paintLine, paintPhrase } from './paint-phrase.ts';
 
 const SUMMARY_LABEL_WIDTH = 9;
@@ -28,8 +29,8 @@ export interface StatusOptions {
   readonly brief?: boolean;
   /** Explains the warnings instead of listing their codes. Default: false. */
   readonly explainsWarnings?: boolean;
-  /** The command that explains the warnings. */
-  readonly warningsCommand?: string;
+  /** Completes a command for the scheduler that was asked. */
+  readonly commandLine?: (command: string) => string;
   /** The terminal width. The member table omits columns that do not fit. Default: no limit. */
   readonly columns?: number;
 }
@@ -37,7 +38,7 @@ export interface StatusOptions {
 /** The output of `etcd-mesos status`. */
 export function renderStatus(published: PublishedView, paint: Paint, options: StatusOptions = {}): string {
   const { brief = false, explainsWarnings = false, columns = Number.POSITIVE_INFINITY } = options;
-  const { warningsCommand = 'etcd-mesos status --warnings' } = options;
+  const { commandLine = (command: string) => withOwnCommands(`etcd-mesos ${command}`) } = options;
   const view = printableAll(published);
   const headline = `${paint(view.framework.name, 'bold')} ${paintPhrase(healthPhrase(view), paint)}`;
   if (view.uninstall?.done === true) {
@@ -45,10 +46,12 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
     const next = dcosMode() === null ? AFTER_UNINSTALL : `Now ${howToRemoveService(view.framework.name)}.`;
     return linesOf([headline, next, ...section('not released', skipped)]);
   }
+  const { outlook } = view.recovery;
+  if (outlook !== null && !brief && !explainsWarnings) return renderOutage(view, outlook, paint, commandLine);
   const membersAndWork = [
     '',
     ...memberTable(view.members.map(memberRow), paint, columns),
-    ...workSections(view, dcosMode() !== null).flatMap((work) => paintSection(work, paint)),
+    ...workSections(view).flatMap((work) => paintSection(work, paint)),
   ];
   if (brief) return linesOf([headline, ...membersAndWork]);
   const summary = [...summaryLines(view), statusLine('archive', ...archiveSummary(view.archive))];
@@ -66,7 +69,7 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
     endpointsLine(view),
     ...(explainsWarnings
       ? paintSection({ title: 'warnings', lines: [...warningLines(view), ...defectLines(view)] }, paint)
-      : warningCodeLines(view, warningsCommand)),
+      : warningCodeLines(view, commandLine('status --warnings'))),
     ...(view.archive === null ? [] : section('archive', archiveLines(view.archive, view.atMs, paint))),
   ]);
 }

@@ -1,8 +1,9 @@
 import { formatDuration } from '../../base/duration.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { PublishedMember, PublishedPlan, PublishedView } from '../api/view.ts';
+import { outageLines } from './outage-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
-import { lastRecoveryLines, markGoneLines, outageLines, runningRecoveryLines } from './recovery-status.ts';
+import { lastRecoveryLines, runningRecoveryLines } from './recovery-status.ts';
 
 /* The text that `etcd-mesos status` and the status page share. The two differ only in layout. */
 
@@ -113,14 +114,10 @@ export interface StatusSection {
   readonly lines: readonly StatusLine[];
 }
 
-/**
- * What is wrong, what the scheduler is doing, and what it is waiting for. A section may have no lines.
- * @param isDcos whether the reader uses the DC/OS CLI
- */
-export function workSections(view: PublishedView, isDcos = false): readonly StatusSection[] {
+/** What is wrong, what the scheduler is doing, and what it is waiting for. A section may have no lines. */
+export function workSections(view: PublishedView): readonly StatusSection[] {
   return [
     { title: 'no quorum', lines: outageLines(view) },
-    { title: 'unreachable hosts', lines: markGoneLines(view, isDcos) },
     { title: 'problems', lines: view.members.flatMap(problemLines) },
     { title: 'in progress', lines: [...runningRecoveryLines(view), ...progressLines(view)] },
     { title: 'plans', lines: view.plans.filter(needsAttention).map(planLine) },

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { tarballId, writePin } from '../../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
-import { mayHaveForgottenVoters } from '../../../src/reconcile/recovery/forgotten-voters.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
 function changeSeats(world: RecoveryWorld, change: (seat: Seat) => Partial<Seat>): void {
@@ -165,7 +164,8 @@ describe('after a cancelled recovery has released a voter’s seat', () => {
     const { world, reconnect } = worldWithoutFirstSeat();
     for (const one of reconnect) one();
     world.until(() => world.isWhole(), 200, 1_000);
-    expect([world.record.epoch.number, mayHaveForgottenVoters(world.record)]).toEqual([1, false]);
+    const voters = world.record.seats.map(({ id }) => id).toSorted();
+    expect(world.record.epoch).toMatchObject({ number: 1, voters });
   });
 });
 
@@ -272,7 +272,11 @@ test('the loss bound includes a long time in which only Mesos could reach the me
   for (let minute = 0; minute < 60; minute += 1) world.step(60_000);
   world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
   world.run(5_000);
-  expect(world.last?.outlook).toMatchObject({ state: 'asking', message: expect.stringMatching(/up to 50m/) });
+  expect(world.last?.outlook).toMatchObject({
+    state: 'asking',
+    message: expect.stringMatching(/up to 1h/),
+    choices: [{ estimateMs: expect.closeTo(58.5 * 60_000, -5) }],
+  });
 });
 
 test('a restore keeps the old data if no disk could be read and archived', () => {

@@ -34,7 +34,7 @@ describe('evidence', () => {
   });
 
   test('an agent that returns without its disk counts as ended once the ports are closed', () => {
-    const world = new RecoveryWorld();
+    const world = new RecoveryWorld({ maxLossMs: 600_000 });
     for (const slot of ['etcd-1', 'etcd-2']) {
       world.end(slot, 'asserted', 'TASK_LOST');
       world.agentsGone.add(world.seat(slot).agentId);
@@ -98,7 +98,7 @@ describe('evidence', () => {
   });
 
   test('the fence command runs after --reseed-timeout, and only its success counts', () => {
-    const world = new RecoveryWorld({ hasFenceCommand: true, reseedTimeoutMs: 20_000 });
+    const world = new RecoveryWorld({ hasFenceCommand: true, reseedTimeoutMs: 20_000, maxLossMs: 120_000 });
     world.fenceProblem = 'exit code 1';
     world.cutOff('etcd-1', 'etcd-2');
     world.run(18_000);
@@ -156,7 +156,7 @@ describe('approval', () => {
     world.restartScheduler(3_600_000);
     world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
     world.run(10_000);
-    expectUntouched(world, 'asking', /up to 1h of writes/);
+    expectUntouched(world, 'asking', /an unknown number of writes/);
   });
 
   test('a second automatic recovery waits for --auto-reseed-interval', () => {
