@@ -13,7 +13,7 @@ import {
   WAIT_HINT,
 } from '../command-answers.ts';
 import type { Membership } from '../members/membership.ts';
-import { nameOf, type Pass, releaseOldDisk } from '../pass.ts';
+import { nameOf, type Pass } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { fatesOf, isReportedAlive } from '../recovery/fates.ts';
 import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/lifecycle.ts';
@@ -50,11 +50,7 @@ export interface RestoreCommand extends Approval {
   readonly replaces: number;
 }
 
-export type RecoveryCommand =
-  | RecoverCommand
-  | RestoreCommand
-  /** Destroys a volume that was kept for the operator after a recovery. */
-  | { readonly kind: 'discard-disk'; readonly seat: string; readonly by: string };
+export type RecoveryCommand = RecoverCommand | RestoreCommand;
 
 export function applyRecoveryCommand(
   record: ClusterRecord,
@@ -62,7 +58,6 @@ export function applyRecoveryCommand(
   context: CommandContext,
 ): AppliedCommand {
   return answerCommand(record, context, (pass, membership) => {
-    if (command.kind === 'discard-disk') return discardDisk(pass, command.seat, command.by);
     if (record.epoch.phase !== 'formed') return refused('the cluster has not formed yet', WAIT_HINT);
     if (isPaused(record, 'recovery')) return refused(PAUSED, 'Run etcd-mesos plan resume recovery first.');
     const contradiction = contradictionOf(pass);
@@ -196,18 +191,4 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
     `${unreachable.map(nameOf).join(' and ')} may still be running`,
     'Make sure that these hosts are switched off. Then pass each host to --host-off.',
   );
-}
-
-function discardDisk(pass: Pass, seat: string, by: string): CommandAnswer {
-  const { oldDisks, leaving, keptOldData } = pass.record;
-  pass.record.keptOldData = keptOldData.filter((id) => id !== seat);
-  const disk = oldDisks.find((one) => one.seat.id === seat);
-  if (disk === undefined) {
-    if (keptOldData.includes(seat)) return done('the old data will be deleted, and the member keeps running');
-    if (leaving.some((one) => one.seat.id === seat)) return already('the volume is being destroyed');
-    const known = [...oldDisks.map((one) => one.seat.id), ...keptOldData].join(', ') || 'none';
-    return refused(`${JSON.stringify(seat)} is not an old volume`, `Old volumes: ${known}.`);
-  }
-  releaseOldDisk(pass, disk, `discarded by ${by}`);
-  return done(`the old volume on ${disk.seat.hostname} will be destroyed`);
 }
