@@ -1,3 +1,4 @@
+import { hostPort, withoutBrackets } from '../../base/http-address.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
 import { DISCOVERY, discoveryDomainOf, vipOf } from '../../protocol/dns-names.ts';
 import {
@@ -75,10 +76,10 @@ const hostAndPort = (url: string): string => new URL(url).host;
 /** Returns `host:port`, using the agent's host name instead of its IP address if the name is known. */
 function dnsName(url: string, members: readonly PublishedMember[]): string {
   const { hostname, port } = new URL(url);
-  const host = hostname.replace(/^\[|\]$/g, '');
+  const host = withoutBrackets(hostname);
   // Match the port too, because several agents may share one IP address.
   const member = members.find(
     (entry) => entry.host === host && Object.values(entry.ports ?? {}).includes(Number(port)),
   );
-  return `${member?.hostname ?? hostname}:${port}`;
+  return hostPort(member?.hostname ?? host, Number(port));
 }

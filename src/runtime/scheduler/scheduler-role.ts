@@ -90,6 +90,7 @@ async function runWith(
   { log, wrapPorts, sandbox }: Pick<Parts, 'log' | 'wrapPorts'> & { readonly sandbox: string | undefined },
   signal: AbortSignal,
 ): Promise<void> {
+  const connectionsMax = fitConnections(API_CONNECTIONS_MAX, readOpenFilesLimit(), log);
   const etcd = await findEtcdFor(options);
   if (etcd !== null) {
     const { path, version, warnings } = etcd;
@@ -113,7 +114,7 @@ async function runWith(
     // Load the key that signs orders now, to detect an invalid key early. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
     await serve(
-      { options, log, wrapPorts, token, access, archive, fence, outputs, state, clock },
+      { options, log, wrapPorts, token, access, archive, fence, outputs, connectionsMax, state, clock },
       etcd,
       signal,
     );
@@ -145,6 +146,7 @@ interface Parts {
   readonly archive: ArchiveAccess | null;
   readonly fence: RecoveryPorts['fence'];
   readonly outputs: ProgramOutputs;
+  readonly connectionsMax: number;
   readonly state: SchedulerState;
   readonly clock: Clock;
 }
@@ -169,8 +171,7 @@ async function serve(
     build: `${VERSION} (${BUILD_ID})`,
   });
   const { listen, host } = await serverAddressOf(options);
-  const connectionsMax = fitConnections(API_CONNECTIONS_MAX, readOpenFilesLimit(), log);
-  const server = await startApiServer(front.app, { listen, port: options.port }, connectionsMax);
+  const server = await startApiServer(front.app, { listen, port: options.port }, parts.connectionsMax);
   try {
     const baseUrl = urlOf({ host, port: server.port });
     log.info('api listens', { address: listen, port: server.port, url: baseUrl });

@@ -59,6 +59,14 @@ describe('endpoints', () => {
     });
   });
 
+  test('have brackets around an agent’s name that is an IPv6 address', async () => {
+    const view = sampleView({
+      members: [sampleMember(0, { host: 'fd00::1', hostname: 'fd00::1' })],
+      endpoints: { client: ['http://[fd00::1]:31001'], peer: [] },
+    });
+    expect(await bodyOf(view, '/v1/endpoints/client')).toMatchObject({ dns: ['[fd00::1]:31001'] });
+  });
+
   test('keep the brackets of IPv6', async () => {
     const view = sampleView({
       members: [sampleMember(0, { host: 'fd00::1' })],
