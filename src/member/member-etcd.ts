@@ -24,6 +24,8 @@ export interface MemberEtcdOptions extends EtcdCommandOptions {
   /** Called for every etcd log line. */
   readonly etcdLog: (line: string) => void;
   readonly etcdVersion: EtcdVersion;
+  /** The limit of open files that etcd inherits, if there is one. */
+  readonly openFilesMax?: number | undefined;
 }
 
 /** How long etcd may take to shut down when its data directory is being replaced or the task is being killed. */
@@ -85,7 +87,10 @@ export class MemberEtcd {
     };
   }
 
-  status(): Pick<StatusDraft, 'etcd' | 'probe' | 'needsUser' | 'program' | 'portsTaken' | 'differs'> {
+  status(): Pick<
+    StatusDraft,
+    'etcd' | 'probe' | 'needsUser' | 'program' | 'portsTaken' | 'differs' | 'openFilesMax'
+  > {
     const { state, pid, restarts, lastExit, servesPeers } = this.process;
     const version = this.#options.etcdVersion.text;
     const wasStarted = state !== 'down' || lastExit !== null;
@@ -94,6 +99,7 @@ export class MemberEtcd {
       probe: this.#running?.monitor.probe() ?? null,
       needsUser: this.#running?.monitor.needsUser() ?? null,
       program: version,
+      openFilesMax: this.#options.openFilesMax,
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
     };

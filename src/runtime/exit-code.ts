@@ -33,6 +33,7 @@ const EXIT = {
   artifact: 9,
   /** An immutable option was changed. */
   frozen: 10,
+  fewOpenFiles: TASK_EXIT.fewOpenFiles,
   /** An unexpected error, which is a bug. */
   internal: 70,
 } as const;
@@ -91,6 +92,7 @@ const START_CODES: Readonly<Record<StartError['code'], ExitCode>> = {
   'order-key-missing': EXIT.state,
   'port-in-use': EXIT.cannotListen,
   'cannot-listen': EXIT.cannotListen,
+  'few-open-files': EXIT.fewOpenFiles,
   'launch-unusable': EXIT.badOptions,
   'artifact-unusable': EXIT.artifact,
 };

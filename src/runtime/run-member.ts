@@ -9,17 +9,24 @@ import type { EtcdClient } from '../etcd/port.ts';
 import { checkEtcd } from '../member/etcd-check.ts';
 import { etcdEnvironment } from '../member/etcd-command.ts';
 import { createFileVolume, type FileVolumeOptions } from '../member/file-volume.ts';
-import { listenForSchedulers, type MemberServer, MemberServerError } from '../member/http-server.ts';
+import {
+  CONNECTIONS_MAX,
+  listenForSchedulers,
+  type MemberServer,
+  MemberServerError,
+} from '../member/http-server.ts';
 import { createProcOrphans } from '../member/proc-orphans.ts';
 import type { JobWork } from '../member/recovery/job-runner.ts';
 import { createSupervisor, type Supervisor, type SupervisorOptions } from '../member/supervisor.ts';
 import { LAUNCH_VARIABLE, type Launch, launchSchema } from '../protocol/launch.ts';
+import { ETCD_OWN_FILES, OPEN_FILES_ADVICE } from '../protocol/open-files.ts';
 import { parsePublicOrderKey } from '../protocol/signature.ts';
 import { removeProgram, runsFromVolume, withEtcdVerified } from './artifact/program-on-volume.ts';
 import { withFailureLogs } from './log/failure-logs.ts';
 import { rotateLogs } from './log/log-rotation.ts';
 import { createLogger } from './log/logger.ts';
 import { createSystemClock } from './machine/clock.ts';
+import { fitConnections, readOpenFilesLimit } from './machine/open-files.ts';
 import { createProcesses } from './machine/processes.ts';
 import { StartError } from './start-error.ts';
 
@@ -38,6 +45,8 @@ export async function runMember(options: {
   const launch = readLaunch(environment[LAUNCH_VARIABLE]);
   const schedulerKey = parsePublicOrderKey(launch.schedulerKey);
   const log = createLogger({ level: 'info' }).child({ slot: launch.slot, task: launch.task });
+  const openFilesMax = readOpenFilesLimit();
+  assertEnoughFiles(openFilesMax);
   const clock = createSystemClock();
   const processes = withFailureLogs(createProcesses(), { directory: workDirectory, clock, log });
   const stop = new AbortController();
@@ -60,6 +69,7 @@ export async function runMember(options: {
     );
   }
   const hosts = listenHosts(launch.host, localAddresses());
+  const connectionsMax = fitConnections(CONNECTIONS_MAX, openFilesMax, log);
   const loadEtcdClient = createClientLoader(clock);
   const volume = createFileVolume(volumePath, volumeOptions(launch, workDirectory));
   let jobs: JobWork | null = null;
@@ -79,6 +89,7 @@ export async function runMember(options: {
     etcdVersion: version,
     warnings,
     listenHosts: hosts,
+    openFilesMax: Number.isFinite(openFilesMax) ? openFilesMax : undefined,
     workDirectory,
     environment: env,
   };
@@ -86,7 +97,7 @@ export async function runMember(options: {
   void rotateLogs({ directory: workDirectory, clock, log }, signal);
   const running = supervisor.run(signal);
   try {
-    const server = await serve(supervisor, running, { launch, hosts, log });
+    const server = await serve(supervisor, running, { launch, hosts, connectionsMax, log });
     await running;
     await server?.close();
     stop.signal.throwIfAborted();
@@ -94,6 +105,12 @@ export async function runMember(options: {
     stop.abort();
     await running;
   }
+}
+
+function assertEnoughFiles(openFilesMax: number): void {
+  if (openFilesMax > ETCD_OWN_FILES) return;
+  const message = `the limit of open files is ${openFilesMax}, but etcd needs ${ETCD_OWN_FILES} and one for each client`;
+  throw new StartError('few-open-files', message, { hint: `${OPEN_FILES_ADVICE}.` });
 }
 
 /** @param stop ends the task if the code cannot be loaded. The next task notices the damage and downloads it again. */
@@ -149,19 +166,24 @@ export function readLaunch(text: string | undefined): Launch {
 async function serve(
   supervisor: Supervisor,
   running: Promise<void>,
-  options: Pick<Parameters<typeof listenForSchedulers>[0], 'hosts' | 'log'> & { readonly launch: Launch },
+  options: Pick<Parameters<typeof listenForSchedulers>[0], 'hosts' | 'connectionsMax' | 'log'> & {
+    readonly launch: Launch;
+  },
 ): Promise<MemberServer | null> {
   await Promise.race([supervisor.ready, running]);
-  const { launch, hosts, log } = options;
+  const { launch, ...server } = options;
   try {
-    return await listenForSchedulers({ supervisor, hosts, port: launch.ports.supervisor, log });
+    return await listenForSchedulers({ ...server, supervisor, port: launch.ports.supervisor });
   } catch (error) {
     if (!(error instanceof MemberServerError)) throw error;
     const holder = supervisor.status().problem;
     const code = error.code === 'port-in-use' ? 'port-in-use' : 'cannot-listen';
     throw new StartError(code, holder === null ? error.message : `${error.message}; ${holder}`, {
       cause: error,
-      hint: 'Mesos allocated the port to this task. Check whether a process outside Mesos is using it.',
+      hint:
+        code === 'port-in-use'
+          ? 'Mesos allocated the port to this task. Check whether a process outside Mesos is using it.'
+          : 'The host needs the agent’s address, and 127.0.0.1 even if its network has only IPv6.',
     });
   }
 }

@@ -14,6 +14,8 @@ export class StartError extends CodedError<
   | 'order-key-missing'
   /** The configuration of a member's task is missing or invalid. */
   | 'launch-unusable'
+  /** The limit of open files is too low for etcd. */
+  | 'few-open-files'
   | 'port-in-use'
   | 'cannot-listen'
   /** The --archive path is not a directory. */

@@ -52,7 +52,7 @@ export function publishedViewOf(
     comparison: snapshot.comparison,
     recovery: recoveryOf(snapshot),
     blocked: [...snapshot.blocked],
-    warnings: warningsOf(snapshot, members),
+    warnings: warningsOf(snapshot, members, { scheduler: by.scheduler.url, master: masterUrlOf(mesos) }),
     plans: plansOf(snapshot, config.spec),
     uninstall: uninstallOf(snapshot),
     mesos: {

@@ -7,16 +7,23 @@ import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
 import { describeDifference } from '../members/data-comparison.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
 import { formatWarningsOf } from './format-warnings.ts';
+import { type ControlUrls, loopbackWarningsOf, openFilesWarningsOf } from './host-warnings.ts';
 import { recoveryWarningsOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 /** Returns warnings about conditions that could lead to a failure. */
-export function warningsOf(snapshot: SchedulerSnapshot, members: readonly PublishedMember[]): ViewWarning[] {
+export function warningsOf(
+  snapshot: SchedulerSnapshot,
+  members: readonly PublishedMember[],
+  urls: ControlUrls,
+): ViewWarning[] {
   const { record } = snapshot;
   return [
     ...storeWarnings(snapshot),
     ...(record === null ? [] : recoveryWarningsOf(record, snapshot.atMs)),
     ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
+    ...loopbackWarningsOf(members, urls),
+    ...openFilesWarningsOf(snapshot),
     ...quotaWarningsOf(members, snapshot.uncompactedMs),
     ...defectiveMembersOf(members),
     ...formatWarningsOf(members, snapshot.archive),

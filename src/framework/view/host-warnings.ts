@@ -1,0 +1,57 @@
+import { isLoopback } from '../../base/http-address.ts';
+import type { PublishedMember, ViewWarning } from '../../protocol/api/view.ts';
+import { ETCD_OWN_FILES, OPEN_FILES_ADVICE } from '../../protocol/open-files.ts';
+import type { SchedulerSnapshot } from './snapshot.ts';
+
+/* Warnings about how the members' hosts are set up. */
+
+export interface ControlUrls {
+  readonly scheduler: string;
+  /** The address that the leading master reports, or `null` if it is not known. */
+  readonly master: string | null;
+}
+
+/**
+ * Warns about loopback addresses in a cluster that seems to span several hosts. Mixed addresses do work if everything
+ * runs on one machine, so there is no warning while all members are healthy.
+ */
+export function loopbackWarningsOf(
+  members: readonly PublishedMember[],
+  { scheduler, master }: ControlUrls,
+): readonly ViewWarning[] {
+  const placed = members.flatMap(({ host, ...member }) => (host === null ? [] : [{ ...member, host }]));
+  if (placed.every(({ healthy }) => healthy)) return [];
+  const hasRemoteMember = placed.some(({ host }) => !isLoopback(host));
+  const hasRemoteMaster = master !== null && !isLoopbackUrl(master);
+  const messages = placed
+    .filter(({ host }) => isLoopback(host) && (hasRemoteMember || hasRemoteMaster))
+    .map(
+      ({ slot, hostname, host }) =>
+        `other hosts cannot reach ${slot}, because the agent ${hostname} has the loopback address ${host}. ` +
+        'Start that agent with --ip, or correct its name in /etc/hosts',
+    );
+  if (hasRemoteMember && isLoopbackUrl(scheduler)) {
+    messages.push(
+      `members on other hosts cannot download from the scheduler at the loopback address ${scheduler}. ` +
+        'Set --hostname and --listen',
+    );
+  }
+  return messages.map((message) => ({ code: 'loopback-address', message }));
+}
+
+const isLoopbackUrl = (url: string): boolean => isLoopback(URL.parse(url)?.hostname ?? '');
+
+/** The usual limit of a process whose limit nobody has chosen. */
+const FEW_OPEN_FILES = 1024;
+
+/** Warns about a low limit of open files. At the limit, etcd leaves new clients waiting and logs nothing. */
+export function openFilesWarningsOf({ record, observation }: SchedulerSnapshot): readonly ViewWarning[] {
+  return (record?.seats ?? []).flatMap(({ id, slot, hostname }) => {
+    const limit = observation?.members.get(id)?.status?.openFilesMax;
+    if (limit === undefined || limit > FEW_OPEN_FILES) return [];
+    const message =
+      `${slot} accepts only ${limit - ETCD_OWN_FILES} client connections, because ${hostname} limits it to ` +
+      `${limit} open files. ${OPEN_FILES_ADVICE}`;
+    return [{ code: 'few-open-files', message }];
+  });
+}
