@@ -47,7 +47,7 @@ export function register(command: Command): void {
           ? `${prettyJson(view)}\n`
           : renderStatus(view, paintFor(process.stdout, process.env), {
               explainsWarnings: flags.warnings === true,
-              warningsCommand: commandLineFor(flags.scheduler, 'status --warnings'),
+              commandLine: (words) => commandLineFor(flags.scheduler, words),
               ...(process.stdout.isTTY ? { columns: process.stdout.columns } : {}),
             });
       process.stdout.write(text);

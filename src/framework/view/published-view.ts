@@ -50,7 +50,7 @@ export function publishedViewOf(
     space: record?.space == null ? null : spaceWorkOf(record.space),
     archive: snapshot.archive,
     comparison: snapshot.comparison,
-    recovery: recoveryOf(snapshot),
+    recovery: recoveryOf(snapshot, config.spec),
     blocked: [...snapshot.blocked],
     warnings: warningsOf(snapshot, members, { scheduler: by.scheduler.url, master: masterUrlOf(mesos) }),
     plans: plansOf(snapshot, config.spec),

@@ -29,7 +29,7 @@ import { serverAddressOf } from './advertised-host.ts';
 import { createApiFront } from './api-front.ts';
 import { API_CONNECTIONS_MAX, type ApiServer, startApiServer } from './api-server.ts';
 import { readConfigFile } from './config-file.ts';
-import { fenceCommandOf } from './fence-command.ts';
+import { fenceCommandOf, powerCheckOf } from './host-commands.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
 import { probePort } from './port-probe.ts';
 import { createProgramOutputs, type ProgramOutputs } from './program-outputs.ts';
@@ -105,7 +105,11 @@ async function runWith(
   const clock = createSystemClock();
   const archive = await archiveAccessOf(options, clock);
   const outputs = createProgramOutputs(log);
-  const fence = options.fenceCommand === null ? null : await fenceCommandOf(options.fenceCommand);
+  const { fenceCommand, powerCheckCommand } = options;
+  const hostCommands = {
+    fence: fenceCommand === null ? null : await fenceCommandOf(fenceCommand, outputs),
+    checkPower: powerCheckCommand === null ? null : await powerCheckOf(powerCheckCommand, outputs),
+  };
   const state = await openSchedulerState(options, log);
   const ended = new AbortController();
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
@@ -114,7 +118,19 @@ async function runWith(
     // Load the key that signs orders now, to detect an invalid key early. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
     await serve(
-      { options, log, wrapPorts, token, access, archive, fence, outputs, connectionsMax, state, clock },
+      {
+        options,
+        log,
+        wrapPorts,
+        token,
+        access,
+        archive,
+        hostCommands,
+        outputs,
+        connectionsMax,
+        state,
+        clock,
+      },
       etcd,
       signal,
     );
@@ -144,7 +160,7 @@ interface Parts {
   readonly token: string | null;
   readonly access: MasterAccess;
   readonly archive: ArchiveAccess | null;
-  readonly fence: RecoveryPorts['fence'];
+  readonly hostCommands: Pick<RecoveryPorts, 'fence' | 'checkPower'>;
   readonly outputs: ProgramOutputs;
   readonly connectionsMax: number;
   readonly state: SchedulerState;
@@ -225,7 +241,7 @@ async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
 }
 
 function portsOf(
-  { options, log, access, archive, fence, state, clock }: Parts,
+  { options, log, access, archive, hostCommands, state, clock }: Parts,
   schedulerUrl: string,
   transports: { readonly memberTransport: HttpTransport; readonly masterTransport: HttpTransport },
 ): ActiveSchedulerOptions['ports'] {
@@ -244,7 +260,7 @@ function portsOf(
     recovery: {
       schedulerUrl,
       probe: probePort,
-      fence,
+      ...hostCommands,
       initialSnapshot: initialSnapshotOf(options, { transport: memberTransport, clock }),
     },
   };
