@@ -50,6 +50,7 @@ test.for<[string, Partial<RecoveryOutlook>, string]>([
   ['approval is needed', { state: 'asking', members: OUTLOOK.members.slice(0, 1) }, 'recover'],
   ['a recovery is running', { state: 'recovering' }, 'plan show recovery'],
   ['the scheduler would refuse a recovery', { mayRecover: false }, 'status --direct'],
+  ['the archive is being read', { choices: [], isReadingArchive: true }, 'recover --host-off agent-1'],
   ['there is no data to recover', { choices: [] }, 'status --direct'],
 ])('if %s, the next command is one that works', ([, outlook, command]) => {
   expect(commandOf(screenOf(outlook, { archive: null })).join(' ')).toMatch(

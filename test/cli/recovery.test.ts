@@ -86,6 +86,13 @@ describe('recover', () => {
     ]);
   });
 
+  test('waits for an archive that is still being read, instead of calling it missing', async () => {
+    const reading = viewWith({ outlook: { ...OUTLOOK, choices: [], isReadingArchive: true } });
+    const views = [reading, reading];
+    const result = await run('recover --host-off agent-1 --yes', '', () => views.pop() ?? outage);
+    expect(result).toMatchObject({ code: 0, stdout: expect.stringMatching(/^reading the archive\n/) });
+  });
+
   test('does not approve a loss that has grown while the question was open', async () => {
     let boundMs = 0;
     const result = await run('recover --host-off agent-1', 'y\n', () => {

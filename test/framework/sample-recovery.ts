@@ -16,6 +16,7 @@ export const OUTLOOK: RecoveryOutlook = {
   knownRevision: '120',
   authentication: false,
   archiveRead: false,
+  isReadingArchive: false,
   mayRecover: true,
   members: [
     { slot: 'etcd-0', hostname: 'agent-0', agentId: 'S0', fate: 'present', evidence: 'it responds' },

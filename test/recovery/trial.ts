@@ -19,6 +19,8 @@ import { type Hosts, hostsOf } from './hosts.ts';
 const ENVIRONMENT = {
   ETCD_MESOS_ARTIFACT: 'checkout',
   ETCD_MESOS_RESEED_TIMEOUT: '10s',
+  // The bound lasts until the hosts are marked gone or reinstalled, which is slow on a busy machine.
+  ETCD_MESOS_AUTO_RESEED_MAX_LOSS: '2m',
   ETCD_MESOS_AUTO_RESEED_INTERVAL: '0s',
   // Tests hold a recovery at its `fetch` step by withholding agents.
   ETCD_MESOS_PREPARE_TIMEOUT: '5m',

@@ -5,6 +5,8 @@ import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/ou
 import { fateLines, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
 import { statusLine } from '../../protocol/status/phrase.ts';
 import { describeLoss, verdictOf } from '../../protocol/status/recovery-status.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { connect } from '../common/scheduler-flags.ts';
@@ -50,9 +52,9 @@ export function register(command: Command): void {
 
 async function recover(flags: Flags): Promise<void> {
   const client = await connect(flags);
-  const view = await client.view();
-  const outlook = outlookIn(view);
   const stream = previewStream(flags);
+  const view = flags.source === 'disks' ? await client.view() : await viewWithArchive(client, stream);
+  const outlook = outlookIn(view);
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   const choice = choose(outlook, flags.source);
   const { source, loss } = choice;
@@ -72,6 +74,23 @@ async function recover(flags: Flags): Promise<void> {
   const later = await client.view();
   assertUnchanged(choice, outlookIn(later), later.atMs - view.atMs);
   await approve(client, flags, { path: '/v1/recover', body: { outage: outlook.outage, source } });
+}
+
+const ARCHIVE_POLL_MS = 500;
+const ARCHIVE_POLLS_MAX = 240;
+
+/** Waits until the scheduler has read the archive, or has failed to. Until then, the choices are incomplete. */
+async function viewWithArchive(client: SchedulerClient, stream: NodeJS.WriteStream): Promise<PublishedView> {
+  const clock = createSystemClock();
+  for (let polls = 0; polls < ARCHIVE_POLLS_MAX; polls += 1) {
+    const view = await client.view();
+    if (!outlookIn(view).isReadingArchive) return view;
+    if (polls === 0) stream.write('reading the archive\n');
+    await clock.sleep(ARCHIVE_POLL_MS);
+  }
+  throw new RecoveryCommandError('no-source', 'the archive is still being read', {
+    hint: 'Try again in a moment. To recover without the archive, add --source disks.',
+  });
 }
 
 /** The choices in a view may be this much older than the view. */

@@ -1,7 +1,7 @@
 import { type RestorePreview, restorePreviewSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
-import { parseTarget, timeText } from '../../runtime/restore/run-restore.ts';
+import { distanceText, parseTarget, timeText } from '../../runtime/restore/run-restore.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { connect } from '../common/scheduler-flags.ts';
@@ -10,8 +10,9 @@ import { type ApprovalFlags, approve, assertHostsOff, previewStream, printConseq
 import { RecoveryCommandError } from './recovery-error.ts';
 
 const CONSEQUENCE =
-  'All members will be stopped, and clients will get errors until the restore has finished. The members’ current ' +
-  'data is archived first. The revision is then raised, so watching clients must read their keys again.';
+  'The backup is read and checked first. Then all members will be stopped, and clients will get errors until the ' +
+  'restore has finished. The members’ current data is archived before it is replaced. The revision is then raised, ' +
+  'so watching clients must read their keys again.';
 const AUTHENTICATION =
   'etcd authentication is enabled, but was probably disabled at that point. In that case, the restore is cancelled ' +
   'after the members have been stopped, unless you add --allow-no-authentication.';
@@ -55,12 +56,14 @@ function previewLines(
   // Restoring to the current epoch's `head` keeps the members' data, because that data is archived first.
   const isLatest = point.epoch === epoch && parseTarget(point.target).kind === 'head';
   const time = atMs === null ? '' : ` of ${timeText(atMs)}`;
+  const distance = distanceText(point.target, atMs);
   return [
     statusLine(
       'cluster',
       `${view.framework.name}, epoch ${epoch}, revision ${current === 0n ? 'unknown' : current}`,
     ),
     statusLine('back to', `epoch ${point.epoch}, revision ${revision}${time}`),
+    ...(distance === null ? [] : [statusLine(null, distance)]),
     isLatest
       ? statusLine('discards', 'only writes that are neither in the archive nor on a remaining disk')
       : statusLine(

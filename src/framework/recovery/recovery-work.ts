@@ -19,7 +19,7 @@ import type { Archiving } from '../archiving/archiving.ts';
 import { storeFinalFull } from '../archiving/final-full.ts';
 import type { Monitor } from '../view/monitor.ts';
 import { probeAddresses } from './address-probe.ts';
-import { findArchiveEnd, requireArchive } from './archive-queries.ts';
+import { requireArchive, surveyFor } from './archive-queries.ts';
 import type { RecoveryPorts } from './recovery-ports.ts';
 import { RequestedWork, type Work } from './requested-work.ts';
 import type { Tickets } from './tickets.ts';
@@ -96,7 +96,7 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
       const isStillDue = async (seat: Seat, signal: AbortSignal): Promise<boolean> =>
         (await probeAddresses(parts, seat, epoch.clusterId, signal)) !== 'answers' && isRecent(passedAtMs);
       fences.follow(fence.map((seat) => ({ ...of(seat), work: fencing(parts, seat, isStillDue) })));
-      surveys.follow(survey === null ? [] : [{ id: survey, version, work: surveying(parts) }]);
+      surveys.follow(survey === null ? [] : [{ id: survey, version, work: surveying(parts, pass) }]);
       files.follow(
         file === null
           ? []
@@ -179,12 +179,13 @@ function fencing(
   };
 }
 
-function surveying({ archiving, clock }: RecoveryWorkParts): Work<Surveyed> {
+function surveying({ archiving, clock }: RecoveryWorkParts, pass: RecoveryPass): Work<Surveyed> {
   return async (publish, signal) => {
+    const survey = surveyFor(pass, clock);
     for (let failures = 0; !signal.aborted; ) {
       try {
         const writeProblem = await problemOf(archiving.flush(signal));
-        const end = await findArchiveEnd(await archiving.open(signal), signal);
+        const end = await survey(await archiving.open(signal), signal);
         publish(writeProblem === null ? end : { ...end, writeProblem });
         failures = writeProblem === null ? 0 : failures + 1;
       } catch (error) {

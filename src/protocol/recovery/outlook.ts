@@ -31,6 +31,8 @@ export const outlookSchema = z.object({
   authentication: z.boolean(),
   /** Whether the archive has been read, so that `choices` includes what it offers. */
   archiveRead: z.boolean().default(false),
+  /** Whether the archive is being read, and no attempt has failed yet. */
+  isReadingArchive: z.boolean().default(false),
   /** Whether the scheduler would accept an approval that confirms all unreachable hosts as off. */
   mayRecover: z.boolean().default(true),
   members: z.array(

@@ -27,11 +27,11 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   const paused = view.members.find((member) => member.paused !== null);
   if (paused !== undefined && outlook.state === 'waiting')
     return { advice: 'The quorum may need a paused member:', command: `pod resume ${paused.slot}` };
-  const hasSource = outlook.choices.length > 0 || (view.archive !== null && !outlook.archiveRead);
+  const hasSource = outlook.choices.length > 0 || outlook.isReadingArchive;
   if (!outlook.mayRecover || !hasSource) {
     const master = view.mesos.master === null ? '' : ` --master ${quote(view.mesos.master)}`;
     const reason = outlook.mayRecover
-      ? 'There is nothing to recover from until a member’s host is back.'
+      ? 'There is nothing to recover from until a member’s host or the archive is back.'
       : 'No recovery can start yet.';
     return {
       advice: `${reason} To ask the members directly, best from another network:`,
@@ -39,6 +39,8 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
     };
   }
   const first = view.mesos.subscribed ? '' : 'Bring a Mesos master back first. ';
+  const isArchiveBroken = view.archive !== null && !outlook.archiveRead && !outlook.isReadingArchive;
+  const source = isArchiveBroken ? ['--source disks'] : [];
   const hosts = unreachableHostsOf(outlook);
   const condition =
     hosts.length === 0
@@ -46,8 +48,8 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
       : 'Unreachable members may be serving clients behind a broken network. If their hosts come back, nothing is ' +
         'lost. Otherwise make sure that they are off, and run this. Their agents can still return later.';
   return {
-    advice: `${first}${condition} It shows a preview and asks:`,
-    command: ['recover', ...hosts.map(hostOffOption)].join(' '),
+    advice: `${first}${isArchiveBroken ? 'If you can, repair the archive first. ' : ''}${condition} It shows a preview and asks:`,
+    command: ['recover', ...source, ...hosts.map(hostOffOption)].join(' '),
   };
 }
 

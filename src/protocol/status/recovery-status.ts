@@ -130,6 +130,3 @@ export function runningRecoveryLines({ recovery: { running, last } }: PublishedV
     ...jobs.map((job) => statusLine(job.slot, describeJob(job))),
   ];
 }
-
-export { outageLines } from './outage-status.ts';
-export const markGoneLines = (_view: PublishedView, _isDcos: boolean): readonly StatusLine[] => [];

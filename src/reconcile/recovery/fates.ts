@@ -5,7 +5,7 @@ import { consequencesOf } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
 import type { MemberView } from '../observation.ts';
-import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
 
 /*
  * Determines the state ("fate") of each member while the cluster has no quorum. Three separate questions matter: does
@@ -183,15 +183,4 @@ export function mayRunUnseen({ fate }: MemberFate): boolean {
 
 export function seatIdsOf(fates: readonly MemberFate[]): readonly string[] {
   return fates.map(({ seat }) => seat.id);
-}
-
-/** Whether the member is certainly a voter: it cannot be a learner, and it cannot have been removed. */
-export function isCertainVoter(pass: Pass, seat: DraftSeat): boolean {
-  const { intent } = pass.record;
-  if (intent?.add?.seat === seat.id || (intent?.committed === true && intent.remove?.seat === seat.id))
-    return false;
-  if (seat.lost !== null || freshStatus(pass, seat)?.probe?.isLearner === true) return false;
-  const mayBeLearner = (other: DraftSeat): boolean =>
-    other !== seat && other.data?.started === true && other.id !== intent?.add?.seat;
-  return !seatsOf(pass, seat.slot).some(mayBeLearner);
 }

@@ -1,4 +1,5 @@
 import { formatAge } from '../../base/duration.ts';
+import { untestedOf } from '../../protocol/etcd-versions.ts';
 import type { Outage, WriteLoss } from '../../protocol/record/recovery.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
@@ -56,8 +57,13 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   const [best] = choicesOf(pass, fates);
   if (best === undefined) {
     const archive =
-      pass.seen.archive === null ? 'no archive is configured' : 'the archive has no full backup';
-    return { state: 'stuck', message: `no member’s disk can be read, and ${problem ?? archive}` };
+      pass.seen.archive === null ? 'no archive is configured' : 'the archive has no usable full backup';
+    const [untested] = fates.flatMap(({ status }) => untestedOf(status?.program ?? null) ?? []);
+    const disks =
+      untested === undefined
+        ? 'no member’s disk can be read'
+        : `the members’ data has an unknown format (${untested})`;
+    return { state: 'stuck', message: `${disks}, and ${problem ?? archive}` };
   }
   const loss = due.length === 0 ? best.loss : lossAfterFencing(pass, best.loss);
   const objection = problem ?? unstoredRevisionsOf(pass) ?? objectionToActingAlone(pass, fates, loss);

@@ -51,6 +51,8 @@ export interface ArchiveEnd {
   readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
   /** Set if the archive accepts no writes. The archive may then lack revisions that the scheduler has buffered. */
   readonly writeProblem?: string;
+  /** Set if a restore that has not stopped the members yet could not be completed. */
+  readonly pointProblem?: string;
 }
 
 export interface RecoveryObservation {

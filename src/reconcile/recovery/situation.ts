@@ -3,7 +3,7 @@ import { isLaunching } from '../members/timeouts.ts';
 import { block, type Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
 import { contradictionOf, mayBeApproved } from './lost-quorum.ts';
-import { archiveEndOf } from './sources.ts';
+import { archiveEndOf, archiveProblemOf, isArchiveUnread } from './sources.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
 /** What the scheduler is doing about a lost quorum, or why it is doing nothing. */
@@ -39,6 +39,7 @@ export function publishSituation(
     knownRevision: knownRevisionOf(pass),
     authentication,
     archiveRead: archiveEndOf(pass) !== null,
+    isReadingArchive: isArchiveUnread(pass) && archiveProblemOf(pass) === null,
     mayRecover: contradictionOf(pass) === null && mayBeApproved(pass, fates),
     members: fates.map(({ seat, fate, evidence }) => ({
       slot: seat.slot,

@@ -1,9 +1,11 @@
 import { formatAge } from '../../base/duration.ts';
+import { untestedOf } from '../../protocol/etcd-versions.ts';
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { Recovery, WriteLoss } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
 import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
+import { isTooOldForRecovery } from '../versions/older-supervisors.ts';
 import type { MemberFate } from './fates.ts';
 import { earlierDiskChoices } from './old-sources.ts';
 import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
@@ -131,7 +133,8 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
 /** With a separate WAL volume, `data-missing` may mean that only the log is gone. The database is then usable. */
 function mayHoldData({ seat, hasDisk, fate, status }: MemberFate): boolean {
   // An older supervisor cannot read its disk for a recovery, and replacing it would destroy its sandbox.
-  if (seat.storage === 'sandbox' && status !== null && status.recovery === undefined) return false;
+  if (seat.storage === 'sandbox' && status !== null && isTooOldForRecovery(status)) return false;
+  if (untestedOf(status?.program ?? null) !== null) return false;
   return fate === 'silent' || (hasDisk && (status?.dataProblem !== 'data-missing' || seat.wal !== null));
 }
 

@@ -1,4 +1,6 @@
-import { readFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { readFile, rename } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { fenceCommandOf, powerCheckOf } from '../../../src/runtime/scheduler/host-commands.ts';
 import { never } from '../../backup/sample-log.ts';
@@ -52,4 +54,20 @@ describe('--power-check-command', () => {
   ] as const)('confirms nothing with `%s`', async ([body, problem]) => {
     await expect(check(body)).rejects.toThrow(problem);
   });
+});
+
+test.for([
+  ['ipmi', 'ipmitool', 'Chassis Power is off', 'off'],
+  ['ipmi', 'ipmitool', 'Chassis Power is on', 'on'],
+  ['ipmi', 'ipmitool', '', 'unknown'],
+  ['aws-ec2', 'aws', 'terminated\tstopped', 'off'],
+  ['aws-ec2', 'aws', 'terminated\trunning', 'on'],
+  ['aws-ec2', 'aws', 'stopping', 'unknown'],
+  ['aws-ec2', 'aws', '', 'unknown'],
+] as const)('the example %s answers for `%s` printing "%s": %s', async ([example, tool, printed, answer]) => {
+  const fake = await script(`echo '${printed}'`);
+  await rename(fake, join(dirname(fake), tool));
+  const program = join(import.meta.dirname, '../../../examples/power-check', example);
+  const options = { env: { PATH: dirname(fake) }, encoding: 'utf8' } as const;
+  expect(execFileSync(program, ['agent-1', 'S1'], options)).toBe(`${answer}\n`);
 });
