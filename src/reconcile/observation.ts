@@ -55,6 +55,7 @@ export interface RecoverySpec {
   /** How long a recovery waits for more members before it continues without them (`--prepare-timeout`). Default 30 s. */
   readonly prepareTimeoutMs: number;
   readonly hasFenceCommand: boolean;
+  readonly hasPowerCheck: boolean;
 }
 
 /**

@@ -61,6 +61,7 @@ export function schedulerConfigOf(
         reseedTimeoutMs: options.reseedTimeoutMs,
         prepareTimeoutMs: options.prepareTimeoutMs,
         hasFenceCommand: options.fenceCommand !== null,
+        hasPowerCheck: options.powerCheckCommand !== null,
       },
     },
     artifact: member.artifact,
