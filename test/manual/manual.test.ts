@@ -52,8 +52,8 @@ async function newUser(directory: string, toolchain: (typeof TOOLCHAINS)[number]
   const inherited = Object.entries(process.env).filter(([name]) => INHERITED.test(name));
   const env = Object.fromEntries(inherited.map(([name, value = '']) => [name, value]));
   await shell('npm install --no-audit', { cwd: tools, env: { ...env, PATH: process.env['PATH'] ?? '' } });
-  // These two would change the machine.
-  for (const name of ['apt-get', 'systemctl']) symlinkSync('/bin/true', join(tools, 'bin', name));
+  // The real one would change the machine.
+  symlinkSync('/bin/true', join(tools, 'bin/apt-get'));
   for (const name of ['etcd', 'etcdctl']) symlinkSync(findProgram(name) ?? '', join(tools, 'bin', name));
   await promisify(execFile)('git', ['clone', '--quiet', ROOT, cwd]);
   const folders = [`${prefix}/bin`, `${tools}/bin`, `${tools}/node_modules/.bin`, '/usr/bin', '/bin'];
