@@ -34,6 +34,7 @@ import { listKeptData, noteOldData } from './recovery/old-data-proofs.ts';
 import { tendOldDisks } from './recovery/old-disks.ts';
 import { recover } from './recovery/recover.ts';
 import { recordVoters } from './recovery/voters.ts';
+import { rulesOf } from './recovery-kinds.ts';
 import { compactExpired } from './space/compaction.ts';
 import { maintainSpace } from './space/space.ts';
 import { rollOut } from './updates/rollout.ts';
@@ -106,7 +107,7 @@ function decideDuringRecovery(pass: Pass, membership: Membership | null): Decisi
 function decideUninstall(pass: Pass): Decision {
   const membership = membershipOf(pass);
   const { recovery } = pass.record;
-  if (recovery !== null && recovery.kind !== 'initial-snapshot') cancelRecovery(pass, recovery, REASON);
+  if (recovery !== null && rulesOf(recovery).hasOldCluster) cancelRecovery(pass, recovery, REASON);
   const givenUp = continueUninstall(pass);
   updateNameTasks(pass, membership);
   return decisionOf(pass, { actions: pass.actions, membership, givenUp });

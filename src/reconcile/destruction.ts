@@ -8,6 +8,7 @@ import { isServing, memberOf } from './members/membership.ts';
 import type { Stray } from './observation.ts';
 import { type Facts, freshStatus, slotIndexOf } from './pass.ts';
 import { isEveryVoterHealthy } from './quorum.ts';
+import { rulesOf } from './recovery-kinds.ts';
 
 /*
  * The only place that permits the destruction of a member's data (invariant E4). Permission needs a proof that holds at
@@ -119,7 +120,7 @@ function preserves(report: RecoveryReport, revision: string): boolean {
 
 /** A restore archives the members' data before it replaces the data, unless no disk can be read. */
 export function hasArchivedDisks({ kind, members }: Pick<RecoveryReport, 'kind' | 'members'>): boolean {
-  return kind === 'restore' && members.some(({ log }) => log?.last != null);
+  return rulesOf({ kind }).steps.includes('archive-disks') && members.some(({ log }) => log?.last != null);
 }
 
 function reportOf({ recoveries }: ClusterRecord, epoch: number): RecoveryReport | undefined {

@@ -1,6 +1,6 @@
 import type { Job, JobResult } from '../../protocol/recovery/jobs.ts';
 import { type DraftSeat, nameOf, order, type Pass } from '../pass.ts';
-import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
+import { isTooOldForRecovery, withCurrentSupervisor } from '../versions/older-supervisors.ts';
 import { liveStatus } from './fates.ts';
 import { killTask } from './fencing.ts';
 
@@ -18,7 +18,8 @@ export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, j
   const status = liveStatus(pass, seat);
   if (status === null)
     return { state: 'absent', problem: `${nameOf(seat)}: its supervisor is not responding` };
-  if (status.recovery === undefined) return { state: 'stalled', problem: replaceSupervisor(pass, seat) };
+  if (status.recovery === undefined || isTooOldForRecovery(status))
+    return { state: 'stalled', problem: replaceSupervisor(pass, seat) };
   const known = status.recovery.job?.id === id ? status.recovery.job : null;
   if (known?.state === 'done' && known.result?.kind === job.kind) {
     return { state: 'done', result: known.result as Extract<JobResult, { kind: J['kind'] }> };

@@ -6,18 +6,19 @@ import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, everySeatOf, isSurplus, nameOf, type Pass, seatById } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
+import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 import { runJob } from './jobs.ts';
-import { countStall, enterStep, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
+import { countStall, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
 import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
 import { candidatesOf, mayFound } from './new-seats.ts';
 import { maySkipDisk, sourceOf } from './old-source-choice.ts';
-import { cancelled, recovering, type StepResult } from './situation.ts';
+import { cancelled, recovering } from './situation.ts';
 import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The later steps of a recovery: one member builds the data file, the others fetch it, and all write their drafts. */
 
-export function buildFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+export function buildFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const source = sourceOf(pass, recovery);
   if (recovery.builder?.earlierEpoch !== undefined && source?.builder?.earlierEpoch === undefined) {
     startNextAttempt(pass, recovery);
@@ -38,7 +39,7 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
   // failure.
   const anyone = candidates[(recovery.attempt - 1) % candidates.length];
   recovery.builder ??= source.builder ?? (anyone === undefined ? null : { seat: anyone.id, fromDisk: false });
-  if (recovery.builder === null) return stalled(pass, recovery, 'waiting for a member to be launched');
+  if (recovery.builder === null) return stalled('waiting for a member to be launched');
   const seat = builderOf(pass, recovery);
   if (seat === undefined || liveStatus(pass, seat) === null) return awaitBuilder(pass, recovery, fates);
   const raiseAbove = lossOfRecovery(pass, recovery).kind === 'complete' ? null : knownRevisionOf(pass);
@@ -50,15 +51,14 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
   if (outcome.state === 'running') return recovering(`${nameOf(seat)} is building the data file`);
   if (outcome.state === 'done') {
     recovery.file = outcome.result.file;
-    enterStep(pass, recovery, 'fetch');
-    return 'next';
+    return 'done';
   }
   const isDisk = source.builder !== null;
   if (outcome.state !== 'unusable') {
     const message = `building the data file on ${outcome.problem}`;
+    if (rulesOf(recovery).onStall === 'cancel') return stalled(message);
     if (!countStall(pass, recovery)) return recovering(message);
-    if (isDisk ? !maySkipDisk(pass, recovery) : recovery.kind === 'restore')
-      return { state: 'asking', message };
+    if (isDisk && !maySkipDisk(pass, recovery)) return { state: 'asking', message };
   }
   if (isDisk || outcome.state === 'unusable')
     recovery.rejected.push({ source: source.id, problem: outcome.problem });
@@ -73,12 +73,7 @@ function builderOf(pass: Pass, { builder }: Recovery): DraftSeat | undefined {
   return everySeatOf(pass).find(({ id }) => id === builder?.seat);
 }
 
-/** Keeps waiting. Only a restore is cancelled after a timeout, because it must not keep a healthy cluster stopped. */
-export function stalled(pass: Pass, recovery: Recovery, message: string): StepResult {
-  return countStall(pass, recovery) && recovery.kind === 'restore' ? cancelled(message) : recovering(message);
-}
-
-function awaitBuilder(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+function awaitBuilder(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const seat = builderOf(pass, recovery);
   const fromDisk = recovery.builder?.fromDisk === true || recovery.builder?.earlierEpoch !== undefined;
   const isGone = fromDisk
@@ -91,7 +86,7 @@ function awaitBuilder(pass: Pass, recovery: Recovery, fates: readonly MemberFate
   return 'next';
 }
 
-export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const { file } = recovery;
   assert(file !== null, 'the data file is built before it is fetched');
   const objection = objectionToFile(pass, recovery, file);
@@ -121,27 +116,23 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   const { size } = pass.record;
   const message = `${ready.length} of ${size} members have the data file`;
   if (ready.length === 0 && !isDownloading) return awaitFounder(pass, recovery, builder, message);
-  if (pass.seen.mesos.subscribed || recovery.kind === 'restore') recovery.waitedMs += pass.seen.elapsedMs;
+  if (pass.seen.mesos.subscribed || rulesOf(recovery).onStall === 'cancel')
+    recovery.waitedMs += pass.seen.elapsedMs;
   const isWorthWaiting = isDownloading || recovery.waitedMs < pass.spec.recovery.prepareTimeoutMs;
   if (ready.length < size && isWorthWaiting) return recovering(message);
   const reliable = ready.filter(({ id }) => !recovery.failedSeats.includes(id));
   recovery.founders = (reliable.length > 0 ? reliable : ready).map(({ id }) => id);
-  enterStep(pass, recovery, 'write-drafts');
-  return 'next';
+  return 'done';
 }
 
 /** If only surplus members of a scale-down are left and no other seat is found, the builder founds the epoch alone. */
-function awaitFounder(pass: Pass, recovery: Recovery, builder: DraftSeat, message: string): StepResult {
+function awaitFounder(pass: Pass, recovery: Recovery, builder: DraftSeat, message: string): StepOutcome {
   const mayStandIn =
-    recovery.kind === 'quorum-loss' &&
-    isSurplus(pass, builder.slot) &&
-    mayFound(builder) &&
-    pass.record.seats.includes(builder);
-  if (!mayStandIn) return stalled(pass, recovery, message);
+    isSurplus(pass, builder.slot) && mayFound(builder) && pass.record.seats.includes(builder);
+  if (!mayStandIn) return stalled(message);
   if (!countStall(pass, recovery)) return recovering(message);
   recovery.founders = [builder.id];
-  enterStep(pass, recovery, 'write-drafts');
-  return 'next';
+  return 'done';
 }
 
 /** Returns why an operator must approve the finished data file, or `null` if no approval is needed. */
@@ -154,7 +145,7 @@ function objectionToFile(pass: Pass, recovery: Recovery, file: DataFile): Object
 
 const FORGIVEN_ATTEMPTS = 3;
 
-export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const { file, attempt, token } = recovery;
   assert(file !== null, 'the data file is built before the drafts are written');
   const seats = recovery.founders.flatMap((id) => seatById(pass, id) ?? []);

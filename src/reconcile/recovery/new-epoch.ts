@@ -7,6 +7,7 @@ import { needsOperator } from '../destruction.ts';
 import { consequencesOf, reinstateSeat } from '../losses.ts';
 import { type DraftSeat, isSurplus, nameOf, type Pass, retire, setAside } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
+import { rulesOf } from '../recovery-kinds.ts';
 import { isAboutToReturn, type MemberFate } from './fates.ts';
 import { closeRecovery, nextEpochOf } from './lifecycle.ts';
 import { whoMayStillRun } from './lost-quorum.ts';
@@ -104,7 +105,7 @@ function parentOf(
   recovery: Recovery,
   { revision }: DataFile,
 ): { epoch: number; revision: string } | null {
-  if (recovery.kind === 'initial-snapshot') return null;
+  if (!rulesOf(recovery).hasOldCluster) return null;
   const archived = sourceSeatOf(recovery) === null ? archiveEndOf(pass)?.newestEpoch : undefined;
   return {
     epoch: recovery.point?.epoch ?? recovery.builder?.earlierEpoch ?? archived ?? pass.record.epoch.number,

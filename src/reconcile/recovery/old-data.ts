@@ -3,17 +3,18 @@ import type { MemberEvidence, Recovery } from '../../protocol/record/recovery.ts
 import type { LogReading } from '../../protocol/recovery/jobs.ts';
 import { isDown } from '../cluster/disruption.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
+import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import type { MemberFate } from './fates.ts';
 import { killSilent, killTask, mayRestart } from './fencing.ts';
 import { PROBLEM_LENGTH_MAX, runJob } from './jobs.ts';
-import { countStall, enterStep, jobIdOf } from './lifecycle.ts';
-import { cancelled, recovering, type StepResult } from './situation.ts';
+import { countStall, jobIdOf } from './lifecycle.ts';
+import { cancelled, recovering } from './situation.ts';
 import { type ReadDisk, rankedDisks, withoutCorrupt } from './sources.ts';
 import { isQuorum, possibleVotersOf } from './voters.ts';
 
 /* The first steps of a recovery: stop the old members, read their logs and, for a restore, archive their data. */
 
-export function readLogs(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
+export function readLogs(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const unread = recovery.members.flatMap((member) => {
     const fate = fates.find(({ seat }) => seat.id === member.seat);
     if (member.missing || member.log !== null || fate === undefined) return [];
@@ -23,20 +24,19 @@ export function readLogs(pass: Pass, recovery: Recovery, fates: readonly MemberF
     else return [{ member, fate, problem: outcome.state === 'running' ? null : outcome.problem }];
     return [];
   });
-  if (unread.length === 0) {
-    enterStep(pass, recovery, recovery.kind === 'restore' ? 'archive-disks' : 'build');
-    return 'next';
-  }
+  if (unread.length === 0) return 'done';
   killSilent(
     pass,
     unread.map(({ fate }) => fate),
   );
-  const stalled = unread.find(({ problem }) => problem !== null);
-  if (stalled?.problem == null) return recovering('stopping the members and reading their logs');
-  const { member, fate, problem } = stalled;
+  const stuck = unread.find(({ problem }) => problem !== null);
+  if (stuck?.problem == null) return recovering('stopping the members and reading their logs');
+  const { member, fate, problem } = stuck;
   if (fate.fate === 'gone') return cancelled(`${nameOf(member)} was lost too`);
-  if (!countStall(pass, recovery)) return recovering(`reading the members’ logs; ${problem}`);
-  if (fate.status === null || recovery.kind === 'restore') return cancelled(problem);
+  const message = `reading the members’ logs; ${problem}`;
+  if (rulesOf(recovery).onStall === 'cancel') return stalled(message);
+  if (!countStall(pass, recovery)) return recovering(message);
+  if (fate.status === null) return cancelled(problem);
   // The disk may hold the latest writes, so only an operator can decide to do without it.
   if (recovery.by === null) return { state: 'asking', message: `cannot read the log of ${problem}` };
   skipDisk(pass, member, fate.seat, problem);
@@ -58,7 +58,7 @@ function checkedAgainstFloor({ last, damage }: LogReading, { seat, status }: Mem
 }
 
 /** Archives the stopped members' data, so that a restore can be undone. Any failure cancels the restore. */
-export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
+export function archiveDisks(pass: Pass, recovery: Recovery): StepOutcome {
   const failed = (problem: string) => cancelled(`the members’ data could not be archived: ${problem}`);
   const seat = seatById(pass, diskToArchive(pass, recovery)?.seat ?? '');
   if (seat !== undefined) {
@@ -67,10 +67,8 @@ export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
     const outcome = runJob(pass, seat, id, { kind: 'build', source, raiseAbove: null });
     const message = `archiving the data of ${nameOf(seat)}`;
     if (outcome.state === 'running') return recovering(message);
-    if (outcome.state !== 'done') {
-      const isFinal = outcome.state === 'unusable' || countStall(pass, recovery);
-      return isFinal ? failed(outcome.problem) : recovering(message);
-    }
+    if (outcome.state === 'unusable') return failed(outcome.problem);
+    if (outcome.state !== 'done') return stalled(`${message}; ${outcome.problem}`);
     const { file } = outcome.result;
     const request = { id: `${id}/${seat.task}`, seat, file };
     const { archivedFile } = pass.seen.recovery;
@@ -82,15 +80,14 @@ export function archiveDisks(pass: Pass, recovery: Recovery): StepResult {
     const { outage } = pass.record;
     if (outage !== null) outage.knownRevision = highestUint64([outage.knownRevision, file.revision]);
   }
-  enterStep(pass, recovery, 'build');
-  return 'next';
+  return 'done';
 }
 
 /**
  * Chooses the disk to archive. If all voters' logs were read, picks the disk with the longest log that a quorum shares.
  * That log has every acknowledged write. All its entries also survive if the restore is cancelled.
  */
-export function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
+function diskToArchive(pass: Pass, { members }: Recovery): ReadDisk | undefined {
   const disks = withoutCorrupt(pass, rankedDisks(members));
   const intact = disks.filter(({ log }) => log?.damage === null);
   const seats = intact.map(({ seat }) => seat);

@@ -29,7 +29,7 @@ export function sourceOf(pass: Pass, recovery: Recovery): Source | null {
     job: { kind: 'disk', addArchive },
     builder: { seat, fromDisk: true },
   });
-  if (recovery.kind === 'quorum-loss' && recovery.choice !== 'archive') {
+  if (recovery.choice !== 'archive') {
     const disks = disksOf(recovery);
     const [sound] = withoutCorrupt(pass, disks);
     if (sound !== undefined) return current(sound);

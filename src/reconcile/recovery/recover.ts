@@ -2,24 +2,31 @@ import type { Recovery, RecoveryStep } from '../../protocol/record/recovery.ts';
 import type { Membership } from '../members/membership.ts';
 import { BUSY_WAKE_MS, nameOf, type Pass, wakeWithin } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
+import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { fatesOf, type MemberFate } from './fates.ts';
-import { cancelRecovery } from './lifecycle.ts';
+import { cancelRecovery, countStall, enterStep } from './lifecycle.ts';
 import { contradictionOf } from './lost-quorum.ts';
-import { buildFile, fetchFile, stalled, writeDrafts } from './new-data.ts';
+import { buildFile, fetchFile, writeDrafts } from './new-data.ts';
 import { replaceOutdatedSeats, replaceUnusableSeats } from './new-seats.ts';
 import { archiveDisks, readLogs } from './old-data.ts';
 import { describeEarlierDisks } from './old-sources.ts';
 import { hasConfirmedQuorum, trackOutage } from './outage.ts';
 import { considerRecovery, PAUSED, unknownMemberOf } from './policy.ts';
-import { publishSituation, recovering, type Situation, type StepResult } from './situation.ts';
-import { archiveProblemOf, isArchiveUnread, requestSurvey, unstoredRevisionsOf } from './sources.ts';
+import { cancelled, publishSituation, recovering, type Situation } from './situation.ts';
+import {
+  archiveEndOf,
+  archiveProblemOf,
+  isArchiveUnread,
+  requestSurvey,
+  unstoredRevisionsOf,
+} from './sources.ts';
 
 /** Detects a lost quorum and advances the recovery. See docs/contributing/spec/recovery.md. */
 export function recover(pass: Pass, membership: Membership | null): void {
   const { record } = pass;
   if (record.epoch.phase === 'formed') {
     // Drop the `--initial-snapshot` recovery, because the scheduler has adopted an existing cluster instead.
-    if (record.recovery?.kind === 'initial-snapshot') record.recovery = null;
+    if (record.recovery !== null && !rulesOf(record.recovery).hasOldCluster) record.recovery = null;
     trackOutage(pass, membership);
   }
   const { recovery, outage } = record;
@@ -44,24 +51,26 @@ function continueRecovery(
     cancelRecovery(pass, recovery, reason);
     return { state: 'waiting', message: `the recovery was cancelled: ${reason}` };
   };
-  if (recovery.kind !== 'initial-snapshot') {
+  const { steps, hasOldCluster, onStall } = rulesOf(recovery);
+  if (hasOldCluster) {
     const reason = reasonToCancel(pass, recovery, fates, membership);
     if (reason !== null) return cancel(reason);
     requestSurvey(pass);
     replaceUnusableSeats(pass, recovery, fates);
   }
   replaceOutdatedSeats(pass, recovery);
-  const result = runStep(pass, recovery, fates);
-  if (result === 'next') return recovering(`starting the step ${recovery.step}`);
-  const { state, message } = result;
-  // Cancel a restore rather than wait for an operator, because the members can restart with their unchanged data.
-  if (state === 'cancelled' || (recovery.kind === 'restore' && state !== 'recovering'))
-    return cancel(message);
+  const outcome = archiveObstacle(pass, recovery) ?? STEPS[recovery.step](pass, recovery, fates);
+  const next = steps[steps.indexOf(recovery.step) + 1];
+  if (outcome === 'done' && next !== undefined) enterStep(pass, recovery, next);
+  if (typeof outcome === 'string') return recovering(`starting the step ${recovery.step}`);
+  const { message } = outcome;
+  let { state } = outcome;
+  if (outcome.state === 'stalled' && onStall === 'wait') state = outcome.shownAs;
+  if (state === 'stalled') state = countStall(pass, recovery) ? 'cancelled' : 'recovering';
+  if (state === 'cancelled' || (onStall === 'cancel' && state !== 'recovering')) return cancel(message);
   if (state === 'recovering') wakeWithin(pass, BUSY_WAKE_MS);
   return { state, message };
 }
-
-const RESTORE_ATTEMPTS_MAX = 5;
 
 function reasonToCancel(
   pass: Pass,
@@ -74,18 +83,16 @@ function reasonToCancel(
     ({ seat, hasDisk }) => hasDisk && recovery.members.some((one) => one.seat === seat.id && one.missing),
   );
   if (returned !== undefined) return `${nameOf(returned.seat)} has returned with its data`;
-  if (recovery.kind === 'restore') {
-    return recovery.attempt > RESTORE_ATTEMPTS_MAX
-      ? `${RESTORE_ATTEMPTS_MAX} attempts have failed`
-      : contradictionOf(pass);
-  }
-  if (hasConfirmedQuorum(pass, membership)) return 'the quorum has returned';
+  const { attemptsMax } = rulesOf(recovery);
+  if (recovery.attempt > attemptsMax) return `${attemptsMax} attempts have failed`;
+  if (recovery.kind === 'quorum-loss' && hasConfirmedQuorum(pass, membership))
+    return 'the quorum has returned';
   if (recovery.by !== null) return contradictionOf(pass);
   if (!pass.spec.recovery.isAutomatic) return 'automatic recovery has been disabled';
   return contradictionOf(pass) ?? unknownMemberOf(pass, fates);
 }
 
-type Step = (pass: Pass, recovery: Recovery, fates: readonly MemberFate[]) => StepResult;
+type Step = (pass: Pass, recovery: Recovery, fates: readonly MemberFate[]) => StepOutcome;
 
 const STEPS: Readonly<Record<RecoveryStep, Step>> = {
   'read-logs': readLogs,
@@ -95,19 +102,19 @@ const STEPS: Readonly<Record<RecoveryStep, Step>> = {
   'write-drafts': writeDrafts,
 };
 
-function runStep(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepResult {
-  const { kind, choice, step } = recovery;
-  // Wait until the archive is read. The archive also shows whether another scheduler has started a later epoch
-  // (invariant S6).
-  const needsSurvey = kind === 'restore' || (kind === 'quorum-loss' && step !== 'read-logs');
-  if (needsSurvey && isArchiveUnread(pass)) {
+/** The archive is a source, and also shows whether another scheduler has started a later epoch (invariant S6). */
+function archiveObstacle(pass: Pass, recovery: Recovery): StepOutcome | null {
+  const { choice, step, by, point } = recovery;
+  if (!rulesOf(recovery).needArchive.includes(step)) return null;
+  if (isArchiveUnread(pass)) {
     const problem = archiveProblemOf(pass);
-    if (problem === null || kind === 'restore')
-      return stalled(pass, recovery, problem ?? 'reading the archive');
-    if (choice !== 'disks') return { state: 'asking', message: problem };
+    // Checking a backup takes as long as reading it. Before the first step, the members keep serving meanwhile.
+    if (problem === null) return (step === 'read-logs' ? recovering : stalled)('reading the archive');
+    if (choice !== 'disks') return stalled(problem, 'asking');
   }
-  const unstored = needsSurvey ? unstoredRevisionsOf(pass) : null;
-  if (unstored !== null && kind === 'restore') return stalled(pass, recovery, unstored);
-  if (unstored !== null && recovery.by === null) return { state: 'asking', message: unstored };
-  return STEPS[step](pass, recovery, fates);
+  const pointProblem = archiveEndOf(pass)?.pointProblem;
+  if (pointProblem !== undefined && step === 'read-logs') return cancelled(pointProblem);
+  // An operator who approves a recovery has seen that these revisions are missing. One who asks for a point has not.
+  const unstored = by === null || point !== null ? unstoredRevisionsOf(pass) : null;
+  return unstored === null ? null : stalled(unstored, 'asking');
 }
