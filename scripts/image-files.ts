@@ -1,4 +1,4 @@
-import { cp, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { chmod, cp, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { machine } from 'node:os';
 import path from 'node:path';
 import { IMAGE_LAYOUT } from '../src/protocol/image-layout.ts';
@@ -23,6 +23,7 @@ await cp(path.join(root, 'dist'), output('lib'), {
   filter: (file) => !LEFT_OUT.test(path.basename(file)),
 });
 await cp(path.join(root, 'LICENSE'), output('licenses/etcd-mesos/LICENSE'));
+await chmod(output('licenses/etcd-mesos/LICENSE'), 0o644);
 // The image runs without a shell, which the launcher needs.
 await cp(output('lib/etcd-mesos.js'), output('lib/etcd-mesos'));
 await mkdir(output('bin'));
