@@ -162,6 +162,12 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   autoReseedMaxLossMs: { key: 'recovery.auto_reseed_max_loss_seconds' },
   autoReseedIntervalMs: { key: 'recovery.auto_reseed_interval_seconds' },
   prepareTimeoutMs: { key: 'recovery.prepare_timeout_seconds' },
+  powerCheckCommand: {
+    key: 'recovery.power_check_command',
+    property: {
+      description: `${OPTIONS.powerCheckCommand.about} The program must be in the scheduler's image.`,
+    },
+  },
   fenceCommand: {
     key: 'recovery.fence_command',
     property: { description: `${OPTIONS.fenceCommand.about} The program must be in the scheduler's image.` },

@@ -62,6 +62,7 @@ const COMMON = {
     auto_reseed_interval_seconds: 3600,
     prepare_timeout_seconds: 60,
     fence_command: '/bin/false',
+    power_check_command: '/bin/false',
   },
   mesos: {
     master: 'zk://master.mesos:2181/mesos',
