@@ -111,7 +111,7 @@ test('nothing happens until somebody vouches for the hosts, and a majority that 
     return members.filter(({ fate }) => fate === 'unreachable').length === 2;
   });
   await trial.expectNoRecovery(PAST_RESEED_TIMEOUT_MS);
-  expect((await trial.cli('status')).stdout).toContain(leader.agentId);
+  expect((await trial.cli('status')).stdout).toContain(`--host-off ${leader.hostname}`);
   expect((await trial.cli('recover', '--yes', '--host-off', leader.hostname)).code).toBe(1);
   expect(trial.hosts.etcdPids(survivor)).toEqual(pids);
 

@@ -32,7 +32,7 @@ for (const binary of etcdBinaries()) {
         expect(restored.code, restored.stderr).toBe(0);
         const etcd = await host.start(member, [member]);
         expect(await etcd.client.status(soon())).toMatchObject({ revision: '115' });
-        expect(await etcd.post('/v3/kv/range', { key: btoa('c') })).toMatchObject({
+        expect(await etcd.post('kv/range', { key: btoa('c') })).toMatchObject({
           kvs: [{ value: btoa('c2') }],
         });
       });

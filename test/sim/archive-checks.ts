@@ -6,7 +6,7 @@ import { readLog } from '../../src/backup/log/log-reader.ts';
 import type { PublishedArchive } from '../../src/protocol/api/archive-view.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { MemoryArchiveStore } from './memory-archive-store.ts';
-import { eventsOf } from './model-backend.ts';
+import { eventsOf, UNKNOWN_STORAGE_VERSION } from './model-backend.ts';
 import type { EtcdProcess } from './model-etcd.ts';
 import type { Entry, RaftNode } from './model-raft.ts';
 import { applyToStore, type Change, createKeyStore, type KeyStore } from './model-store.ts';
@@ -52,8 +52,9 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
   const generations = new WeakMap<MemoryArchiveStore, Map<string, number>>();
   const seen = new WeakMap<MemoryArchiveStore, Set<string>>();
   const founded = new Set<string>();
-  /** The keys of objects that were corrupted on disk. */
+  /** The keys of objects that no recovery can use, because they were corrupted on disk or have an unknown format. */
   const damaged = new Set<string>();
+  const unknown = new Set<string>();
   const backupChecks = createFullChecks(record, onViolation, damaged);
   /** Archive ID → the last revision that a scheduler has reported as archived. */
   const reported = new Map<string, bigint>();
@@ -85,6 +86,20 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
     highest.set(log, Math.max(before, generation));
   };
 
+  /** Rule E5: only a backup that a recovery can use is called verified, and an unknown format is called unknown. */
+  const checkLastFull = ({
+    name,
+    verifiedAtMs,
+    hasUnknownFormat = false,
+  }: NonNullable<PublishedArchive['lastFull']>): void => {
+    const isIn = (keys: ReadonlySet<string>): boolean =>
+      [...keys].some((key) => key.endsWith(`/${name}/data`));
+    if (verifiedAtMs !== null && isIn(damaged))
+      onViolation(`full backup ${name} is called verified, but no recovery can use it`);
+    if (isIn(unknown) && !hasUnknownFormat)
+      onViolation(`full backup ${name} has an unknown format, but the status does not say so`);
+  };
+
   return {
     sending: backupChecks.sending,
     read: backupChecks.read,
@@ -94,6 +109,8 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
       seen.set(storage, keys);
       if (keys.has(key)) return;
       keys.add(key);
+      if (key.endsWith('/data') && storage.objects.get(key)?.includes(UNKNOWN_STORAGE_VERSION) === true)
+        for (const set of [damaged, unknown]) set.add(key);
       checkOwner(storage, key);
       checkGeneration(storage, key);
     },
@@ -120,6 +137,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
     },
     published: (archive) => {
       if (archive === null || archive.id === null) return;
+      if (archive.lastFull !== null) checkLastFull(archive.lastFull);
       const revision = BigInt(archive.archivedRevision);
       if (revision > (reported.get(archive.id) ?? 0n)) reported.set(archive.id, revision);
     },

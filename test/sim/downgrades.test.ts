@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { CrashPlan } from './crash-point.ts';
-import { USUAL_VERSION } from './model-versions.ts';
+import { NEXT_VERSION, USUAL_VERSION } from './model-versions.ts';
 import { simArtifact } from './sim-config.ts';
 import { createWorld, type World } from './world.ts';
 
@@ -9,7 +9,6 @@ import { createWorld, type World } from './world.ts';
  * options change again.
  */
 
-const NEWER = '3.6.11';
 const WITHIN_MS = 20 * 60_000;
 
 async function untilUpdated(world: World, etcd: string, onCheck: () => void = () => {}): Promise<void> {
@@ -23,17 +22,31 @@ async function untilUpdated(world: World, etcd: string, onCheck: () => void = ()
   );
 }
 
-/** Returns a cluster that runs etcd 3.6 and whose scheduler has just been reconfigured for etcd 3.5. */
+/** Returns a cluster that runs etcd 3.7 and whose scheduler has just been reconfigured for etcd 3.6. */
 async function startDowngrade(seed: number): Promise<World> {
   const world = createWorld({ seed, size: 3, hosts: 4, latencyMs: 1, debug: false });
   world.startScheduler();
   await untilUpdated(world, USUAL_VERSION);
   world.startWriter();
-  world.startWith({ artifact: simArtifact(1, NEWER) });
-  await untilUpdated(world, NEWER, world.forceUpdate);
+  world.startWith({ artifact: simArtifact(1, NEXT_VERSION) });
+  await untilUpdated(world, NEXT_VERSION, world.forceUpdate);
   world.startWith({ artifact: simArtifact(1) });
   return world;
 }
+
+test('a cluster goes down from etcd 3.7 to 3.5, one minor version at a time', async () => {
+  const world = await startDowngrade(10);
+  try {
+    await untilUpdated(world, USUAL_VERSION, world.forceUpdate);
+    world.startWith({ artifact: simArtifact(1, '3.5.29') });
+    await untilUpdated(world, '3.5.29', world.forceUpdate);
+    expect(world.record()?.seats.map(({ pinned }) => pinned.artifact)).toEqual(
+      Array(3).fill(simArtifact(1, '3.5.29')),
+    );
+  } finally {
+    world.end();
+  }
+});
 
 const CALLS = ['order downgrade', 'call KILL'];
 
@@ -71,8 +84,8 @@ test.each([1, 3, 6])(
         WITHIN_MS,
       );
       await world.run(times * 8_000);
-      world.startWith({ artifact: simArtifact(1, NEWER) });
-      await untilUpdated(world, NEWER, world.forceUpdate);
+      world.startWith({ artifact: simArtifact(1, NEXT_VERSION) });
+      await untilUpdated(world, NEXT_VERSION, world.forceUpdate);
     } finally {
       world.end();
     }

@@ -139,6 +139,19 @@ export const ARCHIVE_FAULTS: readonly Fault[] = [
     },
   },
   {
+    name: `${ARCHIVE_THEME} gets a full backup in an unknown format`,
+    possible: isArchived,
+    inject: async ({ world, random, say }) => {
+      const archive = archiveOf(world);
+      say('the members send snapshots in the format of a future etcd');
+      archive.setSnapshots({ durationMs: random.between(10, 2_000), failure: 'unknown' });
+      world.requestFullBackup();
+      await world.run(5_000);
+      archive.setSnapshots(null);
+      world.requestFullBackup();
+    },
+  },
+  {
     name: `${ARCHIVE_THEME} needed by an upgrade`,
     possible: isArchived,
     inject: async (context) => {

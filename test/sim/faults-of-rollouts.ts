@@ -1,5 +1,6 @@
 import type { PlanVerb } from '../../src/reconcile/commands/plan-commands.ts';
 import type { Fault, Injection } from './fault.ts';
+import { NEXT_VERSION } from './model-versions.ts';
 import { type SimOptions, simArtifact, simEtcdOptions } from './sim-config.ts';
 
 /*
@@ -16,8 +17,6 @@ const RESOURCES = [
   { cpus: 1, memMb: 512, diskMb: 4000 },
 ];
 const ARTIFACTS = [1, 2, 3];
-/** The version for upgrades: the next minor version after the default of {@link simArtifact}. */
-const NEXT_ETCD = '3.6.11';
 const ETCD = [10_000, 5_000].map((snapshotCount) => simEtcdOptions({ snapshotCount }));
 
 /** Picks an artifact with the currently requested etcd version, to avoid an accidental downgrade. */
@@ -53,8 +52,8 @@ function otherOptions(context: Injection): SimOptions {
  */
 export async function upgradeEtcd(context: Injection, before?: () => Promise<void>): Promise<void> {
   const { world, random, say } = context;
-  say(`an operator upgrades etcd to ${NEXT_ETCD}`);
-  world.startWith({ artifact: simArtifact(random.pick(ARTIFACTS), NEXT_ETCD) });
+  say(`an operator upgrades etcd to ${NEXT_VERSION}`);
+  world.startWith({ artifact: simArtifact(random.pick(ARTIFACTS), NEXT_VERSION) });
   await world.run(random.between(500, 10_000));
   await before?.();
   sendPlanCommand(context, 'start');

@@ -13,8 +13,12 @@ import { applyToStore, type Change, createKeyStore, type KeyStore, recordsOf } f
 /** The authentication revision of a member that never had authentication enabled. */
 export const AUTH_REVISION = 1n;
 
-/** Returns the store as a bbolt database, without a trailing hash. */
-export async function databaseOf(store: KeyStore): Promise<Buffer> {
+/** The storage version of an etcd that no release knows. */
+export const UNKNOWN_STORAGE_VERSION = '3.99.0';
+
+/** Returns the store as a bbolt database, without a trailing hash. etcd stores its storage version since 3.6. */
+export async function databaseOf(store: KeyStore, storageVersion = '3.5.0'): Promise<Buffer> {
+  const versions = Number(storageVersion.split('.')[1]) >= 6 ? [Buffer.from(storageVersion)] : [];
   const authRevision = Buffer.alloc(8);
   authRevision.writeBigUInt64BE(AUTH_REVISION);
   const compaction = firstKeyOf(BigInt(store.compactRevision));
@@ -25,7 +29,11 @@ export async function databaseOf(store: KeyStore): Promise<Buffer> {
       ['key', recordsOf(store).map(storedPairOf)],
       [
         'meta',
-        [pair('consistent_index', Buffer.alloc(8, 1)), ...compactions.map((key) => pair(key, compaction))],
+        [
+          pair('consistent_index', Buffer.alloc(8, 1)),
+          ...compactions.map((key) => pair(key, compaction)),
+          ...versions.map((version) => pair('storageVersion', version)),
+        ],
       ],
       [
         'auth',

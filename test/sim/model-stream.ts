@@ -3,7 +3,7 @@ import type { Clock } from '../../src/base/ports.ts';
 import { EtcdError, type StreamClient, type WatchResponse } from '../../src/etcd/port.ts';
 import { watchAnswer } from '../backup/watch-answer.ts';
 import { portOf } from './etcd-command-line.ts';
-import { AUTH_REVISION, databaseOf, eventsOf } from './model-backend.ts';
+import { AUTH_REVISION, databaseOf, eventsOf, UNKNOWN_STORAGE_VERSION } from './model-backend.ts';
 import type { EtcdProcess, ModelEtcd } from './model-etcd.ts';
 import type { Network } from './network.ts';
 
@@ -24,8 +24,11 @@ export interface ModelStreamsOptions {
 export interface SnapshotBehavior {
   /** How long the member takes to send the snapshot. */
   readonly durationMs: number;
-  /** `broken`: the connection breaks in the middle. `altered`: the data does not match its hash. */
-  readonly failure: 'broken' | 'altered' | null;
+  /**
+   * `broken`: the connection breaks in the middle. `altered`: the data does not match its hash. `unknown`: the data is
+   * intact, but has the format of a future etcd.
+   */
+  readonly failure: 'broken' | 'altered' | 'unknown' | null;
 }
 
 /** The maximum number of revisions in one watch response. */
@@ -105,11 +108,14 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
     }
 
     async function* snapshot(signal: AbortSignal): AsyncGenerator<Uint8Array> {
-      await clock.sleep(2 * network.latencyMs(fromHost, host));
+      const { storageVersion } = await client.status(signal);
       const process = server();
       const { store } = process.data;
       const { durationMs, failure } = options.nextSnapshot();
-      const data = await databaseOf(store);
+      const data = await databaseOf(
+        store,
+        failure === 'unknown' ? UNKNOWN_STORAGE_VERSION : (storageVersion ?? undefined),
+      );
       const hash = createHash('sha256').update(data).digest();
       if (failure === 'altered') data[data.byteLength - 1] = 1 + (data.at(-1) ?? 0);
       const partBytes = Math.ceil(data.byteLength / SNAPSHOT_PARTS);

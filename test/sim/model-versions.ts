@@ -20,7 +20,9 @@ export interface ModelVersions {
 }
 
 /** The default etcd version, used when the binary's path contains no version. */
-export const USUAL_VERSION = '3.5.29';
+export const USUAL_VERSION = '3.6.18';
+/** The version for upgrades. */
+export const NEXT_VERSION = '3.7.5';
 
 /** In the simulation, the path of an etcd program contains its version. */
 export function versionOfProgram(path: string): string {

@@ -1,4 +1,5 @@
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
+import { readBackOnly } from '../backup/test-restores.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Bugs that damage an archive, or a cluster that relies on it. */
@@ -32,6 +33,17 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
           archiver.fullNow = async (reason) => await fullNow(reason);
           return archiver;
         },
+      },
+    },
+  },
+  {
+    name: 'verified-by-checksum',
+    about: 'a full backup is called verified because its checksum is right, although no recovery can read it',
+    isQuick: true,
+    replace: {
+      'src/backup/archiver/archiver.ts': {
+        startArchiver: (original) => (options, signal) =>
+          original({ ...options, testRestore: readBackOnly }, signal),
       },
     },
   },
