@@ -85,6 +85,8 @@ export interface InvariantsOptions {
  * observations, so it is not at fault if a host fails between the observation and the action.
  */
 const RECENT_MS = 5_000;
+/** How long a member that names a leader may fail its reads before it counts as unhealthy. */
+const FAILING_MS = 5_000;
 
 /** The time allowed for the master and its clients to learn that an agent is reachable. */
 const SETTLED_MS = 5_000;
@@ -101,6 +103,8 @@ const SAMPLE_MS = 20;
 interface Health {
   healthy: boolean;
   sinceMs: number;
+  /** Whether a disk has hung since the change. The member, or its leader, may then look healthy for longer. */
+  hasHung?: boolean;
 }
 
 export function createInvariants(options: InvariantsOptions): Invariants {
@@ -144,7 +148,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     for (const process of options.etcd().running) {
       const { data, node } = process;
       if (data.clusterId === clusterId && data.memberId === memberId && node !== null) {
-        return node.leader !== null && node.leader.role === 'leader' && !node.leader.stopped;
+        return node.hungSinceMs === null && node.leader?.role === 'leader' && !node.leader.stopped;
       }
     }
     return false;
@@ -152,7 +156,10 @@ export function createInvariants(options: InvariantsOptions): Invariants {
   const wasHealthy = (clusterId: string, memberId: string): boolean => {
     const known = health.get(`${clusterId}/${memberId}`);
     if (isHealthy(clusterId, memberId)) return true;
-    return known !== undefined && (known.healthy || clock.monotonicMs() - known.sinceMs < RECENT_MS);
+    if (known === undefined) return false;
+    return (
+      known.healthy || clock.monotonicMs() - known.sinceMs < RECENT_MS + (known.hasHung ? FAILING_MS : 0)
+    );
   };
   const healthyAmong = (clusterId: string, voters: readonly string[]) =>
     voters.filter((id) => wasHealthy(clusterId, id)).length;
@@ -166,6 +173,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     checkOneCluster();
     noteSize(nowMs);
     noteReachableSeats(nowMs);
+    const isAnyHung = [...options.etcd().running].some(({ node }) => node?.hungSinceMs != null);
     for (const [clusterId, state] of clusters) {
       for (const id of state.members.keys()) {
         const key = `${clusterId}/${id}`;
@@ -173,6 +181,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
         const known = health.get(key);
         if (known === undefined) health.set(key, { healthy: now, sinceMs: now ? nowMs : -RECENT_MS });
         else if (known.healthy !== now) health.set(key, { healthy: now, sinceMs: nowMs });
+        else known.hasHung ||= isAnyHung;
       }
     }
   };

@@ -58,6 +58,8 @@ export interface ModelEtcd {
    * anonymous. All other clients are treated as authenticated.
    */
   requireUser(when: RequiresUser): void;
+  /** Makes the disk of etcd's log on this host hang, until the returned function is called. */
+  hangDisk(host: string): () => void;
   /** Must be called whenever the connectivity between hosts changes. */
   networkChanged(): void;
   /** All running etcd processes, in start order. */
@@ -144,6 +146,8 @@ export const silentObserver: EtcdObserver = {
 
 /** The default call timeout, as in the real client. */
 const CALL_DEADLINE_MS = 2_000;
+/** etcd's own timeout for a linearizable read. */
+const READ_MS_MAX = 7_000;
 /** The timeout for long-running calls. */
 const LONG_CALL_MS = 600_000;
 const ELECTION_TIMEOUT_MS = 1_000;
@@ -165,6 +169,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   const running = new Set<EtcdProcess>();
   /** Data of members that are being defragmented. */
   const rewriting = new Set<DataDirectory>();
+  const hangs = new Set<{ readonly host: string }>();
   let requiresUser: RequiresUser = 'no';
   let pids = 1000;
 
@@ -398,7 +403,16 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         end({ code: 0, signal: null });
       },
     });
+    applyHangs();
     void publish(process, process.node, spec);
+  };
+
+  const applyHangs = () => {
+    for (const node of raft.nodes)
+      raft.setHung(
+        node,
+        [...hangs].some(({ host }) => host === node.host),
+      );
   };
 
   /** The client port opens when the cluster has accepted the member's name and URLs. */
@@ -526,10 +540,14 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       clusterVersion: (signal) =>
         call(signal, async (node) => (node.leader === null ? null : versions.ofCluster(node.data))),
       confirmQuorum: (signal) =>
-        call(signal, async (node, caller) => {
-          await confirm(rejectLearner(node), caller);
-          return { needsUser: loopback && node.data.store.authentication };
-        }),
+        call(
+          signal,
+          async (node, caller) => {
+            await confirm(rejectLearner(node), caller);
+            return { needsUser: loopback && node.data.store.authentication };
+          },
+          READ_MS_MAX,
+        ),
       members: (signal) => checkedRead(signal, async (node) => membersOf(rejectLearner(node))),
       alarms: (signal) =>
         checkedRead(signal, async (node, caller) => {
@@ -677,11 +695,13 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
 
   /** Confirms the quorum with a ReadIndex request, retrying for as long as the caller is waiting. */
   const confirm = async (node: RaftNode, caller: Caller): Promise<void> => {
-    while (!caller.hasLeft) {
+    // The pauses grow, because a supervisor has several reads open while there is no quorum.
+    for (let tries = 1; !caller.hasLeft; tries += 1) {
       const index = await raft.readIndex(node);
-      while (index !== null && !caller.hasLeft && node.data.applied < index) await clock.sleep(1);
+      for (let pauseMs = 1; index !== null && !caller.hasLeft && node.data.applied < index; pauseMs *= 1.5)
+        await clock.sleep(Math.min(pauseMs, 250));
       if (index !== null) return;
-      await clock.sleep(100);
+      await clock.sleep(tries < 10 ? 100 : 2_000);
     }
   };
 
@@ -758,6 +778,15 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     requireUser: (when) => {
       requiresUser = when;
       for (const { store } of directories.values()) store.authentication = when !== 'no';
+    },
+    hangDisk: (host) => {
+      const hang = { host };
+      hangs.add(hang);
+      applyHangs();
+      return () => {
+        hangs.delete(hang);
+        applyHangs();
+      };
     },
     networkChanged: raft.review,
     running,

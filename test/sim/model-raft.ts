@@ -69,6 +69,11 @@ export interface RaftNode {
   role: 'leader' | 'follower';
   leader: RaftNode | null;
   stopped: boolean;
+  /**
+   * Since when the member has been waiting for its log's disk, or `null`. Meanwhile it sends and applies nothing, and
+   * keeps naming the leader that it last knew, even if that was itself.
+   */
+  hungSinceMs: number | null;
   applying: boolean;
   hasApplied: boolean;
   electionArmed: boolean;
@@ -113,6 +118,7 @@ export interface RaftObserver {
 export interface RaftGroup {
   start(node: StartedNode): RaftNode;
   stop(node: RaftNode): void;
+  setHung(node: RaftNode, isHung: boolean): void;
   /** Must be called whenever a member starts or stops, or the connectivity between hosts changes. */
   review(): void;
   /**
@@ -153,6 +159,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
       role: 'follower',
       leader: null,
       stopped: false,
+      hungSinceMs: null,
       applying: false,
       hasApplied: false,
       electionArmed: false,
@@ -173,6 +180,15 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     review();
   };
 
+  const setHung = (node: RaftNode, isHung: boolean) => {
+    if (isHung === (node.hungSinceMs !== null)) return;
+    node.hungSinceMs = isHung ? clock.monotonicMs() : null;
+    node.role = 'follower';
+    if (!isHung && node.leader === node) stepDown(node);
+    scheduleApply(node);
+    review();
+  };
+
   const nodeOf = (clusterId: string, memberId: string): RaftNode | null => {
     for (const node of nodes) {
       if (node.data.memberId === memberId && node.data.clusterId === clusterId) return node;
@@ -182,8 +198,8 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
 
   /** Whether both nodes are running in the same cluster, and at least one knows the other's peer URL. */
   const linked = (left: RaftNode, right: RaftNode): boolean =>
-    !left.stopped &&
-    !right.stopped &&
+    isActive(left) &&
+    isActive(right) &&
     left.data.clusterId === right.data.clusterId &&
     !left.data.removed.has(right.data.memberId) &&
     !right.data.removed.has(left.data.memberId) &&
@@ -237,7 +253,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     node.leaderDoubted = true;
     after(electionMs(), () => {
       node.leaderDoubted = false;
-      if (node.stopped) return;
+      if (!isActive(node)) return;
       if (node.role === 'leader') {
         if (!hasQuorum(node)) stepDown(node);
       } else if (
@@ -277,7 +293,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     node.electionArmed = true;
     after(electionMs(), () => {
       node.electionArmed = false;
-      if (node.stopped || node.role === 'leader' || node.leader !== null) return;
+      if (!isActive(node) || node.role === 'leader' || node.leader !== null) return;
       if (!campaign(node)) armElection(node);
     });
   };
@@ -444,7 +460,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
   };
 
   const scheduleApply = (node: RaftNode) => {
-    if (node.applying || node.stopped || node.data.applied >= node.data.commit) return;
+    if (node.applying || !isActive(node) || node.data.applied >= node.data.commit) return;
     node.applying = true;
     const target = node.data.commit;
     const usualMs = node.hasApplied ? random.between(0.1, 2) : node.firstApplyMs;
@@ -498,7 +514,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
 
   const flushProposals = (node: RaftNode) => {
     const { leader } = node;
-    if (leader === null) return;
+    if (leader === null || node.hungSinceMs !== null) return;
     for (const [payload, proposal] of node.proposals) {
       if (proposal.sent) continue;
       proposal.sent = true;
@@ -533,6 +549,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
   return {
     start,
     stop,
+    setHung,
     review,
     propose,
     readIndex,
@@ -542,6 +559,8 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     nodes,
   };
 }
+
+const isActive = ({ stopped, hungSinceMs }: RaftNode): boolean => !stopped && hungSinceMs === null;
 
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;

@@ -20,6 +20,7 @@ export type SimStorage = 'persistent' | 'sandbox' | 'mount';
 const PARENT_ROLE = 'public';
 
 export const UNREACHABLE_TIMEOUT_MS = 20_000;
+export const LAUNCH_TIMEOUT_MS = 100_000;
 
 export function describeAgent(host: string, index: number, storage: SimStorage): AgentDescription {
   const disks = [3_000, 5_000].map((value, at): Resource => {
@@ -108,7 +109,7 @@ export function configOf(options: {
       bootstrapWindowMs: 5_000,
       unreachableTimeoutMs: UNREACHABLE_TIMEOUT_MS,
       volumeTimeoutMs: 60_000,
-      launchTimeoutMs: 60_000,
+      launchTimeoutMs: LAUNCH_TIMEOUT_MS,
       killGraceMs: 10_000,
       autoCompactionRetentionMs: 60_000,
       compactKeepRevisions: KEEP_REVISIONS,

@@ -6,6 +6,7 @@ import type {
 } from '../../src/local/containers/container-runtime.ts';
 import { runHealthCheck } from '../../src/local/containers/health-check.ts';
 import { createTaskKill, type TaskKill } from '../../src/local/containers/task-kill.ts';
+import { isNameTaskId } from '../../src/protocol/identifiers.ts';
 import type { RandomStream } from './prng.ts';
 
 /**
@@ -19,6 +20,8 @@ export interface SimContainers extends ContainerRuntime {
   abandon(): void;
   /** Returns the containers that terminated unreported, so that the next agent process can report them. */
   lost(): readonly string[];
+  /** The next member task stays in TASK_STAGING for this long. */
+  slowLaunch(downloadMs: number): void;
   readonly tasks: readonly RunningTask[];
 }
 
@@ -41,6 +44,8 @@ export interface SimContainersOptions {
   /** Whether something accepts connections on this port of this host. */
   readonly listens: (port: number) => boolean;
   readonly onEvent: (containerId: string, event: ContainerEvent) => void;
+  /** Called on a kill request for a task whose program has not run for a second yet. */
+  readonly onLaunchKilled?: (taskId: string, ageMs: number) => void;
 }
 
 /** The simulation never uses the process ID of an executor. */
@@ -53,6 +58,8 @@ interface Container {
   /** In `preparing`, no executor exists yet. In `over`, the task has terminated, but may not be reported yet. */
   stage: 'preparing' | 'starting' | 'running' | 'over';
   process: TaskProcess | null;
+  readonly launchedAtMs: number;
+  startedAtMs: number;
   killed: boolean;
   /** The grace period of a kill request that arrived before the task started. */
   killGraceMs: number | null;
@@ -67,6 +74,7 @@ export function createSimContainers(options: SimContainersOptions): SimContainer
   const { clock, random } = options;
   const containers = new Map<string, Container>();
   const unreported: string[] = [];
+  let nextDownloadMs = 0;
 
   const report = (container: Container, event: ContainerEvent) => {
     if (!container.over.signal.aborted) options.onEvent(container.spec.containerId, event);
@@ -97,6 +105,8 @@ export function createSimContainers(options: SimContainersOptions): SimContainer
       spec,
       stage: 'preparing',
       process: null,
+      launchedAtMs: clock.monotonicMs(),
+      startedAtMs: Number.POSITIVE_INFINITY,
       killed: false,
       killGraceMs: null,
       killing: createTaskKill(clock, (name) => container.process?.signalTree(name)),
@@ -109,7 +119,9 @@ export function createSimContainers(options: SimContainersOptions): SimContainer
 
   const run = async (container: Container): Promise<void> => {
     const { spec } = container;
-    await clock.sleep(random.between(20, 300));
+    const downloadMs = isNameTaskId(spec.taskId) ? 0 : nextDownloadMs;
+    nextDownloadMs -= downloadMs;
+    await clock.sleep(downloadMs + random.between(20, 300));
     if (isOver(container)) return;
     container.stage = 'starting';
     report(container, { kind: 'starting', executorPid: EXECUTOR_PID });
@@ -118,6 +130,7 @@ export function createSimContainers(options: SimContainersOptions): SimContainer
     container.stage = 'running';
     const process = options.startTask(spec);
     container.process = process;
+    container.startedAtMs = clock.monotonicMs();
     report(container, { kind: 'running', executorPid: EXECUTOR_PID });
     if (container.killGraceMs === null) check(container);
     else kill(container, container.killGraceMs, false);
@@ -160,6 +173,9 @@ export function createSimContainers(options: SimContainersOptions): SimContainer
     kill: (containerId, graceMs) => {
       const container = containers.get(containerId);
       if (container === undefined) return;
+      const nowMs = clock.monotonicMs();
+      if (nowMs - container.startedAtMs < 1_000)
+        options.onLaunchKilled?.(container.spec.taskId, nowMs - container.launchedAtMs);
       if (container.stage === 'preparing') {
         cancel(container, { kind: 'exited', code: null, signal: 'SIGTERM', killed: true });
         return;
@@ -186,6 +202,9 @@ export function createSimContainers(options: SimContainersOptions): SimContainer
       for (const container of [...containers.values()]) forget(container);
     },
     lost: () => unreported.splice(0),
+    slowLaunch: (downloadMs) => {
+      nextDownloadMs = downloadMs;
+    },
     get tasks() {
       return [...containers.values()].flatMap(({ spec, process }) =>
         process === null ? [] : [{ containerId: spec.containerId, taskId: spec.taskId, process }],

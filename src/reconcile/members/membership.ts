@@ -145,14 +145,15 @@ export function isServing(membership: MemberList, seat: Seat): boolean {
   return member !== undefined && !member.isLearner && membership.set.healthy.has(member.id);
 }
 
-/** Whether an unhealthy voter is likely to recover soon, for example after a missed poll, restart or election. */
+/** Whether an unhealthy voter is likely to recover soon, for example after a missed poll, restart, election or probation. */
 export function mayServeSoon(pass: Pass, membership: Membership, voterId: string): boolean {
   const seat = pass.record.seats.find((one) => memberOf(membership, one)?.id === voterId);
   const view = seat === undefined ? undefined : viewOf(pass, seat);
   if (seat === undefined || view === undefined) return false;
   if (seat.lost !== null || seat.taskEnd !== null || seat.paused !== null) return false;
   const witness = membership.witnesses.find((one) => one.seat.id === seat.id);
-  const isFaulty = witness !== undefined && witness.probe.leaderId !== null;
+  const isOnProbation = view.serving?.isBlamed === true && !view.serving.isFailing;
+  const isFaulty = witness !== undefined && witness.probe.leaderId !== null && !isOnProbation;
   return !isFaulty && Math.max(view.failingMs, view.notServingMs) < BRIEF_OUTAGE_MS;
 }
 
