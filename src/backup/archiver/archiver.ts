@@ -263,7 +263,10 @@ class RunningArchiver implements Archiver {
       watcher.run(stopping),
       this.#writeQueue(queue, log),
       queue.spill(stopping),
-      this.#proofs.run((proof) => queue.addProof(proof), stopping),
+      this.#proofs.run((proof) => {
+        queue.addProof(proof);
+        this.#fulls.needReadableBy(proof.etcdVersion);
+      }, stopping),
       this.#fulls.run(stopping),
       this.#watchAuth(),
       this.#verify(queue),

@@ -2,6 +2,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
+import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
@@ -133,6 +134,17 @@ export class FullTaker {
       isMet: ({ document }, isLater) =>
         document.authRevision === null ? isLater : BigInt(document.authRevision) >= authRevision,
     });
+  }
+
+  /** Schedules a full backup after a downgrade, because etcd cannot start from the data of a newer minor version. */
+  needReadableBy(etcdVersion: string): void {
+    const reason = `etcd ${etcdVersion} cannot start from the last full backup`;
+    if (this.#lastFull === null || this.#needs.some((need) => need.reason === reason)) return;
+    const isMet = ({ document }: Full, isLater: boolean): boolean =>
+      isLater ||
+      (readEtcdVersion(document.etcdVersion)?.minor ?? 0) <=
+        (readEtcdVersion(etcdVersion)?.minor ?? Number.POSITIVE_INFINITY);
+    this.#need({ reason, verify: true, isMet });
   }
 
   /** Schedules a full backup after a failed verification. */
