@@ -61,7 +61,7 @@ export interface Scheduler {
   /** Asks a member to measure the space used by each key prefix. Never rejects. */
   measure(): Promise<SpaceMeasurement>;
   /**
-   * Takes a full backup and verifies it by reading it back. Does not retry on failure. Rejects with an `ArchiveError`
+   * Takes a full backup and verifies it with a test restore. Does not retry on failure. Rejects with an `ArchiveError`
    * (`missing`) if no archive is configured or the archiver is not running.
    * @param reason a human-readable note that is stored with the backup.
    */

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { whyUnreadable } from '../../../src/backup/recovery/readable-point.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
-import { findArchiveEnd, resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
+import { findArchiveEnd, resolveRestore, surveyFor } from '../../../src/framework/recovery/archive-queries.ts';
 import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
 import { clock } from '../../wait.ts';
 import { ModelArchive, puts, snapshotOf } from '../recovery/model-archive.ts';
@@ -106,6 +106,18 @@ describe('before a restore stops the members', () => {
     const model = await withVersion('3.7.0');
     expect(await why(model)).toBeNull();
     expect(await why(model, 'head', ['3.7.5', '3.6.18'])).toContain('the members run etcd 3.6.18');
+  });
+
+  test('members with an untested etcd are found, but only while they have not been stopped', async () => {
+    const { archive } = await archived();
+    const problemAt = async (step: string, program: string) => {
+      const record = { recovery: { step, point: { epoch: 1, target: '15' } } };
+      const pass = { record, seen: { members: new Map([['seat-1', { status: { program } }]]) } };
+      return (await surveyFor(pass as unknown as Parameters<typeof surveyFor>[0], clock)(archive, never)).pointProblem;
+    };
+    expect(await problemAt('read-logs', '3.7.5')).toBeUndefined();
+    expect(await problemAt('read-logs', '3.8.0')).toContain('unknown format');
+    expect(await problemAt('build', '3.8.0')).toBeUndefined();
   });
 
   test('an unknown format is called unknown, and is not offered to a recovery either', async () => {
