@@ -67,6 +67,9 @@ test('a scheduler, three members and a proxy work on a network that has only IPv
   const proxy = 'http://[fd00::1]:2379';
   host.start(...ETCD_MESOS, 'proxy', '--scheduler', scheduler.url, '--listen-client-urls', proxy);
   await until('a write', STEP_MS_MAX, () => post(`${proxy}/v3/kv/put`, { ...KEY, value: btoa('value') }));
+  const fromPage = ['-gs', '-H', 'Origin: http://page.example', '-d', JSON.stringify(KEY)];
+  expect(await host.run('curl', ...fromPage, `${proxy}/v3/kv/deleterange`)).toContain('--allow-origins');
+  expect(await post(`${proxy}/v3/kv/range`, KEY)).toContain(btoa('value'));
   await host.awaitView(
     'the archived write',
     ({ archive }) => Number(archive?.archivedRevision) >= 2 && archive?.lastFull != null,

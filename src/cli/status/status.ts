@@ -12,7 +12,8 @@ interface Flags extends QueryFlags {
 }
 
 const HELP = `
-The API token is needed only to see the output of a failed --fence-command.
+The API token is needed only to see the output of a failed --fence-command or
+--power-check-command.
 
 --direct takes the scheduler's options from flags, the environment and --config.
 It finds the members through --master, --state-dir or --zk-framework-persist,
