@@ -5,7 +5,7 @@ import type { RecoveryPorts } from '../../framework/recovery/recovery-ports.ts';
 import type { SchedulerPorts } from '../../framework/scheduler.ts';
 import { actInTerms } from '../../framework/terms.ts';
 import { MesosError } from '../../mesos/errors.ts';
-import { EtcdBinaryError } from '../../protocol/etcd-versions.ts';
+import { EtcdBinaryError, objectionToUsing } from '../../protocol/etcd-versions.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import { type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
@@ -95,7 +95,7 @@ async function runWith(
   if (etcd !== null) {
     const { path, version, warnings } = etcd;
     if (warnings.length === 0) log.info('etcd found', { path, version });
-    else log.warn('this etcd version has known defects', { path, version, defects: warnings });
+    else log.warn('this etcd version has known defects or is untested', { path, version, defects: warnings });
   }
   const token =
     options.apiTokenFile === null
@@ -140,12 +140,13 @@ async function runWith(
   }
 }
 
-/** Throws if a new cluster is about to be created with an etcd version that has serious known bugs. */
+/** Throws if a new cluster is about to be created with an etcd version that is untested or has serious bugs. */
 async function assertFitForNewCluster(
-  { bootstrap, uninstall }: SchedulerOptions,
-  { path, refusal }: EtcdProgram,
+  { bootstrap, uninstall, allowUntestedEtcd }: SchedulerOptions,
+  { path, version }: EtcdProgram,
   { store }: Pick<SchedulerState, 'store'>,
 ): Promise<void> {
+  const refusal = objectionToUsing(version, allowUntestedEtcd === 'true');
   if (refusal === null || bootstrap === 'adopt' || uninstall === 'true') return;
   if ((await store.load()) !== null) return;
   throw new EtcdBinaryError('refused', `${path} cannot be used for a new cluster: ${refusal}`, {
