@@ -85,15 +85,17 @@ export interface Modules {
     voucherOf(pass: Pass, seat: DraftSeat): string | null;
   };
   'src/reconcile/recovery/finish.ts': typeof import('../../src/reconcile/recovery/finish.ts');
+  'src/reconcile/recovery/late-disks.ts': { lastQuorumAtMs(): null };
   'src/reconcile/recovery/lost-quorum.ts': typeof import('../../src/reconcile/recovery/lost-quorum.ts');
   'src/reconcile/recovery/new-data.ts': {
     isRaisedEnough(): boolean;
     objectionToFile(pass: Pass, recovery: unknown, file: { authentication: boolean }): string | null;
   };
-  'src/reconcile/recovery/policy.ts': { brakeOf(): null; lossAfterFencing(): { kind: 'complete' } };
+  'src/reconcile/recovery/policy.ts': { brakeOf(): null };
   'src/reconcile/recovery/recover.ts': typeof import('../../src/reconcile/recovery/recover.ts');
   'src/reconcile/recovery/sources.ts': typeof import('../../src/reconcile/recovery/sources.ts');
   'src/reconcile/recovery/stops.ts': typeof import('../../src/reconcile/recovery/stops.ts');
+  'src/reconcile/recovery/write-loss.ts': typeof import('../../src/reconcile/recovery/write-loss.ts');
   'src/reconcile/space/space.ts': {
     compactionTarget(pass: Pass, membership: Membership): string | null;
     disarmAlarms(pass: Pass, membership: Membership, relief: unknown, fills: readonly unknown[]): void;

@@ -65,10 +65,15 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
         : `the members’ data has an unknown format (${untested})`;
     return { state: 'stuck', message: `${disks}, and ${problem ?? archive}` };
   }
-  const loss = due.length === 0 ? best.loss : lossAfterFencing(pass, best.loss);
-  const objection = problem ?? unstoredRevisionsOf(pass) ?? objectionToActingAlone(pass, fates, loss);
+  const objection = problem ?? unstoredRevisionsOf(pass) ?? objectionToActingAlone(pass, fates, best.loss);
   if (objection !== null) return { state: 'asking', message: objection };
-  if (due.length > 0) return waiting(fenceHosts(pass, due));
+  if (due.length > 0) {
+    if (isTimeLeftToFence(pass, best.loss)) return waiting(fenceHosts(pass, due));
+    return {
+      state: 'asking',
+      message: 'the loss bound would pass --auto-reseed-max-loss during the fencing',
+    };
+  }
   const { maxLossMs } = pass.spec.recovery;
   openRecovery(pass, fates, { kind: 'quorum-loss', by: null, choice: best.source, maxLossMs });
   return { state: 'recovering', message: 'starting a recovery' };
@@ -87,9 +92,9 @@ function describeWait(fates: readonly MemberFate[]): string {
 }
 
 /** Unless the cluster is known to have stopped, the bound grows until the hosts are off (invariant E2). */
-function lossAfterFencing(pass: Pass, loss: WriteLoss): WriteLoss {
-  if (loss.kind !== 'possible' || loss.boundMs === null || stoppedAtMsOf(pass) !== null) return loss;
-  return { ...loss, boundMs: loss.boundMs + FENCING_MS };
+function isTimeLeftToFence(pass: Pass, loss: WriteLoss): boolean {
+  if (loss.kind !== 'possible' || loss.boundMs === null || stoppedAtMsOf(pass) !== null) return true;
+  return excessOf({ ...loss, boundMs: loss.boundMs + FENCING_MS }, pass.spec.recovery.maxLossMs) === null;
 }
 
 /** Returns why these options never recover from dead hosts without an operator, or `null` if they can. */

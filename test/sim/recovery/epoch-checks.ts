@@ -17,6 +17,7 @@ import {
 } from './epoch-rules.ts';
 import { createFoundingChecks, type FoundingChecks } from './founding-checks.ts';
 import { storeAt } from './model-data.ts';
+import { createWithdrawalCheck, type WithdrawalCheck } from './withdrawal-check.ts';
 
 export interface EpochChecksOptions {
   readonly clock: Clock;
@@ -49,6 +50,7 @@ interface OldCluster {
 /** Follows the simulated world across epochs, and checks each recovery against what really happened. */
 export class EpochChecks {
   readonly founding: FoundingChecks;
+  readonly #withdrawals: WithdrawalCheck;
   /** The hosts that somebody has declared to be off, rightly or wrongly. */
   readonly vouchedHosts = new Set<string>();
   /** The old members whose etcd the scenario itself starts again. */
@@ -74,6 +76,7 @@ export class EpochChecks {
   constructor(options: EpochChecksOptions) {
     this.#options = options;
     this.#wallOffsetMs = options.clock.wallMs() - options.clock.monotonicMs();
+    this.#withdrawals = createWithdrawalCheck(options.clock, options.onViolation);
     this.founding = createFoundingChecks(options.onViolation);
   }
 
@@ -94,6 +97,7 @@ export class EpochChecks {
   acknowledged({ data, host }: RaftNode, key: string): void {
     const { clock, etcd, onViolation } = this.#options;
     const old = this.#oldClusters.get(data.clusterId);
+    this.#withdrawals.acknowledged(data.clusterId, host);
     if (old?.falselyVouched.size === 0) {
       onViolation(`one epoch violated: ${data.clusterId} acknowledges ${key} after it was replaced`);
     }
@@ -200,6 +204,7 @@ export class EpochChecks {
     const { clusterId, source } = record.epoch;
     const previous = this.#current;
     this.founding.recordStored(record);
+    this.#withdrawals.recordStored(record);
     if (record.outage?.id !== this.#record?.outage?.id) this.#outageAtMs = this.#options.clock.monotonicMs();
     // An approval ends with its outage.
     if (this.#record?.outage != null && record.outage === null && clusterId === previous?.clusterId)

@@ -102,7 +102,7 @@ function* reportViolations(facts: EpochFacts): Generator<string> {
     return;
   }
   if (loss.boundMs === null) return;
-  // A false confirmation ends the bound too early. The report must withdraw it when an old member shows that.
+  // A false confirmation ends the bound too early. withdrawal-check.ts covers these writes.
   const lost = lostWrites(facts).filter(({ followsLie }) => !followsLie);
   const endMs = servedUntilMs ?? lost.at(-1)?.atMs ?? 0;
   for (const { key, atMs } of lost) {

@@ -48,10 +48,16 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'false-bound-kept',
+    about: 'a report keeps its loss bound although an old member has disproved it (E1)',
+    scenario: 'false-host-off',
+    replace: { 'src/reconcile/recovery/late-disks.ts': { lastQuorumAtMs: () => () => null } },
+  },
+  {
     name: 'fenced-beyond-limit',
     about: 'the fence command runs however much the recovery would lose afterwards (E2)',
     scenario: 'partition-not-fenced',
-    replace: { 'src/reconcile/recovery/policy.ts': { lossAfterFencing: () => () => ({ kind: 'complete' }) } },
+    replace: { 'src/reconcile/recovery/write-loss.ts': { excessOf: () => () => null } },
   },
   {
     name: 'shorter-log-chosen',
