@@ -126,6 +126,8 @@ export interface World {
   suspectData(host: string, suspect: boolean): void;
   /** Adds `byMs` of latency to every write to this host's disk. */
   slowDisk(host: string, byMs: number): void;
+  /** The next member task on this host downloads for `downloadMs` before it starts. */
+  slowLaunch(host: string, downloadMs: number): void;
   /** Wipes the agent's state, so that it registers with a new ID. Its old tasks run until {@link endAbandoned}. */
   wipeAgent(host: string): void;
   endAbandoned(): void;

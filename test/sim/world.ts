@@ -27,6 +27,7 @@ import { createChance } from './prng.ts';
 import { EpochChecks } from './recovery/epoch-checks.ts';
 import { recoveryLeftovers } from './recovery/leftovers.ts';
 import { createSimRecovery } from './recovery/sim-recovery.ts';
+import { createServingChecks } from './serving-checks.ts';
 import { createSimArchive, type SimArchive } from './sim-archive.ts';
 import {
   configOf,
@@ -270,6 +271,12 @@ export function createWorld(options: WorldOptions): World {
     initialSnapshot: options.initialSnapshot,
   });
 
+  const servingChecks = createServingChecks({
+    clock,
+    nodes: () => [...etcd.running].flatMap(({ node }) => node ?? []),
+    record: state.record,
+    onViolation: (text) => failures.push(text),
+  });
   const containers = new Map<string, SimContainers>();
   const runtimeOf = (host: string): SimContainers => {
     const created = createSimContainers({
@@ -277,6 +284,9 @@ export function createWorld(options: WorldOptions): World {
       random: chance.stream(`containers ${host}`),
       startTask: (spec) => (isNameTaskId(spec.taskId) ? startName(host, spec) : startMember(host, spec)),
       listens: (port) => listens(host, port),
+      onLaunchKilled: (task, ageMs) => {
+        if (!endedByOperator.has(task)) servingChecks.launchKilled(task, ageMs);
+      },
       onEvent: (containerId, event) => {
         story.add(host, `container ${event.kind}`);
         mesos.agentAt(host).containerEvent(containerId, event);
@@ -568,6 +578,7 @@ export function createWorld(options: WorldOptions): World {
       decisionsCheckedAtMs = nowMs;
       const snapshot = schedulers.snapshot();
       archiveChecks.published(snapshot?.archive ?? null);
+      servingChecks.published(snapshot?.decision?.members);
       const refused = snapshot?.blocked.find(({ code }) => code === DECISION_REFUSED);
       if (refused !== undefined) throw new Error(`decisions violated: ${refused.message}`);
     }
@@ -716,6 +727,7 @@ export function createWorld(options: WorldOptions): World {
     loseData: (host) => disk.loseData(host, workDirectoryOf(host)),
     suspectData: (host, suspect) => disk.setSuspect(host, workDirectoryOf(host), suspect),
     slowDisk: (host, byMs) => slowDisks.set(host, byMs),
+    slowLaunch: (host, downloadMs) => containersOf(host).slowLaunch(downloadMs),
     wipeAgent: (host) => {
       for (const member of membersOn(host)) abandoned.add(member);
       for (const name of names) if (name.host === host) name.signalTree('SIGKILL');
