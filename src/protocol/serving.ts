@@ -10,6 +10,9 @@ export const FAILING_MS = 5_000;
 /** A member that was blamed must pass its reads for this long, so that a disk that comes and goes causes no flapping. */
 const PROBATION_MS = 10_000;
 
+/** A supervisor that is not heard for this long may not have run, as on a busy host, and so may have tried no read. */
+const UNHEARD_MS = 3_000;
+
 /** What a member's status says about its linearizable reads. */
 export interface ReadReport {
   /** Identifies the etcd process. `null` if there is none, or if it is a learner, which refuses these reads. */
@@ -47,7 +50,13 @@ function passAgeOf({ probe, needsUser }: MemberStatus): number | null {
   return probe.readAgeMs ?? (hasPassed ? probe.ageMs : null);
 }
 
+interface Period {
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
 const NEVER = Number.NEGATIVE_INFINITY;
+const NO_PERIOD: Period = { firstMs: NEVER, lastMs: NEVER };
 
 /** Follows the reads of one member. Times are monotonic. */
 export class ServingJudge {
@@ -55,7 +64,9 @@ export class ServingJudge {
   /** The last time at which a read passed or could not be expected to. An unknown member has to pass one first. */
   #excusedAtMs = NEVER;
   /** The first and last pass of the latest period in which the member was not failing. */
-  #run = { firstMs: NEVER, lastMs: NEVER };
+  #run = NO_PERIOD;
+  /** The first and last report since the member was last unheard. */
+  #heard = NO_PERIOD;
   #hasServed = false;
   #applied: { readonly index: string | null; readonly atMs: number } = { index: null, atMs: NEVER };
   #verdict: Serving = { isFailing: false, isBlamed: false, isStuck: false };
@@ -72,14 +83,19 @@ export class ServingJudge {
     if (isNew) this.#hasServed = false;
     if (isNew || isBusy) this.#excusedAtMs = atMs;
     const hasPassed = passAgeMs !== null && passAgeMs < FAILING_MS && atMs - passAgeMs > this.#excusedAtMs;
-    if (hasPassed) this.#notePass(atMs - passAgeMs);
+    if (hasPassed) {
+      this.#excusedAtMs = atMs - passAgeMs;
+      this.#run = extended(this.#run, this.#excusedAtMs, FAILING_MS);
+    }
+    this.#heard = extended(this.#heard, atMs, UNHEARD_MS);
     if (appliedIndex !== null && appliedIndex !== this.#applied.index)
       this.#applied = { index: appliedIndex, atMs: this.#applied.index === null ? NEVER : atMs };
 
     const passing = others.map((other) => other.#run).filter(({ lastMs }) => atMs - lastMs < FAILING_MS);
     const isFailing = atMs - this.#excusedAtMs >= FAILING_MS;
+    const seenFailingAtMs = Math.max(this.#excusedAtMs, this.#heard.firstMs);
     const isOutdone = passing.some(
-      ({ firstMs, lastMs }) => lastMs - Math.max(firstMs, this.#excusedAtMs) >= FAILING_MS,
+      (run) => run.lastMs - Math.max(run.firstMs, seenFailingAtMs) >= FAILING_MS,
     );
     // A slow start needs no probation. Nor can a cluster do without the only member that passes.
     const hasProved =
@@ -93,10 +109,9 @@ export class ServingJudge {
     this.#process = process;
     this.#hasServed ||= process !== null && passAgeMs !== null;
   }
+}
 
-  #notePass(atMs: number): void {
-    const isUnbroken = atMs - this.#run.lastMs < FAILING_MS;
-    this.#run = { firstMs: isUnbroken ? this.#run.firstMs : atMs, lastMs: atMs };
-    this.#excusedAtMs = atMs;
-  }
+/** Extends the period to `atMs`, or begins a new one if the pause was too long. */
+function extended({ firstMs, lastMs }: Period, atMs: number, pauseMsMax: number): Period {
+  return { firstMs: atMs - lastMs < pauseMsMax ? firstMs : atMs, lastMs: atMs };
 }

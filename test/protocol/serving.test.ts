@@ -4,7 +4,7 @@ import { probe, status } from '../framework/fake-master.ts';
 
 type Name = 'a' | 'b' | 'c';
 /** What a member does. A number is the time that each of its reads takes. */
-type Doing = number | 'hangs' | Partial<ReadReport>;
+type Doing = number | 'hangs' | 'unheard' | Partial<ReadReport>;
 
 /** Three members that report twice a second. */
 function cluster() {
@@ -12,6 +12,7 @@ function cluster() {
   const passedAtMs = new Map<Name, number>();
   let nowMs = 0;
   const report = (name: Name, doing: Doing): void => {
+    if (doing === 'unheard') return;
     if (typeof doing === 'number' && nowMs - (passedAtMs.get(name) ?? Number.NEGATIVE_INFINITY) >= doing)
       passedAtMs.set(name, nowMs);
     const lastMs = passedAtMs.get(name);
@@ -66,6 +67,12 @@ test('a disk that comes and goes does not make its member flap', () => {
   run(6_000, 'hangs');
   for (let round = 0; round < 10; round += 1)
     expect([...run(8_000, 0), ...run(6_000, 'hangs')]).toEqual(['blamed', 'blamed']);
+});
+
+test('a member is not blamed for the time in which its supervisor did not run', () => {
+  const { run } = healthy();
+  run(8_000, 'unheard');
+  expect([...run(1_000, 'hangs'), ...run(500, 0)]).toEqual(['failing', 'serving']);
 });
 
 test('nobody is blamed for an outage, not even the last member to return from it', () => {

@@ -53,7 +53,7 @@ function memberOf(seat: Seat, { observation: seen, decision }: Known): Published
     ...progressOf(probe),
     quotaBytes: seat.pinned.etcd.quotaBytes,
     busy: member?.status?.busy ?? null,
-    problem: problemOf(seat, view),
+    problem: problemOf(seat, view) ?? (member?.role === 'voter' ? readProblemOf(view) : null),
     restarts: status?.etcd?.restarts ?? 0,
     warnings: warningsOf(etcdVersion, status),
   };
@@ -88,19 +88,21 @@ function progressOf(
 }
 
 function problemOf(seat: Seat, view: MemberView | undefined): string | null {
-  const { status = null, failingMs = 0, serving } = view ?? {};
+  const { status = null, failingMs = 0 } = view ?? {};
   if (seat.lost !== null) return seat.lost.message;
   if (seat.taskEnd !== null) return [seat.taskEnd.state, seat.taskEnd.message].filter(Boolean).join(': ');
   if (status !== null && failingMs > 0) {
     return `its supervisor has not responded for ${Math.max(1, Math.round(failingMs / 1000))} s`;
   }
-  if (serving?.isBlamed !== true) return status?.problem ?? null;
-  return status?.problem ?? (serving.isFailing ? STALLED : RECOVERING);
+  return status?.problem ?? null;
 }
 
-const STALLED =
-  'etcd does not complete reads although other members do; check its disk and its connection to them';
-const RECOVERING = 'etcd completes reads again, and counts as healthy if it keeps doing so';
+function readProblemOf(view: MemberView | undefined): string | null {
+  if (view?.serving?.isBlamed !== true) return null;
+  return view.serving.isFailing
+    ? 'etcd does not complete reads although other members do; check its disk and its connection to them'
+    : 'etcd completes reads again, and counts as healthy if it keeps doing so';
+}
 
 function emptySlot(slot: string): PublishedMember {
   return {
