@@ -8,8 +8,6 @@ export interface EtcdProgram {
   /** An absolute path with symlinks resolved. */
   readonly path: string;
   readonly version: string;
-  /** Why this etcd version is not allowed for new clusters and updates, or `null` if it is allowed. */
-  readonly refusal: string | null;
   readonly warnings: readonly string[];
 }
 
@@ -37,8 +35,8 @@ export async function findEtcdProgram(given: string, option = '--etcd-binary'): 
     });
   }
   const version = parseEtcdVersion(output);
-  const { unsupported, refusal, warnings } = judgeVersion(version);
-  if (unsupported === null) return { path: program, version: version.text, refusal, warnings };
+  const { unsupported, warnings } = judgeVersion(version);
+  if (unsupported === null) return { path: program, version: version.text, warnings };
   throw new EtcdBinaryError('refused', `${program} is not supported: ${unsupported}`, {
     hint: `Install a newer etcd, or point ${option} at a newer etcd binary.`,
   });

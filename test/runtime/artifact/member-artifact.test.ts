@@ -150,7 +150,7 @@ test('a tarball with the wrong hash is rejected', async () => {
 test('with --artifact=checkout members run the same program as this process', async () => {
   const { artifact, name, served } = await prepareMemberArtifact(
     optionsOf('--artifact', 'checkout'),
-    { path: '/usr/bin/etcd', version: '3.5.21', refusal: null, warnings: [] },
+    { path: '/usr/bin/etcd', version: '3.5.21', warnings: [] },
     BASE,
   );
   expect(served).toEqual([]);
