@@ -146,12 +146,14 @@ async function claim(root: string, owner: StoredOwner): Promise<void> {
     await writeJson(root, 'volume.json', ownerSchema.parse(owner));
     return;
   }
-  for (const key of ['volumeId', 'cluster', 'slot', 'walVolumeId', 'dataVolumeId'] as const) {
+  for (const key of ['volumeId', 'cluster', 'walVolumeId', 'dataVolumeId'] as const) {
     if (known[key] !== owner[key]) {
       const [actual, expected] = [known[key] ?? 'none', owner[key] ?? 'none'];
       throw new VolumeError('foreign', `the volume belongs to ${key} ${actual}, not to ${expected}`);
     }
   }
+  // The scheduler may give an old disk to another slot.
+  if (known.slot !== owner.slot) await writeJson(root, 'volume.json', ownerSchema.parse(owner));
 }
 
 /**

@@ -133,7 +133,7 @@ function start(view: MemberView, order: Order & { kind: 'start' }): Work {
   if (order.epoch !== identity.epoch || order.attempt !== identity.attempt) return wrongEpoch(identity);
   if (identity.removed)
     return refuse('removed', 'this member was removed from the cluster, so its data cannot be reused');
-  const foreign = foreignTo(identity, args);
+  const foreign = foreignTo(view, identity, args);
   if (foreign !== null) return refuse('data-foreign', foreign, 'data-foreign');
   if (view.etcd === 'running') return { kind: 'nothing', message: 'etcd is already running' };
   // The previous join may have failed because its member list was stale. Retry with the list from the new order.
@@ -273,7 +273,8 @@ function refusalToAsk(view: MemberView, order: Order): Work | null {
   return order.epoch === identity.epoch && order.attempt === identity.attempt ? null : wrongEpoch(identity);
 }
 
-function foreignTo(identity: StoredIdentity, args: StartArgs): string | null {
+function foreignTo({ slot }: MemberView, identity: StoredIdentity, args: StartArgs): string | null {
+  if (identity.slot !== slot) return `the data on the volume belongs to ${identity.slot}`;
   if (identity.token !== args.token) return 'the data was prepared with another cluster token';
   for (const key of ['clusterId', 'memberId'] as const) {
     if (args[key] !== null && identity[key] !== null && args[key] !== identity[key]) {
@@ -314,13 +315,11 @@ export function raiseFloor(floor: LogPosition | null, seen: LogPosition): LogPos
   };
 }
 
-/** Checks the data on the volume. Returns `null` if there is no problem. */
-export function checkData(
-  view: Pick<MemberView, 'cluster' | 'slot' | 'identity' | 'data'>,
-): DataProblem | null {
+/** Returns `null` if the data has no problem. Another slot's data is none until etcd is to start on it. */
+export function checkData(view: Pick<MemberView, 'cluster' | 'identity' | 'data'>): DataProblem | null {
   const { identity } = view;
   if (identity === null) return null;
-  if (identity.cluster !== view.cluster || identity.slot !== view.slot) return 'data-foreign';
+  if (identity.cluster !== view.cluster) return 'data-foreign';
   return identity.started && !identity.removed && view.data !== 'present' ? 'data-missing' : null;
 }
 

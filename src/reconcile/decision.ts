@@ -26,7 +26,13 @@ export type Want =
   /** Launch a name task, using the resources that the seat reserves for that task. */
   | { readonly kind: 'name'; readonly seat: string; readonly task: string; readonly reason: string }
   /** If a `place` finds no offer, unreserve this seat's CPU, memory and ports. Its volume is kept. */
-  | { readonly kind: 'vacate'; readonly seat: string; readonly reason: string }
+  | {
+      readonly kind: 'vacate';
+      readonly seat: string;
+      /** If the slot still finds no offer afterwards, it takes over the seat, and runs this next to the old data. */
+      readonly takeOver?: { readonly slot: string; readonly run: Pinned };
+      readonly reason: string;
+    }
   /** Destroy the volume and release the reservation. */
   | { readonly kind: 'release'; readonly seat: string; readonly reason: string };
 

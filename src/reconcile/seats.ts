@@ -63,6 +63,15 @@ export function seatRelaunched(
   };
 }
 
+/** Gives an old disk's seat to a slot. The old data stays on the volume, and the slot's member will join next to it. */
+export function seatTakenOver(record: ClusterRecord, seat: Seat): ClusterRecord {
+  return {
+    ...record,
+    seats: [...record.seats, { ...seat, data: null, lost: null, nameTask: null }],
+    oldDisks: record.oldDisks.filter((disk) => disk.seat.id !== seat.id),
+  };
+}
+
 export function nameLaunched(
   record: ClusterRecord,
   seatId: string,

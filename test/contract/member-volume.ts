@@ -67,11 +67,11 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(await volume.dataState(1)).toBe('absent');
   });
 
-  test('rejects any owner other than the first', async () => {
+  test('may change its slot, but rejects any other owner than the first', async () => {
     const fixture = await create();
     await fixture.connect().open(fixture.owner ?? owner);
-    await fixture.connect().open(fixture.owner ?? owner);
-    for (const other of [{ volumeId: 'volume-2' }, { cluster: 'cluster-2' }, { slot: 'etcd-1' }]) {
+    await fixture.connect().open({ ...(fixture.owner ?? owner), slot: 'etcd-1' });
+    for (const other of [{ volumeId: 'volume-2' }, { cluster: 'cluster-2' }]) {
       await expect(fixture.connect().open({ ...(fixture.owner ?? owner), ...other })).rejects.toMatchObject({
         code: 'foreign',
       });

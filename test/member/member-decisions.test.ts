@@ -283,7 +283,9 @@ test.for([
 
 test('the identity of another cluster or slot is foreign, and a member whose volume has a problem has failed', () => {
   expect(checkData(view({ identity: { ...formed, cluster: 'x' }, data: 'present' }))).toBe('data-foreign');
-  expect(checkData(view({ identity: { ...formed, slot: 'etcd-1' }, data: 'present' }))).toBe('data-foreign');
+  const ofOtherSlot = view({ identity: { ...formed, slot: 'etcd-1' }, data: 'present' });
+  expect(checkData(ofOtherSlot)).toBeNull();
+  expect(workFor(ofOtherSlot, ordered(starts('resume')))).toMatchObject({ dataProblem: 'data-foreign' });
   expect(phaseOf(situations.blank, true)).toBe('failed');
   expect(phaseOf(situations.running, true)).toBe('running');
 });

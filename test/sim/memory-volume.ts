@@ -181,7 +181,7 @@ function claim(read: () => Contents, write: () => Contents, owner: VolumeOwner):
     write().owner = owner;
     return;
   }
-  for (const key of ['volumeId', 'cluster', 'slot'] as const) {
+  for (const key of ['volumeId', 'cluster'] as const) {
     if (known[key] !== owner[key]) {
       throw new VolumeError('foreign', `the volume belongs to ${key} ${known[key]}, not to ${owner[key]}`);
     }

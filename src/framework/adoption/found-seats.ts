@@ -150,7 +150,8 @@ export function reservationsIn(
     if (owner?.framework !== framework) continue;
     const seat = seats.get(owner.seat) ?? { owner, resources: [] };
     seat.resources.push(resource);
-    seats.set(owner.seat, seat);
+    // If a slot has taken over an old disk, the volume still has the labels of its first slot.
+    seats.set(owner.seat, resource.name === 'disk' ? seat : { ...seat, owner });
   }
   return [...seats.values()];
 }

@@ -41,6 +41,18 @@ export function choosePlacement(input: PlacementInput): {
   return { placement: best === undefined ? null : allocateSeat(best.offer, input), judged };
 }
 
+/** Whether the placement rules allow the slot on an offer's agent, whatever resources the agent has. */
+export function isAllowed(offer: AgentOffer, input: PlacementInput): boolean {
+  const checks = constraintChecks(input.rules, otherMembers(input));
+  const traits = traitsOf(offer);
+  return isMet([
+    ...regionAndMaintenanceCheck(input)(offer),
+    ...checks.direct(traits),
+    ...pauseAfterFailures(offer, input),
+    ...checks.openGroups(seenWith([traits], input))(traits),
+  ]);
+}
+
 /**
  * The members that count towards placement constraints. A member that is being replaced is excluded, so that its
  * replacement can run on the same host if necessary.

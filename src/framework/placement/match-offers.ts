@@ -4,7 +4,13 @@ import { taskIdOf } from '../../protocol/identifiers.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Want } from '../../reconcile/decision.ts';
-import { nameLaunched, type PlacedSeat, seatPlaced, seatRelaunched } from '../../reconcile/seats.ts';
+import {
+  nameLaunched,
+  type PlacedSeat,
+  seatPlaced,
+  seatRelaunched,
+  seatTakenOver,
+} from '../../reconcile/seats.ts';
 import { pinnedAfterFailure } from '../../reconcile/versions/image-fallback.ts';
 import { copyToLaunch } from '../../reconcile/versions/volume-copy.ts';
 import type { SchedulerConfig } from '../config.ts';
@@ -13,7 +19,7 @@ import { createId, destroyId, reserveId, unreserveId } from '../mesos/recorded-t
 import { artifactOf, memberTaskInfoOf } from '../tasks/member-task.ts';
 import { NAME_SHARE, nameTaskInfoOf } from '../tasks/name-task.ts';
 import type { AgentOffer } from './agent-offers.ts';
-import { choosePlacement, type EvaluatedOffer, type PlacementInput } from './choose-agent.ts';
+import { choosePlacement, type EvaluatedOffer, isAllowed, type PlacementInput } from './choose-agent.ts';
 import { needOf, type Placement } from './new-seat.ts';
 import { isNameShareAlone, labelledFor, offeredNameShare, offeredSeat } from './offered-seats.ts';
 import { refilledSeat, roomHeldBy } from './old-disk-room.ts';
@@ -130,19 +136,8 @@ function tryWant(matching: Matching, want: Want): boolean {
 
 function placeMember(matching: Matching, want: Want & { kind: 'place' }): boolean {
   const { input, record } = matching;
-  const { config, portHistory } = input;
-  const { placement, judged } = choosePlacement({
-    offers: matching.offers,
-    record,
-    need: needOf(config),
-    role: config.framework.role,
-    launchFailures: input.launchFailures,
-    slot: want.slot,
-    rules: config.placement,
-    masterRegion: input.masterRegion,
-    seenValues: input.seenValues,
-    portHistory: portHistory ?? NO_PORT_HISTORY,
-  });
+  const { portHistory } = input;
+  const { placement, judged } = choosePlacement(placementInputOf(matching, want.slot));
   matching.judged.push(...judged);
   matching.lacksRoom ||= placement === null;
   if (placement === null) return false;
@@ -163,6 +158,25 @@ function placeMember(matching: Matching, want: Want & { kind: 'place' }): boolea
   const { task, slot } = seat;
   agent.launched.push({ task, slot, text: `placed on ${seat.hostname}`, reason: want.reason });
   return true;
+}
+
+function placementInputOf({ input, record, offers }: Matching, slot: string): PlacementInput {
+  const { config, launchFailures, masterRegion, seenValues } = input;
+  const { framework, placement: rules } = config;
+  const portHistory = input.portHistory ?? NO_PORT_HISTORY;
+  const { role } = framework;
+  return {
+    offers,
+    record,
+    need: needOf(config),
+    role,
+    launchFailures,
+    slot,
+    rules,
+    masterRegion,
+    seenValues,
+    portHistory,
+  };
 }
 
 function placedSeat(
@@ -261,11 +275,28 @@ function launchNameTask(matching: Matching, want: Want & { kind: 'name' }): bool
   return true;
 }
 
-function vacateSeat(matching: Matching, want: Want & { kind: 'vacate' }): boolean {
-  const found = matching.lacksRoom ? seatAndOffer(matching, want.seat) : null;
-  const room = found === null ? [] : roomHeldBy(found.offer, found.seat);
-  if (found === null || room.length === 0) return false;
-  operationsOn(matching, found.offer).operations.push(...unreserveOperations(room));
+function vacateSeat(matching: Matching, { seat: id, takeOver, reason }: Want & { kind: 'vacate' }): boolean {
+  const found = seatAndOffer(matching, id);
+  if (found === null || !matching.lacksRoom) return false;
+  const { offer } = found;
+  const room = roomHeldBy(offer, found.seat);
+  if (room.length > 0) {
+    operationsOn(matching, offer).operations.push(...unreserveOperations(room));
+    return true;
+  }
+  if (takeOver === undefined || offer.agent.host !== found.seat.host) return false;
+  const { input, record } = matching;
+  const { slot, run } = takeOver;
+  const seat = { ...found.seat, slot };
+  const refilled = refilledSeat(offer, seat, input.config.framework.role);
+  const isVacant = record.seats.every((other) => other.slot !== slot || other.lost !== null);
+  if (refilled === null || !isVacant || !isAllowed(offer, placementInputOf(matching, slot))) return false;
+  const task = taskIdOf(slot, input.freshId);
+  matching.record = seatRelaunched(seatTakenOver(record, seat), id, { task, run, atMs: input.wallMs });
+  const agent = operationsOn(matching, refilled.rest);
+  const launch = launchOperation(matching, matching.record.seats.at(-1) as Seat, refilled.task);
+  agent.operations.push(...reserveOperations(refilled.reserve), launch);
+  agent.launched.push({ task, slot, text: `placed on the old disk on ${seat.hostname}`, reason });
   return true;
 }
 

@@ -1,5 +1,6 @@
 import type { Resource } from '../../mesos/wire.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { ownerOf, reservationLabels } from '../mesos/labels.ts';
 import type { AgentOffer } from './agent-offers.ts';
 import { fillSeat, labelledFor } from './offered-seats.ts';
 import { allocatePorts, allocateScalar, rounded, sumOf } from './resources.ts';
@@ -16,8 +17,13 @@ export function roomHeldBy(offer: AgentOffer, seat: Seat): readonly Resource[] {
 export function refilledSeat(offer: AgentOffer, seat: Seat, role: string): ResizedSeat | null {
   const held = [...labelledFor(offer.resources, seat)];
   const volumes = held.filter(({ disk }) => disk?.persistence !== undefined);
-  const top = volumes[0]?.reservations?.at(-1);
-  if (top === undefined || volumes.length < (seat.wal === null ? 1 : 2)) return null;
+  const [volume] = volumes;
+  const owner = volume === undefined ? null : ownerOf(volume);
+  const reservation = volume?.reservations?.at(-1);
+  if (owner === null || reservation === undefined || volumes.length < (seat.wal === null ? 1 : 2))
+    return null;
+  // A volume's labels cannot be changed, so only the other resources show that another slot has taken over the seat.
+  const top = { ...reservation, labels: reservationLabels({ ...owner, slot: seat.slot }, seat) };
   let { pools } = offer;
   const reserve: Resource[] = [];
   const claim = (cut: ReturnType<typeof allocateScalar>): void => {

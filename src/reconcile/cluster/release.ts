@@ -1,10 +1,12 @@
 import type { Leaving } from '../../protocol/record/seat.ts';
+import type { Want } from '../decision.ts';
 import { objectionToDestroying } from '../destruction.ts';
 import { consequencesOf } from '../losses.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { block, type Draft, type DraftSeat, evidenceOf, type Pass, setAside, wakeWithin } from '../pass.ts';
 import { earlierDisksOf } from '../recovery/old-sources.ts';
+import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
 
 /**
  * Kills the tasks on seats that are queued for release, and releases each seat once Mesos offers its resources. A seat
@@ -54,7 +56,22 @@ function makeRoom(pass: Pass, seat: DraftSeat): void {
   if (waiting === undefined || seat.storage === 'sandbox') return;
   const reason = `${waiting.slot} is waiting for room; the volume is kept`;
   if (evidenceOf(pass, seat.task)?.kind === 'alive') kill(pass, seat, reason);
-  else if (seat.taskEnd !== null) pass.wants.push({ kind: 'vacate', seat: seat.id, reason });
+  else if (seat.taskEnd !== null)
+    pass.wants.push({ kind: 'vacate', seat: seat.id, ...takeOverOf(pass, seat, waiting), reason });
+}
+
+/** An agent may have no disk space for a second volume. A seat that has failed as a member is not tried again. */
+function takeOverOf(
+  pass: Pass,
+  seat: DraftSeat,
+  { slot, run }: Want & { kind: 'place' },
+): Pick<Want & { kind: 'vacate' }, 'takeOver'> {
+  const isOldDisk = pass.record.oldDisks.some((disk) => disk.seat === seat);
+  if (!isOldDisk || seat.data?.started === true || (seat.lost?.cause ?? 'unreachable') !== 'unreachable')
+    return {};
+  // Older supervisors refuse a volume that another slot has used.
+  const current = withCurrentSupervisor(pass, { ...seat, pinned: run });
+  return 'objection' in current ? {} : { takeOver: { slot, run: { ...run, artifact: current.artifact } } };
 }
 
 function kill(pass: Pass, { task, agentId }: DraftSeat, reason: string): void {

@@ -1,4 +1,4 @@
-import { needsOperator, objectionToDestroying } from '../destruction.ts';
+import { objectionToDestroying } from '../destruction.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
 import { healthOf, type Membership, memberStatesOf } from '../members/membership.ts';
 import { block, freshStatus, order, type Pass } from '../pass.ts';
@@ -37,11 +37,6 @@ function completeReports(pass: Pass, membership: Membership | null): void {
     return;
   }
   const condition = isWhole ? 'a verified full backup' : `${record.size} healthy voters`;
-  const disk = record.oldDisks.find(({ seat }) => !needsOperator(record, seat))?.seat;
-  const remedy =
-    disk !== undefined && pass.wants.some(({ kind }) => kind === 'place')
-      ? `. If ${disk.hostname} lacks disk space for a new member, run etcd-mesos recovery discard ${disk.id}`
-      : '';
   const message = `the data from before the recovery is kept until the cluster has ${condition}`;
-  block(pass, 'old-data-kept', null, message + remedy);
+  block(pass, 'old-data-kept', null, message);
 }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { reservationsIn } from '../../../src/framework/adoption/found-seats.ts';
 import type { Offer, Resource } from '../../../src/mesos/wire.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import type { Want } from '../../../src/reconcile/decision.ts';
@@ -37,6 +38,21 @@ describe('an old disk', () => {
     const config = { ...CONFIG, ports: seat.ports };
     const result = match([place], [offer({ more: volume })], { ...input, config });
     expect(result.record.seats).toMatchObject([{ slot: 'etcd-1', ports: seat.ports }]);
+  });
+
+  it('goes to the waiting slot if its agent has no space for another volume', () => {
+    const takeOver = { ...vacate, takeOver: { slot: 'etcd-1', run: RUN } };
+    const small = [offer({ disk: 1, more: volume })];
+    const result = match([place, takeOver], small, input);
+    expect(result.record).toMatchObject({
+      oldDisks: [],
+      seats: [{ id: seat.id, slot: 'etcd-1', data: null }],
+    });
+    expect(operationsOf(result).map(({ type }) => type)).toEqual(['RESERVE', 'LAUNCH']);
+    for (const resources of [launchedOn(result), launchedOn(result).toReversed()])
+      expect(reservationsIn(resources, 'etcd')).toMatchObject([{ owner: { seat: seat.id, slot: 'etcd-1' } }]);
+    const crowded = { ...input.record, seats: [{ ...seat, id: 'neighbour', slot: 'etcd-2' }] };
+    expect(operationsOf(match([place, takeOver], small, { ...input, record: crowded }))).toEqual([]);
   });
 
   it('reserves its room again to be read, if the agent has it', () => {
