@@ -40,6 +40,12 @@ function end(world: SmallWorld, seat: Seat): void {
   if (seat.storage === 'persistent') world.offered.set(seat.id, { volume: true, complete: true });
 }
 
+function keepRunning(world: SmallWorld, { id, task, agentId }: Seat): void {
+  world.tasks.set(task, { kind: 'alive', state: 'TASK_RUNNING', agentId, healthy: true });
+  world.offered.delete(id);
+  member(world, id).up = true;
+}
+
 function member(world: SmallWorld, seat: string): SmallMember {
   const found = world.members.get(seat);
   if (found === undefined) throw new Error(`${seat} never ran`);
@@ -122,14 +128,45 @@ describe('seats whose record was lost', () => {
 
   it('a running minority of the slots is adopted if its members are a quorum', () => {
     const world = wholeWorld();
-    const { id, task, agentId } = world.seat('etcd-0');
     world.listed = world.listed.slice(0, 1);
     forget(world);
-    world.tasks.set(task, { kind: 'alive', state: 'TASK_RUNNING', agentId, healthy: true });
-    member(world, id).up = true;
+    keepRunning(world, world.seat('etcd-0'));
     for (const seat of world.record.seats.slice(1)) world.agentsGone.add(seat.agentId);
     world.until(() => world.isWhole(), 200);
     expect(world.record.epoch).toMatchObject({ phase: 'formed', clusterId: 'c1' });
+  });
+
+  it('a running cluster is adopted without a restart, and a member that it does not list is replaced', () => {
+    const world = wholeWorld();
+    const running = world.record.seats.slice(0, 2);
+    world.listed = world.listed.slice(0, 2);
+    forget(world);
+    for (const seat of running) keepRunning(world, seat);
+    world.until(() => world.isWhole(), 200);
+    expect(world.record.seats.map(({ id }) => id)).toEqual(['seat-1', 'seat-2', 'seat-4']);
+    expect([did(world, 'relaunch'), did(world, 'start')]).toEqual([
+      ['relaunch etcd-2'],
+      [expect.stringContaining('etcd-2')],
+    ]);
+  });
+
+  it('a minority that was found running is adopted without a quorum, so that it can be recovered', () => {
+    const world = wholeWorld();
+    forget(world);
+    world.record = { ...world.record, seats: world.record.seats.slice(0, 1) };
+    keepRunning(world, world.seat('etcd-0'));
+    steps(world, 60);
+    expect([world.record.epoch.phase, world.record.outage?.quorum]).toEqual(['formed', expect.any(String)]);
+  });
+
+  it('the few members of a recovered cluster are started, and adopted once they are a quorum', () => {
+    const world = wholeWorld(5);
+    world.listed = world.listed.slice(0, 2);
+    forget(world);
+    world.record = { ...world.record, seats: world.record.seats.slice(0, 2) };
+    for (const one of world.members.values()) one.identity &&= { ...one.identity, epoch: 2 };
+    world.until(() => world.record.epoch.phase === 'formed', 60, 500);
+    expect(world.record.epoch.number).toBe(2);
   });
 
   it('are started to read the member list if the others never had a member', () => {
@@ -331,10 +368,7 @@ describe('data in sandboxes, whose record was lost,', () => {
     const world = wholeWorld(3, 'sandbox');
     const running = world.record.seats.slice(0, 2);
     forget(world);
-    for (const { id, task, agentId } of running) {
-      world.tasks.set(task, { kind: 'alive', state: 'TASK_RUNNING', agentId, healthy: true });
-      member(world, id).up = true;
-    }
+    for (const seat of running) keepRunning(world, seat);
     world.until(() => world.isWhole(), 400, 500);
     expect(world.record.seats.map(({ id }) => id).sort()).toEqual(['seat-1', 'seat-2', 'seat-4']);
     expect(did(world, 'relaunch')).toEqual([]);

@@ -1,49 +1,92 @@
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock, Ids } from '../../base/ports.ts';
+import { quote } from '../../base/shell-quote.ts';
+import type { MasterSource } from '../../mesos/master-source.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Members } from '../../protocol/members-port.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { type OrderKey, signOrder } from '../../protocol/signature.ts';
+import { contradictionAmong } from '../../reconcile/cluster/adopting.ts';
+import { nameOf } from '../../reconcile/pass.ts';
 import type { SchedulerConfig } from '../config.ts';
-import { adoptableSeats, adoptRecord, notFirstStart, type Statuses } from './adopted-record.ts';
-import type { Findings } from './found-seats.ts';
+import { adoptingRecord, notFirstStart } from './adopted-record.ts';
+import { type Findings, isVisible } from './found-seats.ts';
 
 export interface AdoptionPorts {
   readonly clock: Clock;
   readonly ids: Ids;
   readonly members: Members;
+  readonly masters: MasterSource;
   readonly orderKey: OrderKey;
 }
+
+/** The supervisors' statuses, keyed by seat ID. */
+type Statuses = ReadonlyMap<string, MemberStatus>;
 
 /** The total time allowed for querying all supervisors. */
 const TOTAL_TIMEOUT_MS = 15_000;
 const REQUEST_TIMEOUT_MS = 3_000;
 const SUPERVISOR_RETRY_MS = 500;
 
-/** Rebuilds a lost cluster record by querying the supervisors of the tasks that Mesos reports. */
-export async function adoptCluster(
+/**
+ * Returns a cluster record in the phase `adopting`. Rejects with a `SchedulerError` if the running members show that the
+ * adoption cannot succeed without an operator. `isEmpty` means that etcd is known to have run on none of the seats.
+ */
+export async function beginAdoption(
   input: { readonly config: SchedulerConfig; readonly ports: AdoptionPorts; readonly findings: Findings },
   signal: AbortSignal,
-): Promise<ClusterRecord> {
+): Promise<{ readonly record: ClusterRecord; readonly isEmpty: boolean }> {
   const { config, ports, findings } = input;
-  const pinned = { artifact: config.spec.artifact, etcd: config.spec.etcd };
-  const wallMs = ports.clock.wallMs();
-  const seats = adoptableSeats(findings, { pinned, wallMs });
+  const record = adoptingRecord(config, findings, ports.clock.wallMs());
   const running = findings.seats.filter((found) => found.live !== null).map((found) => found.owner.seat);
-  const asked = seats.filter((seat) => running.includes(seat.id));
+  const asked = record.seats.filter((seat) => running.includes(seat.id));
   const statuses = await askSupervisors(ports, asked, signal);
-  const record = adoptRecord({
-    config,
-    findings,
-    seats,
-    statuses,
-    wallMs,
-    freshId: ports.ids.uuid(),
+  const started = asked.flatMap((seat) => {
+    const identity = statuses.get(seat.id)?.identity;
+    return identity?.started === true ? [{ seat, identity }] : [];
   });
-  await checkOrderKey(ports, record, statuses, signal);
-  return record;
+  const contradiction = contradictionAmong(started);
+  if (contradiction !== null) throw notFirstStart(`members whose ${contradiction}`);
+  const isEmpty = started.length === 0 && record.seats.every(({ id }) => statuses.has(id));
+
+  const hidden = findings.seats.filter((found) => !isVisible(found));
+  const hasQuorum = [...statuses.values()].some((status) => status.probe?.confirmedMembers != null);
+  if (hidden.length > 0 && !hasQuorum && (isEmpty || config.bootstrap !== 'restore')) {
+    const slots = hidden.map(({ owner, agentId }) => `${owner.slot} on agent ${agentId}`).join(', ');
+    const wayOut = isEmpty
+      ? `tear down the framework with ${await teardownOf(ports, record, signal)}, and start with --bootstrap=restore`
+      : 'start with --bootstrap=restore, and then run etcd-mesos recover';
+    throw notFirstStart(
+      `member tasks on unreachable agents: ${slots}`,
+      `Bring these agents back, and start again. If they are lost, make sure that their hosts are off, ${wayOut}.`,
+    );
+  }
+
+  const rejecting = await seatWithOtherKey(ports, record, statuses, signal);
+  if (rejecting !== undefined) {
+    const data =
+      rejecting.storage === 'sandbox'
+        ? 'destroys their sandboxes, so first save the data with etcdctl snapshot save for --initial-snapshot'
+        : 'keeps their volumes. Then start the scheduler again, and it restarts them with its own key';
+    throw notFirstStart(
+      `members that were launched with a different order key (${nameOf(rejecting)} rejects orders)`,
+      'Set --order-key-file to the key file that was used to launch these members. If that key is lost, tear down ' +
+        `the framework with ${await teardownOf(ports, record, signal)}. That stops the members and ${data}.`,
+    );
+  }
+  return { record, isEmpty };
+}
+
+async function teardownOf(
+  { masters }: AdoptionPorts,
+  { framework }: ClusterRecord,
+  signal: AbortSignal,
+): Promise<string> {
+  const [master = 'http://MASTER:5050'] = await masters.next(signal);
+  const call = JSON.stringify({ type: 'TEARDOWN', teardown: { framework_id: { value: framework.id } } });
+  return `\`curl -fsSL ${quote(`${master}/api/v1`)} -H content-type:application/json -d ${quote(call)}\``;
 }
 
 /** Returns the statuses of the supervisors that respond within `TOTAL_TIMEOUT_MS`. */
@@ -62,7 +105,7 @@ async function askSupervisors(
           ports.members.status(supervisorUrlOf(seat), null, inner),
         );
         if (status.seat !== seat.id || status.task !== seat.task) return;
-        // Keep polling until etcd has responded to its supervisor, because the cluster ID is unknown until then.
+        // Keep polling until etcd has responded to its supervisor, because only then does it show a quorum.
         statuses.set(seat.id, status);
         if (status.phase !== 'running' || status.probe !== null || status.needsUser !== null) return;
       } catch {
@@ -76,13 +119,13 @@ async function askSupervisors(
   return statuses;
 }
 
-/** Checks that this scheduler's signing key matches the key that each supervisor was given at launch. */
-async function checkOrderKey(
+/** Returns a seat whose supervisor was launched with another key than this scheduler's signing key, if there is one. */
+async function seatWithOtherKey(
   ports: AdoptionPorts,
   record: ClusterRecord,
   statuses: Statuses,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<Seat | undefined> {
   const { clock, ids } = ports;
   for (const [counter, seat] of record.seats.filter(({ id }) => statuses.has(id)).entries()) {
     const order = signOrder(
@@ -102,11 +145,7 @@ async function checkOrderKey(
     const receipt = await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, (inner) =>
       ports.members.order(supervisorUrlOf(seat), order, inner),
     ).catch(() => null);
-    if (receipt?.problem === 'bad-signature') {
-      throw notFirstStart(
-        `members that were launched with a different order key (${seat.slot} on ${seat.hostname} rejects orders). ` +
-          'Start this scheduler with the key file that was used to launch those members',
-      );
-    }
+    if (receipt?.problem === 'bad-signature') return seat;
   }
+  return undefined;
 }

@@ -13,7 +13,7 @@ import {
 import { tokenOf } from '../../reconcile/cluster/formation.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
-import { type AdoptionPorts, adoptCluster } from './adopt-cluster.ts';
+import { type AdoptionPorts, beginAdoption } from './adopt-cluster.ts';
 import { frameworkIdOf, notFirstStart } from './adopted-record.ts';
 import { type Findings, findOurs, type MasterFacts, readMasterFacts } from './found-seats.ts';
 import { type OldClusterPorts, refuseOldCluster } from './old-cluster.ts';
@@ -23,6 +23,8 @@ import { isUnplacedRestore } from './seats-found-in-offers.ts';
 export interface FirstStart {
   readonly record: ClusterRecord;
   readonly text: string;
+  /** Whether Mesos is known to hold no data of the cluster, so that the record would lead to an empty cluster. */
+  readonly isEmpty?: boolean;
 }
 
 export type FirstStartPorts = OperatorClientOptions & AdoptionPorts & OldClusterPorts;
@@ -47,7 +49,11 @@ const REREGISTERING_MS = 10_000;
  */
 export async function firstStart(input: FirstStartInput, signal: AbortSignal): Promise<FirstStart> {
   const { config, ports } = input;
-  const fresh = (frameworkId: string | null): ClusterRecord => freshRecord({ config, ports, frameworkId });
+  const fresh = (frameworkId: string | null, text: string): FirstStart => ({
+    record: freshRecord({ config, ports, frameworkId }),
+    text,
+    isEmpty: true,
+  });
   const findings = await findInMesos(input, signal);
   // Check for name conflicts only before creating a cluster. A conflict must not stop the scheduler from managing its
   // existing cluster.
@@ -55,12 +61,12 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
     refuseOldCluster(config.framework, findings?.facts ?? null, (await ports.findOldNodes?.()) ?? []);
   }
   if (config.bootstrap === 'new') {
-    return { record: fresh(null), text: 'creating a new cluster because --bootstrap=new is set' };
+    return fresh(null, 'creating a new cluster because --bootstrap=new is set');
   }
   if (findings === null) {
     const text =
       'not authorized to query the Mesos master, so checking offers for signs of an existing cluster';
-    return { record: fresh(null), text };
+    return fresh(null, text);
   }
   rejectRival(findings, config);
   if (findings.seats.length === 0) {
@@ -72,19 +78,14 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
           `The data of these tasks was stored in sandboxes and is lost: ${endedSandboxes.join(', ')}`,
       );
     }
-    const frameworkId = frameworkIdOf(findings);
-    return {
-      record: fresh(frameworkId),
-      text: 'no existing cluster found; creating a new cluster',
-    };
+    return fresh(frameworkIdOf(findings), 'no existing cluster found; creating a new cluster');
   }
-  const record = await adoptCluster({ config, ports, findings }, signal);
-  return { record, text: describeAdoption(record) };
+  const adoption = await beginAdoption({ config, ports, findings }, signal);
+  return { ...adoption, text: describeAdoption(adoption.record) };
 }
 
 function describeAdoption({ cluster, epoch, seats }: ClusterRecord): string {
-  const verb = epoch.phase === 'adopting' ? 'found' : 'adopted';
-  return `${verb} ${seats.length} seats of cluster ${cluster}, epoch ${epoch.number}`;
+  return `found ${seats.length} seats of cluster ${cluster}, epoch ${epoch.number}`;
 }
 
 /**
@@ -105,9 +106,8 @@ export async function adoptedInstead(
   const known = new Set(seatsOf(stored).map((seat) => seat.id));
   const seats = findings?.seats.filter(({ owner }) => owner.cluster === stored.cluster) ?? [];
   if (findings === null || seats.every(({ owner }) => known.has(owner.seat))) return null;
-  const adopted = await adoptCluster({ config, ports, findings: { ...findings, seats } }, signal);
-  const generation = Math.max(adopted.generation, stored.generation + 1);
-  return { record: { ...adopted, generation }, text: describeAdoption(adopted) };
+  const { record } = await beginAdoption({ config, ports, findings: { ...findings, seats } }, signal);
+  return { record: { ...record, generation: stored.generation + 1 }, text: describeAdoption(record) };
 }
 
 function freshRecord({

@@ -1,9 +1,9 @@
 import { type ClusterRecord, isUninstalling, seatsOf } from '../../protocol/record/cluster-record.ts';
 import { OLD_DISKS_MAX } from '../../protocol/record/recovery.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { adoptingEpoch } from '../../reconcile/cluster/adopting.ts';
 import { isDestroying } from '../../reconcile/cluster/uninstall.ts';
 import type { AgentOffer } from '../placement/agent-offers.ts';
-import { adoptingEpoch } from './adopted-record.ts';
 import { type FoundSeat, isVacated, recordedSeat, reservationsIn } from './found-seats.ts';
 
 /**
@@ -47,7 +47,7 @@ export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boole
   const found = seatsIn(input.offers, record);
   const [cluster, ...others] = new Set(found.map(({ owner }) => owner.cluster));
   if (cluster === undefined || others.length > 0) return record;
-  return withFoundSeats({ ...record, cluster, epoch: adoptingEpoch(found, wallMs), recovery: null }, input);
+  return withFoundSeats(asAdopting({ ...record, cluster }, found, wallMs), input);
 }
 
 /** Returns `forgotten` plus the IDs of the seats just removed from the record. Keeps at most FORGOTTEN_MAX IDs. */
@@ -64,10 +64,9 @@ const FORGOTTEN_MAX = 1_000;
 
 /** Switches an outdated cluster record to the `adopting` phase, to be rebuilt from the members' volumes. */
 function asAdopting(record: ClusterRecord, found: readonly FoundSeat[], wallMs: number): ClusterRecord {
-  const epoch = adoptingEpoch(found, wallMs);
-  const number = Math.max(epoch.number, record.epoch.number);
+  const epoch = adoptingEpoch([record.epoch.number, ...found.map(({ owner }) => owner.epoch)], wallMs);
   const seats = record.seats.map((seat) => ({ ...seat, data: null }));
-  return { ...record, epoch: { ...epoch, number }, seats, recovery: null };
+  return { ...record, epoch, seats, recovery: null };
 }
 
 /** Whether the cluster record is new, meaning that no member has been placed yet. */

@@ -1,6 +1,6 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
-import { newEpoch } from '../../protocol/record/cluster-record.ts';
-import { unknownOldData } from '../../protocol/record/seat.ts';
+import { type Epoch, newEpoch } from '../../protocol/record/cluster-record.ts';
+import { type Seat, unknownOldData } from '../../protocol/record/seat.ts';
 import { witnessesOf } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
@@ -16,28 +16,46 @@ import {
 import { quorumOf } from '../quorum.ts';
 import { tokenOf } from './formation.ts';
 
+/** Returns a placeholder to use until the supervisors have read the real epoch. @param numbers the epochs seen so far */
+export function adoptingEpoch(numbers: readonly number[], openedAtMs: number): Epoch {
+  return {
+    ...newEpoch({ number: Math.max(1, ...numbers), attempt: 1, token: 'not-read-yet', openedAtMs }),
+    source: { kind: 'adopted' },
+    phase: 'adopting',
+  };
+}
+
 /**
- * Rebuilds a cluster record that was lost while no member was running. The scheduler finds the seats by their
- * reservation labels and launches supervisors to read the volumes. During adoption, no seats are added and no volumes
- * are initialized. The scheduler starts a member only after finding out which cluster the member's data belongs to.
+ * Rebuilds a lost cluster record from what the supervisors report. The scheduler finds the seats by their labels, and
+ * launches supervisors where none runs. During adoption, no seats are added and no volumes are initialized. The
+ * scheduler starts a member only after finding out which cluster the member's data belongs to.
  */
 export function adopt(pass: Pass): void {
   wakeWithin(pass, BUSY_WAKE_MS);
   const readings = pass.record.seats.filter((seat) => seat.lost === null).map((seat) => readSeat(pass, seat));
   const held = readings.filter((reading) => reading.kind === 'held');
-  if (held.length === 0) {
+  const [first] = held;
+  if (first === undefined) {
     const unread = readings.filter((reading) => reading.kind === 'unread');
     startNewAttempt(pass, readings, unread);
     return;
   }
-  const origin = commonOriginOf(held);
-  if (typeof origin === 'string') {
-    block(pass, 'adoption-contradiction', null, `${origin}; an operator must resolve this conflict first`);
+  const contradiction = contradictionAmong(held);
+  if (contradiction !== null) {
+    block(
+      pass,
+      'adoption-contradiction',
+      null,
+      `the ${contradiction}; an operator must resolve this conflict first`,
+    );
     return;
   }
+  const { epoch: number, attempt, token } = first.identity;
+  const clusterId = held.map(({ identity }) => identity.clusterId).find((id) => id !== null) ?? null;
+  const origin = { number, attempt, token, clusterId };
   if (!isEnough(pass, readings, origin)) return;
-  if (origin.clusterId === null) learnClusterId(pass, held, origin);
-  else finishAdoption(pass, readings, { ...origin, clusterId: origin.clusterId });
+  if (clusterId === null) learnClusterId(pass, held, origin);
+  else finishAdoption(pass, readings, { ...origin, clusterId });
 }
 
 /** The result of reading a seat's volume. */
@@ -117,33 +135,32 @@ interface ClusterOrigin {
   readonly clusterId: string | null;
 }
 
-/** Returns the cluster identity stored on the volumes, or an error message if the volumes disagree. */
-function commonOriginOf(held: readonly Held[]): ClusterOrigin | string {
-  const [first] = held;
+/** Says how the volumes of the newest epoch disagree about their cluster. Returns `null` if they agree. */
+export function contradictionAmong(
+  volumes: readonly { readonly seat: Seat; readonly identity: Identity }[],
+): string | null {
+  const held = volumes.filter((one) => volumes.every(({ identity }) => identity.epoch <= one.identity.epoch));
   const found = (what: string, select: (identity: Identity) => string | null): string | null => {
     const values = held.flatMap(({ seat, identity }) => {
       const value = select(identity);
       return value === null ? [] : [{ value, where: `${value} on ${nameOf(seat)}` }];
     });
     if (new Set(values.map(({ value }) => value)).size <= 1) return null;
-    return `the volumes contain data from different ${what}: ${values.map(({ where }) => where).join(', ')}`;
+    return `volumes contain data from different ${what}: ${values.map(({ where }) => where).join(', ')}`;
   };
-  const contradiction =
+  return (
     found('etcd clusters', ({ clusterId }) => clusterId) ??
     found('bootstrap attempts', ({ attempt }) => String(attempt)) ??
-    found('cluster tokens', ({ token }) => token);
-  if (contradiction !== null || first === undefined) return contradiction ?? 'no volume contains etcd data';
-  const clusterId = held.map(({ identity }) => identity.clusterId).find((id) => id !== null) ?? null;
-  const { epoch: number, attempt, token } = first.identity;
-  return { number, attempt, token, clusterId };
+    found('cluster tokens', ({ token }) => token)
+  );
 }
 
 /**
  * Whether enough volumes have been read to rebuild the cluster record. Normally, a majority of the slots must have
  * data. The scheduler waits up to `bootstrapWindowMs` for the remaining volumes.
  *
- * A minority of the slots is enough if its members prove that they form a quorum by completing a linearizable read. This
- * happens after scaling or a recovery. Stopped members are started for this proof only if all other slots are empty.
+ * A minority is enough if it was found running, or if its members complete a linearizable read. Stopped members are
+ * started for that proof only if they may be a quorum: after a recovery, or if all other slots are empty.
  */
 function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigin): boolean {
   const { epoch, seats, size, sizeOption } = pass.record;
@@ -151,27 +168,28 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
   const unread = readings.filter((reading) => reading.kind === 'unread');
   const slots = new Set(held.map(({ seat }) => seat.slot)).size;
   const all = Math.max(sizeOption ?? size, new Set(seats.map((seat) => seat.slot)).size);
-  if (slots < quorumOf(all) && (pass.spec.adoptsMinority !== true || unread.length > 0)) {
-    if (unread.length > 0) reportUnread(pass, unread);
-    else if (areQuorum(pass, origin)) return true;
-    else if (slots + emptySlots(readings) >= all) startHeld(pass, held, origin);
-    const where = held.map(({ seat }) => nameOf(seat)).join(', ');
-    const message = `found ${slots} of ${all} members (${where}), but a quorum needs ${quorumOf(all)}`;
-    const remedy = 'If they are lost, restart the scheduler with --bootstrap=restore';
-    block(
-      pass,
-      'adoption-incomplete',
-      null,
-      `${message}; waiting for the agents of the remaining members. ${remedy}`,
-    );
-    return false;
-  }
-  if (unread.length > 0 && epoch.waitedMs < pass.spec.bootstrapWindowMs) {
+  const isMinority = slots < quorumOf(all) && !areQuorum(pass, origin);
+  if ((unread.length > 0 || isMinority) && epoch.waitedMs < pass.spec.bootstrapWindowMs) {
     epoch.waitedMs += pass.seen.elapsedMs;
-    reportUnread(pass, unread);
+    block(pass, 'adopting', null, `found ${slots} of ${all} members, and waiting briefly for the others`);
     return false;
   }
-  return true;
+  if (!isMinority || held.some(({ seat, status }) => seat.data === null && status.phase === 'running'))
+    return true;
+  if (unread.length > 0) reportUnread(pass, unread);
+  else if (pass.spec.adoptsMinority === true) return true;
+  else if (origin.number > 1 || slots + emptySlots(readings) >= all) startHeld(pass, held, origin);
+  const where = held.map(({ seat }) => nameOf(seat)).join(', ');
+  const message = `found ${slots} of ${all} members (${where}), but a quorum needs ${quorumOf(all)}`;
+  const remedy =
+    'If they are lost, restart the scheduler with --bootstrap=restore, and then run etcd-mesos recover';
+  block(
+    pass,
+    'adoption-incomplete',
+    null,
+    `${message}; waiting for the agents of the remaining members. ${remedy}`,
+  );
+  return false;
 }
 
 function reportUnread(pass: Pass, unread: readonly Reading[]): void {

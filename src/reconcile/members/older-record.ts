@@ -1,6 +1,6 @@
 import { slotOfTask } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
-import { newEpoch } from '../../protocol/record/cluster-record.ts';
+import { adoptingEpoch } from '../cluster/adopting.ts';
 import { evidenceOf, freshStatus, type Pass } from '../pass.ts';
 import { unknownMembers } from './unknown-tasks.ts';
 
@@ -53,12 +53,8 @@ function isStartedSince({ record }: Pass, { identity }: MemberStatus): boolean {
 
 /** Starts to rebuild the cluster record from the members' volumes, as if the record had been lost. */
 function adoptAgain({ record }: Pass, statuses: readonly MemberStatus[]): void {
-  const { openedAtMs } = record.epoch;
-  const number = Math.max(record.epoch.number, ...statuses.map(({ identity }) => identity?.epoch ?? 0));
-  Object.assign(record.epoch, newEpoch({ number, attempt: 1, token: 'not-read-yet', openedAtMs }), {
-    source: { kind: 'adopted' },
-    phase: 'adopting',
-  });
+  const epochs = [record.epoch.number, ...statuses.map(({ identity }) => identity?.epoch ?? 0)];
+  record.epoch = adoptingEpoch(epochs, record.epoch.openedAtMs);
   for (const seat of record.seats) seat.data = null;
   Object.assign(record, { intent: null, outage: null, recovery: null });
 }

@@ -2,20 +2,10 @@ import { describe, expect, it } from 'vitest';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { done } from '../fake-master.ts';
 import { CONFIG, seat } from '../fixtures.ts';
-import {
-  agents,
-  framework,
-  identity,
-  listed,
-  probe,
-  reservationOf,
-  seats,
-  task,
-  world,
-} from './lost-record.ts';
+import { agents, framework, identity, probe, reservationOf, seats, task, world } from './lost-record.ts';
 
 describe('a cluster whose record was lost', () => {
-  it('a running cluster is adopted', async () => {
+  it('a running cluster is adopted with all its seats', async () => {
     const { found, run, serve, members } = world();
     found({});
     serve(seats);
@@ -23,29 +13,22 @@ describe('a cluster whose record was lost', () => {
     expect(result?.record).toMatchObject({
       cluster: 'cluster-1',
       framework: { name: 'etcd', id: 'framework-1' },
-      generation: 8,
-      epoch: {
-        number: 1,
-        attempt: 2,
-        token: 'token-2',
-        phase: 'formed',
-        clusterId: 'c1',
-        source: { kind: 'adopted' },
-      },
+      epoch: { number: 1, phase: 'adopting', clusterId: null, source: { kind: 'adopted' } },
       leaving: [],
       intent: null,
     });
     expect(result?.record.seats).toEqual(
-      seats.map((one, at) => ({
+      seats.map((one) => ({
         ...one,
         launches: 2,
         launchedAtMs: expect.any(Number) as number,
-        data: { epoch: 1, attempt: 2, started: true, memberId: `a${at}`, floor: { term: '2', index: '9' } },
+        data: null,
       })),
     );
-    expect(members.orders.map(({ order }) => [order.kind, order.generation])).toEqual(
-      seats.map(() => ['fence', 8]),
-    );
+    expect([result?.isEmpty, members.orders.map(({ order }) => order.kind)]).toEqual([
+      false,
+      seats.map(() => 'fence'),
+    ]);
   });
 
   it('keeps its number of members if no size is given', async () => {
@@ -148,7 +131,6 @@ describe('a cluster whose record was lost', () => {
     });
     serve(all);
     const { record } = (await run()).result ?? {};
-    expect(record?.epoch.phase).toBe('formed');
     expect(
       record?.seats.map(({ storage, ports, host, resources }) => ({ storage, ports, host, resources })),
     ).toEqual(all.map(({ storage, ports, host, resources }) => ({ storage, ports, host, resources })));
@@ -164,7 +146,6 @@ describe('a cluster whose record was lost', () => {
       id: down.id,
       task: down.task,
       taskEnd: { standing: 'ended', state: 'TASK_FAILED' },
-      data: { started: true, memberId: 'a0' },
     });
   });
 
@@ -185,51 +166,36 @@ describe('a cluster whose record was lost', () => {
     expect((await run()).result?.record.seats[0]).toMatchObject({
       task: 'etcd-0__forgotten-etcd-0-seat',
       taskEnd: null,
-      data: { started: true, memberId: 'a0' },
     });
   });
 
-  it('abandons a seat that is not in the member list, and keeps its data until the replacement votes', async () => {
+  it('is empty if all supervisors report that no member was ever started', async () => {
     const { found, run, serve } = world();
+    const unstarted = { phase: 'prepared', probe: null, identity: { ...identity, started: false } } as const;
     found({});
-    serve(seats, { probe: probe({ confirmedMembers: listed.slice(0, 2) }) });
-    const { result } = await run();
-    expect(result?.record.seats.map(({ slot, lost }) => [slot, lost?.cause])).toEqual([
-      ['etcd-0', undefined],
-      ['etcd-1', undefined],
-      ['etcd-2', 'data'],
-    ]);
-    expect(result?.record.seats[2]?.data).toMatchObject({ started: true, memberId: null });
-    expect(result?.record.leaving).toEqual([]);
+    serve(seats.slice(1), unstarted);
+    expect((await run()).result?.isEmpty).toBe(false);
+    serve(seats, unstarted);
+    expect((await run()).result?.isEmpty).toBe(true);
   });
 
-  it('abandons no seat without a quorum', async () => {
+  it('is adopted without its unreachable majority only with --bootstrap=restore', async () => {
     const { found, run, serve } = world();
-    found({});
-    serve(seats.slice(0, 1), { probe: probe({ confirmedMembers: null, localMembers: listed.slice(0, 2) }) });
-    const { result } = await run();
-    expect(result?.record.seats).toHaveLength(3);
-    expect(result?.record.leaving).toEqual([]);
-    expect(result?.record.seats[2]?.data).toMatchObject({ started: true, memberId: null });
-  });
-
-  it('is formed in a new attempt, with a new token, if no member was ever started', async () => {
-    const { found, run, serve } = world();
-    found({});
-    serve(seats, {
-      phase: 'prepared',
-      probe: null,
-      identity: { ...identity, started: false, clusterId: null },
+    const [survivor, ...lost] = seats as [Seat, ...Seat[]];
+    const unreachable = lost.map((one) => task(one, 'TASK_UNREACHABLE'));
+    found({
+      agents: { agents: agents([survivor]) },
+      tasks: { tasks: [task(survivor)], unreachable_tasks: unreachable },
     });
-    const { result } = await run();
-    expect(result?.record.epoch).toMatchObject({
-      number: 1,
-      attempt: 3,
-      phase: 'preparing',
-      clusterId: null,
+    serve([survivor], { probe: probe({ confirmedMembers: null }) });
+    expect((await run()).error).toMatchObject({
+      hint: expect.stringMatching(/--bootstrap=restore.*etcd-mesos recover/),
     });
-    expect(result?.record.epoch.token).not.toBe('token-2');
-    expect(result?.record.seats.every((one) => one.data === null)).toBe(true);
+    expect((await run({ bootstrap: 'restore' })).result?.record.seats).toHaveLength(1);
+    found({ agents: {}, tasks: { unreachable_tasks: unreachable } });
+    expect((await run({ bootstrap: 'restore' })).error).toMatchObject({
+      hint: expect.stringMatching(/TEARDOWN.*framework-1/),
+    });
   });
 
   it('has its volumes read first if none of its tasks runs', async () => {
@@ -253,7 +219,6 @@ describe('a cluster whose record was lost', () => {
     found({ agents: { agents: agents(seats.slice(0, 2)) }, tasks: { tasks } });
     serve(seats.slice(0, 2));
     const { result } = await run();
-    expect(result?.record.epoch).toMatchObject({ phase: 'formed', clusterId: 'c1' });
     expect(result?.record.seats.map(({ slot }) => slot)).toEqual(['etcd-0', 'etcd-1']);
   });
 
@@ -273,7 +238,7 @@ describe('a cluster whose record was lost', () => {
         serve(seats.slice(0, 2));
         serve(seats.slice(2), { identity: { ...identity, clusterId: 'c2' } });
       },
-      /different etcd cluster IDs: c1, c2/,
+      /different etcd clusters: c1 on etcd-0 .* c2 on etcd-2/,
     ],
     [
       'members of two attempts',
@@ -282,7 +247,7 @@ describe('a cluster whose record was lost', () => {
         serve(seats.slice(0, 2));
         serve(seats.slice(2), { identity: { ...identity, attempt: 1 } });
       },
-      /different attempts: 2, 1/,
+      /different bootstrap attempts: 2 on etcd-0 .* 1 on etcd-2/,
     ],
     [
       'members with another order key',

@@ -35,7 +35,7 @@ describe('a first start', () => {
       found({ ...nothing, agents: { agents: [idle] } });
     });
     void clock.sleep(12_000).then(() => found({}));
-    expect((await run()).result?.text).toMatch('adopted 3 seats of cluster cluster-1');
+    expect((await run()).result?.text).toMatch('found 3 seats of cluster cluster-1');
   });
 
   it('creates a cluster if no agent returns to such masters', async () => {
@@ -166,7 +166,7 @@ describe('the stored record of a cluster that is being formed', () => {
     found({});
     serve(seats);
     const instead = await runWith(stored({ seats: seats.slice(0, 2) }));
-    expect(instead?.record).toMatchObject({ generation: 8, epoch: { phase: 'formed', clusterId: 'c1' } });
+    expect(instead?.record).toMatchObject({ generation: 4, epoch: { phase: 'adopting' } });
     expect(instead?.record.seats).toHaveLength(3);
   });
 

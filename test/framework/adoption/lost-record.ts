@@ -97,7 +97,7 @@ export const framework = (changes: object = {}) => ({
   ...changes,
 });
 
-export const listed: readonly EtcdMember[] = seats.map((one, at) => ({
+const listed: readonly EtcdMember[] = seats.map((one, at) => ({
   id: `a${at}`,
   name: one.slot,
   peerUrls: [peerUrlOf(one)],
