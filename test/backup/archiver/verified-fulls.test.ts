@@ -32,6 +32,24 @@ test('a backup from which a recovery builds a database is verified', async () =>
   expect(archiver.status().lastFull).toMatchObject({ name, verifiedAtMs: expect.any(Number) });
 });
 
+test('a downgrade of etcd leads to a full backup that the older version can start from', async () => {
+  const place = await sampleArchive(createMemoryArchiveStore({ grows: true }));
+  const member = createFakeMember();
+  let version = '3.7.5';
+  const connect = (url: string) => {
+    const client = member.connect(url);
+    return { ...client, status: async () => ({ ...(await client.status(never)), version }) };
+  };
+  const { archiver, stop } = start(member, place, { connect, limits: { proofMs: 10 } });
+  onTestFinished(stop);
+  const lastVersion = () => archiver.status().lastFull?.document.etcdVersion;
+  await until('the first full backup', 10_000, () => lastVersion() === '3.7.5');
+  version = '3.6.18';
+  member.write(1);
+  await until('a full backup of the older version', 10_000, () => lastVersion() === '3.6.18');
+  expect((await scanFulls(place.archive, place.epoch, never)).sound).toHaveLength(2);
+});
+
 const UNDECODABLE = puts(2, 2).map((put) => ({ ...put, record: Buffer.of(0xff) }));
 
 test.for([
