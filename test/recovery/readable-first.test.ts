@@ -1,10 +1,12 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { runCli } from '../cli/run-cli.ts';
 import { PREVIOUS, releasedProgram } from '../compatibility/released-program.ts';
 import { releaseOf } from '../operations/releases.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
 import { statusOf } from './clients.ts';
-import { loseMajority, startRecoveryTrial } from './trial.ts';
+import { loseMajority, outputOf, startRecoveryTrial } from './trial.ts';
 
 test('a restore from a damaged backup stops no member, and works from a verified one', async (context) => {
   const trial = await startRecoveryTrial(context);
@@ -44,5 +46,7 @@ test('members of the previous release, which cannot read the data of etcd 3.7, r
   await trial.awaitArchived(await clients.awaitWrites(50));
   await loseMajority(trial, clients);
   expect(trial.record().recoveries.at(-1)?.result?.sourceSeat).toEqual(expect.any(String));
-  await trial.command('backup', 'verify', '--archive', trial.archive);
+  // The clients are still writing, and the archive has backups of both releases.
+  const verified = await runCli(['backup', 'verify', '--archive', trial.archive], {}, null, PHASE_MS_MAX);
+  expect(outputOf(verified)).toContain('all data is intact and can be restored');
 });
