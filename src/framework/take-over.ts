@@ -44,9 +44,9 @@ async function startOf(
     // If an uninstall was requested and the cluster record is gone, the uninstall has already finished.
     if (config.uninstall !== null) return null;
     const found = await firstStart(input, signal);
-    const mustRestore = config.bootstrap === 'restore' && found.record.epoch.phase === 'preparing';
+    const mustRestore = config.bootstrap === 'restore' && found.isEmpty === true;
     const first = mustRestore ? await startFromArchive(found.record, ports, signal) : found;
-    if (first.record.epoch.phase === 'preparing') await input.archiving.assertNoArchive(signal);
+    if (first.isEmpty === true) await input.archiving.assertNoArchive(signal);
     const record = await withInitialSnapshot(first.record, input, signal);
     await refuseFrozen(null, { config, store: ports.store, log });
     return { ...first, record, reason: 'no cluster record is stored' };
