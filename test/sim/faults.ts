@@ -1,6 +1,7 @@
 import type { Fault } from './fault.ts';
 import { ARCHIVE_FAULTS } from './faults-of-archives.ts';
 import { CLOCK_FAULTS } from './faults-of-clocks.ts';
+import { DELAY_FAULTS } from './faults-of-delays.ts';
 import { HOST_FAULTS } from './faults-of-hosts.ts';
 import { MOVE_FAULTS } from './faults-of-moves.ts';
 import { NETWORK_FAULTS } from './faults-of-network.ts';
@@ -16,6 +17,7 @@ import type { World } from './world.ts';
 /** All faults that a scenario can choose from. Define new faults in `faults-of-*.ts`, and add new groups here. */
 export const FAULTS: readonly Fault[] = [
   ...HOST_FAULTS,
+  ...DELAY_FAULTS,
   ...NETWORK_FAULTS,
   ...SCHEDULER_FAULTS,
   ...ZOOKEEPER_FAULTS,

@@ -4,6 +4,32 @@ import type { Mutant } from './mutant.ts';
 /** Bugs in how a scheduler observes, stores the record and acts. */
 export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   {
+    name: 'leader-means-healthy',
+    about: 'a member counts as healthy if it names a leader, even though it completes no read',
+    replace: {
+      'src/framework/observe.ts': {
+        observe: (original) => (input) => {
+          const members = [...input.members].map(([seat, { serving: _, ...view }]) => [seat, view] as const);
+          return original({ ...input, members: new Map(members) });
+        },
+      },
+    },
+  },
+  {
+    name: 'slow-launch-killed',
+    about: 'during an outage, a task is killed for its silence although it is within --launch-timeout',
+    scenario: 'disasters',
+    replace: {
+      'src/reconcile/recovery/recover.ts': {
+        recover: (original) => (pass, membership) => {
+          const { spec } = pass;
+          original(Object.assign(pass, { spec: { ...spec, launchTimeoutMs: 0 } }), membership);
+          Object.assign(pass, { spec });
+        },
+      },
+    },
+  },
+  {
     name: 'act-before-persisting',
     about: 'orders are sent before the record that explains them is stored',
     isQuick: true,

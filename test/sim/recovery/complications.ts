@@ -2,7 +2,7 @@ import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.
 import { describeCrash } from '../crash-point.ts';
 import { startMessageFaults } from '../faults-of-network.ts';
 import { sendRecoveryCommand } from '../faults-of-pods.ts';
-import { simArtifact } from '../sim-config.ts';
+import { LAUNCH_TIMEOUT_MS, simArtifact } from '../sim-config.ts';
 import { type Stage, sceneOf, switchOff, switchOn, waitFor } from './disaster.ts';
 
 /* What else goes wrong before and during a recovery. */
@@ -45,6 +45,11 @@ export const CIRCUMSTANCES: Readonly<Record<string, (stage: Stage) => Promise<vo
     restoreDisk();
     switchOn(stage, [host]);
   },
+  'while a disk hangs': async ({ world, random }) => {
+    const release = world.etcd.hangDisk(random.pick(world.seatHosts()));
+    await world.run(random.between(0, 15_000));
+    void world.clock.sleep(random.between(0, 30_000)).then(release);
+  },
   'during scaling': async ({ world, random }) => {
     world.scale(random.pick([1, 3, 5].filter((size) => size !== world.size && size <= world.hosts.length)));
     await waitFor(world, () => world.record()?.intent != null, 10_000);
@@ -83,6 +88,11 @@ const COMPLICATIONS: Readonly<Record<string, (moment: Moment) => (() => void) | 
     }),
   'session lost': ({ world }) => void world.expireSession(),
   'supervisor killed': ({ world, host }) => void world.killSupervisor(host, { orphan: false }),
+  'slow launch': ({ world, random, host }) => {
+    world.slowLaunch(host, random.between(LAUNCH_TIMEOUT_MS / 2, LAUNCH_TIMEOUT_MS - 10_000));
+    return void world.killSupervisor(host, { orphan: false });
+  },
+  'disk hung': ({ world, host }) => world.etcd.hangDisk(host),
   'task frozen': ({ world, host }) => world.freeze(host, 'task'),
   'agent killed': ({ world, host }) => {
     world.stopAgent(host);
