@@ -433,7 +433,7 @@ export const OPTIONS = {
     name: 'unreachable-timeout',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 20 * MINUTE_MS,
-    about: 'How long an agent may be unreachable before its member is replaced.',
+    about: 'How long an agent may be unreachable, or its etcd may hang, before the member is replaced.',
     changes: 'restart',
   }),
   volumeTimeoutMs: option({
