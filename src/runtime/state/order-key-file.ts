@@ -29,7 +29,9 @@ export async function openOrderKey(
       'order-key-missing',
       `the order key ${file} is missing, but the existing cluster needs it`,
       {
-        hint: 'The members only accept orders that are signed with this key. Restore the file, or set --order-key-file to a copy.',
+        hint:
+          'The members only accept orders that are signed with this key. Restore the file, or set --order-key-file to a copy. ' +
+          'If the key is lost, move the state directory aside, start again, and follow the message.',
       },
     );
   }

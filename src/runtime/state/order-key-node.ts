@@ -144,7 +144,9 @@ function missing(nodes: FrameworkNodes): StartError {
     'order-key-missing',
     `the existing cluster's order key ${nodes.orderKey} is missing from ZooKeeper`,
     {
-      hint: 'The members only accept orders that are signed with this key. Set --order-key-file to a copy of it.',
+      hint:
+        'The members only accept orders that are signed with this key. Set --order-key-file to a copy of it. ' +
+        'If the key is lost, delete the cluster record from ZooKeeper, start again, and follow the message.',
     },
   );
 }
