@@ -54,6 +54,7 @@ export function environmentLines(): readonly string[] {
     ),
     ifSet('archive.s3_access_key_id', 'AWS_ACCESS_KEY_ID'),
     ifSet('archive.s3_secret_access_key', 'AWS_SECRET_ACCESS_KEY'),
+    ifSet('archive.s3_proxy', 'HTTPS_PROXY'),
     ifSet(credentials, 'AWS_SHARED_CREDENTIALS_FILE', secretPath(credentials)),
     line(FORMER_PATH_VARIABLE, FORMER_ZK_PATH),
     '"ETCD_MESOS_STATE_DIR": "state"',

@@ -25,6 +25,12 @@ export const APP_PROPERTIES: Properties = {
       'Secret key for archive.s3_access_key_id. Everyone who can read the Marathon app can see it.',
     ...tokenKind.schema,
   },
+  'archive.s3_proxy': {
+    description:
+      'Proxy for HTTPS connections to S3, such as http://proxy.example:3128. Everyone who can read the Marathon ' +
+      'app can see a password in it.',
+    ...tokenKind.schema,
+  },
   'artifact.use_image': {
     description: 'Run the members from an image. If this is false, they run from a tarball.',
     type: 'boolean',

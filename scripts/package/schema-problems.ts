@@ -25,7 +25,7 @@ const FORMATS: readonly (readonly [keys: RegExp, format: string])[] = [
   ],
   [/^archive\.s3_url$/, 'an address such as s3://bucket/prefix'],
   [/^scheduler\.image$/, OPTIONS.artifactImage.kind.accepts],
-  [/_access_key/, 'printable ASCII characters without spaces'],
+  [/_access_key|_proxy$/, 'printable ASCII characters without spaces'],
   [/_secret$/, 'the name of a secret, such as etcd/my-secret'],
   [/directory$/, 'an absolute path'],
 ];

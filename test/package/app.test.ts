@@ -143,3 +143,9 @@ test('options that were saved with the former default of scheduler.zk stay valid
   expect(schedulerOptions({ scheduler }).zkState).toBe(scheduler.zk);
   expect(schedulerOptions({ scheduler, etcd: { zk: 'zk://zk/other' } }).zkState).toBe('zk://zk:2181/other');
 });
+
+test('the proxy for S3 reaches the scheduler’s environment only if it is set', () => {
+  const archive = { s3_url: 's3://bucket', s3_proxy: 'http://proxy.example:3128' };
+  expect(renderApp({ archive }).env['HTTPS_PROXY']).toBe(archive.s3_proxy);
+  expect(renderApp({}).env).not.toHaveProperty('HTTPS_PROXY');
+});

@@ -111,7 +111,12 @@ export const EVERY_OPTION = {
   },
   withPlainCredentials: merge(COMMON, {
     service: { api_token: API_TOKEN },
-    archive: { ...S3, s3_access_key_id: 'test', s3_secret_access_key: 'testsecret' },
+    archive: {
+      ...S3,
+      s3_access_key_id: 'test',
+      s3_secret_access_key: 'testsecret',
+      s3_proxy: 'http://127.0.0.1:1',
+    },
     artifact: {
       use_image: false,
       uri: 'https://downloads.example/member.tar.gz',
