@@ -116,31 +116,33 @@ Exit code: 0 on success, 1 if the target is not in the archive or the restore
 is declined or cancelled, 2 for invalid input, 7 if the replay method lacks a
 suitable etcd or etcdutl.`,
     )
-    .action(async (flags: Flags) => {
-      checkOptions(command, flags);
-      if (flags.intoCluster === true) {
-        await (await import('../recovery/restore-cluster.ts')).restoreIntoCluster(flags);
-        return;
-      }
-      const output = outputOf(flags);
-      if (output === null) command.error('error: --snapshot-file or --data-dir is required');
-      if (
-        output.kind === 'data-directory' &&
-        !output.initialCluster.split(',').some((entry) => entry.split('=')[0] === output.name)
-      ) {
-        const { initialCluster: members, name } = output;
-        command.error(
-          `error: --initial-cluster ${members} has no member named ${name}. Add that member, or change --name`,
-        );
-      }
-      const outcome = await restore(flags, output);
-      const { renderRestore } = await import('./restore-table.ts');
-      const text =
-        flags.json === true
-          ? `${prettyJson(outcome)}\n`
-          : renderRestore(outcome, flags.to, paintFor(process.stdout, process.env));
-      process.stdout.write(text);
-    });
+    .action(async (flags: Flags) => await run(command, flags));
+}
+
+async function run(command: Command, flags: Flags): Promise<void> {
+  checkOptions(command, flags);
+  if (flags.intoCluster === true) {
+    await (await import('../recovery/restore-cluster.ts')).restoreIntoCluster(flags);
+    return;
+  }
+  const output = outputOf(flags);
+  if (output === null) command.error('error: --snapshot-file or --data-dir is required');
+  if (
+    output.kind === 'data-directory' &&
+    !output.initialCluster.split(',').some((entry) => entry.split('=')[0] === output.name)
+  ) {
+    const { initialCluster: members, name } = output;
+    command.error(
+      `error: --initial-cluster ${members} has no member named ${name}. Add that member, or change --name`,
+    );
+  }
+  const outcome = await restore(flags, output);
+  const { renderRestore } = await import('./restore-table.ts');
+  const text =
+    flags.json === true
+      ? `${prettyJson(outcome)}\n`
+      : renderRestore(outcome, flags.to, paintFor(process.stdout, process.env));
+  process.stdout.write(text);
 }
 
 /** Rejects a mix of offline and `--into-cluster` options. Such a mix could select the wrong archive or service. */
