@@ -77,12 +77,12 @@ describe.for(restorableBinaries().map((binary) => ({ binary, name: binary.versio
 
     const transaction = async (...success: readonly IRequestOp[]): Promise<bigint> =>
       BigInt((await etcd.etcd3.kv.txn({ success: [...success] })).header.revision);
-    const awaitProof = async ({ status }: Archiver, revision: bigint): Promise<void> => {
-      await until('all revisions are archived', 30_000, () => status().archivedRevision >= revision);
+    const awaitProof = async (archiver: Archiver, revision: bigint): Promise<void> => {
+      await until('all revisions are archived', 30_000, () => archiver.status().archivedRevision >= revision);
       await until(
         'the hash of the revision is archived',
         30_000,
-        () => BigInt(status().lastProof?.revision ?? 0) >= revision,
+        () => BigInt(archiver.status().lastProof?.revision ?? 0) >= revision,
       );
     };
 

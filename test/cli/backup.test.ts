@@ -113,7 +113,7 @@ describe('backup', () => {
     expect(stdout).toContain('the newest revision: revision 75 of epoch 1 cannot be restored');
     expect(stdout).toContain('1 problem found');
     expect(stderr).toContain('reading the log of epoch 1: 54 revisions\n');
-    expect(stderr).toContain('test restore of revision 60: writing the result: ');
+    expect(stderr).toContain('test restore of revision 60: adding archived revisions: ');
     expect(code).toBe(1);
   });
 
