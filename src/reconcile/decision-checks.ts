@@ -252,8 +252,8 @@ function targetsOf({ seen, decision }: Proposal): readonly (readonly [string, Ta
 
 /** A volume whose data is not marked as old when its epoch ends would later pass for empty. */
 const unmarkedData: Check = ({ before, seen, after }) => {
-  if (before.epoch.phase !== 'formed' || after.epoch.phase !== 'formed') return null;
-  if (before.epoch.number === after.epoch.number) return null;
+  // An adoption does not rely on the record, but asks the supervisors what their volumes hold.
+  if (before.epoch.number === after.epoch.number || after.epoch.source.kind === 'adopted') return null;
   return firstOf(seatsOf(after), (seat) => {
     const hadData = seatsOf(before).some(({ id, data }) => id === seat.id && data?.started === true);
     const isEmpty = isVolumeGone(seat) || seen.members.get(seat.id)?.status?.phase === 'idle';

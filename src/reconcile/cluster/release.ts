@@ -4,6 +4,7 @@ import { objectionToDestroying } from '../destruction.ts';
 import { consequencesOf } from '../losses.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
+import { relaunchWaitMs } from '../members/timeouts.ts';
 import { block, type Draft, type DraftSeat, evidenceOf, type Pass, setAside, wakeWithin } from '../pass.ts';
 import { earlierDisksOf } from '../recovery/old-sources.ts';
 import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
@@ -60,14 +61,16 @@ function makeRoom(pass: Pass, seat: DraftSeat): void {
     pass.wants.push({ kind: 'vacate', seat: seat.id, ...takeOverOf(pass, seat, waiting), reason });
 }
 
-/** An agent may have no disk space for a second volume. A seat that has failed as a member is not tried again. */
+/** An agent may have no disk space for a second volume. A seat that left for another reason than its host is not used. */
 function takeOverOf(
   pass: Pass,
   seat: DraftSeat,
   { slot, run }: Want & { kind: 'place' },
 ): Pick<Want & { kind: 'vacate' }, 'takeOver'> {
   const isOldDisk = pass.record.oldDisks.some((disk) => disk.seat === seat);
-  if (!isOldDisk || seat.data?.started === true || (seat.lost?.cause ?? 'unreachable') !== 'unreachable')
+  const wasAway =
+    seat.lost === null || seat.lost.cause === 'unreachable' || consequencesOf(seat)?.shunsAgent === true;
+  if (!isOldDisk || !wasAway || seat.data?.started === true || relaunchWaitMs(pass, seat, true) > 0)
     return {};
   // Older supervisors refuse a volume that another slot has used.
   const current = withCurrentSupervisor(pass, { ...seat, pinned: run });
