@@ -194,6 +194,17 @@ export const MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'old-data-taken-for-empty',
+    about: 'during an outage, a volume counts as empty if the current epoch has no data on it (E4)',
+    scenario: 'lost-before-backup',
+    replace: {
+      'src/reconcile/destruction.ts': {
+        objectionToOldData: (original) => (facts, listed, seat) =>
+          facts.record.outage === null || seat.data !== null ? original(facts, listed, seat) : null,
+      },
+    },
+  },
+  {
     name: 'disturb-without-quorum',
     about: 'an operator can restart or pause a member even if no quorum remains',
     replace: {

@@ -41,6 +41,11 @@ export const DISASTER_NAMES = [
   'restore',
   'restore-not-archived',
   'initial-snapshot',
+  'unused-data-adopted',
+  'lost-before-backup',
+  'joiners-rebooted',
+  'slot-taken',
+  'disaster-during-recovery',
 ] as const;
 export type DisasterName = (typeof DISASTER_NAMES)[number];
 

@@ -10,7 +10,8 @@ import {
   runPlainDisaster,
   worldFor,
 } from './recovery/disaster-run.ts';
-import { DISASTER_NAMES, type ScenarioName } from './scenario-names.ts';
+import { MEMBER_SIZES, OLD_DATA_DISASTERS } from './recovery/old-data-disasters.ts';
+import { DISASTER_NAMES, type DisasterName, type ScenarioName } from './scenario-names.ts';
 import { formCluster, isHealthy, settle } from './settling.ts';
 import type { SimStorage } from './sim-config.ts';
 import { leaveStrayReservation } from './stray-reservation.ts';
@@ -147,6 +148,11 @@ interface Script {
 
 function scriptOf({ scenario = 'faults', seed, storage }: ScenarioOptions, chance: Chance): Script {
   const random = chance.stream('scenario');
+  const worldOf = (name: DisasterName): Script['world'] => {
+    const world = worldFor(name, random);
+    if (!(name in OLD_DATA_DISASTERS) || storage !== 'persistent') return world;
+    return { ...world, spec: { ...world.spec, resources: random.pick(MEMBER_SIZES) } };
+  };
   if (scenario === 'stray-reservation')
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };
   if (scenario === 'recovery-forgotten')
@@ -154,10 +160,10 @@ function scriptOf({ scenario = 'faults', seed, storage }: ScenarioOptions, chanc
   if (scenario === 'disasters') {
     // Consecutive seeds take the disasters in turn, so that a few dozen seeds cover them all.
     const name = DISASTER_NAMES[seed % DISASTER_NAMES.length] ?? 'disks-lost';
-    return { world: worldFor(name, random), play: (run) => runComplicatedDisaster(run, name) };
+    return { world: worldOf(name), play: (run) => runComplicatedDisaster(run, name) };
   }
   if (scenario !== 'faults')
-    return { world: worldFor(scenario, random), play: (run) => runPlainDisaster(run, scenario) };
+    return { world: worldOf(scenario), play: (run) => runPlainDisaster(run, scenario) };
   const size = random.pick([1, 3, 3, 3, 5]);
   const world = {
     size,
