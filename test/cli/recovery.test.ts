@@ -103,6 +103,15 @@ describe('recover', () => {
     expect(result).toMatchObject({ code: 1, commands: [], stderr: expect.stringContaining('have changed') });
   });
 
+  test('asks nothing if the scheduler would refuse the answer', async () => {
+    const result = await run(
+      'recover --host-off agent-1',
+      'y\n',
+      viewWith({ outlook: { ...OUTLOOK, mayRecover: false } }),
+    );
+    expect(result).toMatchObject({ code: 1, commands: [], stderr: expect.stringContaining('75 seconds') });
+  });
+
   test('--yes does not vouch for a host', async () => {
     const result = await run('recover --yes', '', outage);
     expect(result).toMatchObject({

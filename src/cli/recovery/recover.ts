@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
-import { fateLines, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
+import { fateLines, MESOS_IS_SLOW, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
 import { statusLine } from '../../protocol/status/phrase.ts';
 import { describeLoss, verdictOf } from '../../protocol/status/recovery-status.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
@@ -56,6 +56,11 @@ async function recover(flags: Flags): Promise<void> {
   const view = flags.source === 'disks' ? await client.view() : await viewWithArchive(client, stream);
   const outlook = outlookIn(view);
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
+  if (!outlook.mayRecover) {
+    throw new RecoveryCommandError('nothing-to-recover', `no recovery can start yet: ${outlook.message}`, {
+      hint: outlook.state === 'waiting' ? `Try again later. ${MESOS_IS_SLOW}` : 'Nothing was changed.',
+    });
+  }
   const choice = choose(outlook, flags.source);
   const { source, loss } = choice;
   if (flags.source === undefined && source === 'disks' && view.archive !== null && !outlook.archiveRead) {

@@ -1,5 +1,6 @@
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import { warningCodes } from '../../protocol/status/cluster-status.ts';
 import { nextStepOf } from '../../protocol/status/outage-status.ts';
 import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
 import { describeJob, describeLoss } from '../../protocol/status/recovery-status.ts';
@@ -25,7 +26,8 @@ export function renderOutage(
 ): string {
   const responding = outlook.members.filter(({ fate }) => fate === 'present' || fate === 'broken');
   const count = `${responding.length} of ${outlook.members.length} members within reach`;
-  const headline = paragraph(`${view.framework.name}: this scheduler sees no quorum, and has ${count}`);
+  const state = view.recovery.running?.kind === 'restore' ? 'is restoring the cluster' : 'sees no quorum';
+  const headline = paragraph(`${view.framework.name}: this scheduler ${state}, and has ${count}`);
   const { advice, command } = nextStepOf(view, outlook);
   const isDirect = command.startsWith('status --direct');
   const next = isDirect ? withOwnCommands(`etcd-mesos ${command}`) : commandLine(command);
@@ -47,7 +49,7 @@ function situationLines({ mesos }: PublishedView, outlook: RecoveryOutlook): rea
   return [
     statusLine(state, highlight(message, state === 'asking' || state === 'stuck' ? 'bad' : 'warning')),
     ...(mesos.subscribed ? [] : [statusLine('mesos', problem)]),
-    ...(best === undefined || state === 'recovering'
+    ...(best === undefined || state === 'recovering' || !outlook.mayRecover
       ? []
       : [statusLine('at risk', `in a recovery now, ${describeLoss(best)}`)]),
   ];
@@ -62,7 +64,9 @@ function memberLines({ members }: RecoveryOutlook): readonly StatusLine[] {
   });
 }
 
-function moreLines({ recovery, blocked, programOutputs = [] }: PublishedView): readonly StatusLine[] {
+function moreLines(view: PublishedView): readonly StatusLine[] {
+  const { recovery, blocked, programOutputs = [] } = view;
+  const warnings = warningCodes(view).join(', ');
   return [
     ...(recovery.running?.jobs ?? []).map((job) => statusLine(job.slot, describeJob(job))),
     ...programOutputs.map(({ option, hostname, output }) =>
@@ -71,6 +75,7 @@ function moreLines({ recovery, blocked, programOutputs = [] }: PublishedView): r
     ...blocked
       .filter(({ code }) => !REPEATED.test(code))
       .map(({ slot, code, message }) => statusLine(slot ?? 'blocked', `${code}: ${message}`)),
+    ...(warnings === '' ? [] : [statusLine('warnings', `${warnings}; see etcd-mesos status --warnings`)]),
   ];
 }
 

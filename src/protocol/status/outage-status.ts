@@ -11,6 +11,8 @@ export interface NextStep {
   readonly command: string;
 }
 
+export const MESOS_IS_SLOW = 'By default, Mesos reports a dead host only after 75 seconds.';
+
 /** The hosts that must be confirmed as off before a recovery. */
 export function unreachableHostsOf({ members }: RecoveryOutlook): readonly string[] {
   return [...new Set(members.flatMap(({ fate, hostname }) => (fate === 'unreachable' ? hostname : [])))];
@@ -32,7 +34,7 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
     const master = view.mesos.master === null ? '' : ` --master ${quote(view.mesos.master)}`;
     const reason = outlook.mayRecover
       ? 'There is nothing to recover from until a member’s host or the archive is back.'
-      : 'No recovery can start yet.';
+      : `No recovery can start yet.${outlook.members.some(({ fate }) => fate === 'silent') ? ` ${MESOS_IS_SLOW}` : ''}`;
     return {
       advice: `${reason} To ask the members directly, best from another network:`,
       command: `status --direct${master}`,

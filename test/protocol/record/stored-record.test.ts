@@ -79,6 +79,31 @@ describe('a stored record', () => {
     expect(parseRecord(serializeRecord(withoutSeat))).toEqual(withoutSeat);
   });
 
+  it('has an outage in the previous release’s form until a member is known to have stopped for good', () => {
+    const outage = {
+      id: 'outage-1',
+      openedAtMs: 1,
+      quorum: 'impossible' as const,
+      servedUntilMs: 1,
+      upToDateAtMs: {},
+      revisions: [],
+      knownRevision: '7',
+      vouched: [],
+      waitedMs: 0,
+      leaderlessMs: 0,
+    };
+    const during = (kind: 'leaderless' | 'off') =>
+      record({ outage: { ...outage, stopped: { a: { kind, atMs: 2 } } } });
+    const bytes = serializeRecord(during('leaderless'));
+    expect(JSON.parse(new TextDecoder().decode(bytes))).toEqual({
+      ...record(),
+      schemaVersion: 5,
+      outage: { ...outage, generation: record().generation },
+    });
+    expect(parseRecord(bytes)).toEqual(record({ outage }));
+    expect(parseRecord(serializeRecord(during('off')))).toEqual(during('off'));
+  });
+
   it('remembers the kept old data of an adopted cluster, which has no recovery reports', () => {
     const adopted = record({ keptOldData: [seat().id] });
     expect(parseRecord(serializeRecord(adopted))).toEqual(adopted);
