@@ -82,7 +82,7 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
   const fates = fatesOf(pass);
   if (!mayBeApproved(pass, fates)) {
     return refused(
-      'enough members for a quorum may still be running',
+      'members are still running that could form a quorum, or that the scheduler cannot stop',
       'Run etcd-mesos status to see what they are waiting for.',
     );
   }

@@ -32,13 +32,14 @@ function mayFormQuorum(pass: Pass, members: readonly MemberFate[]): boolean {
   return members.some(({ status }) => status?.probe?.leaderId != null) || isQuorum(pass, seatIdsOf(members));
 }
 
-/** Whether an operator may start a recovery, after vouching for the unreachable hosts. */
+/** Whether an operator may start a recovery, after vouching for the unreachable hosts. A host that responds is on. */
 export function mayBeApproved(pass: Pass, fates: readonly MemberFate[]): boolean {
   const mayRun = ({ fate, status }: MemberFate): boolean =>
     status === null ? fate === 'silent' : fate === 'present' && !isDisabled(status);
-  return (
-    pass.record.recovery !== null || hasFailedToElect(pass) || !mayFormQuorum(pass, fates.filter(mayRun))
-  );
+  if (pass.record.recovery !== null) return true;
+  const { addresses } = pass.seen.recovery;
+  if (fates.some(({ seat, status }) => status === null && addresses.get(seat.id) === 'answers')) return false;
+  return hasFailedToElect(pass) || !mayFormQuorum(pass, fates.filter(mayRun));
 }
 
 /** Whether all members that can run have had ample time to elect a leader. */

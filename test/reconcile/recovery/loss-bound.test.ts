@@ -68,6 +68,15 @@ describe('hosts that fall silent', () => {
     expect(world.last).toMatchObject({ requests: { fence: [] }, outlook: { state: 'asking' } });
   });
 
+  test('cannot be confirmed as off while their etcd responds', () => {
+    const world = new RecoveryWorld();
+    world.cutOff(...MAJORITY);
+    world.addresses.set('host-2', 'answers');
+    world.run(5_000);
+    expect(world.last?.outlook?.mayRecover).toBe(false);
+    expect(world.approve({ hostsOff: HOSTS }).outcome).toBe('refused');
+  });
+
   test('can be confirmed as off while a new master has no news of them', () => {
     const world = new RecoveryWorld({ hasArchive: true });
     for (const member of world.members.values()) member.up = false;
