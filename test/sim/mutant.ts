@@ -67,6 +67,9 @@ export interface Modules {
   'src/reconcile/cluster/running-members.ts': typeof import('../../src/reconcile/cluster/running-members.ts');
   'src/reconcile/cluster/scaling.ts': { applySizeOption(pass: Pass, membership: Membership | null): void };
   'src/reconcile/decision-checks.ts': typeof import('../../src/reconcile/decision-checks.ts');
+  'src/reconcile/destruction.ts': {
+    objectionToOldData(facts: Pass, listed: unknown, seat: DraftSeat): unknown;
+  };
   'src/reconcile/losses.ts': typeof import('../../src/reconcile/losses.ts');
   'src/reconcile/members/evidence.ts': {
     recordTaskState(pass: Pass, membership: Membership | null, seat: DraftSeat): void;

@@ -12,6 +12,7 @@ import {
   switchOn,
   waitFor,
 } from './disaster.ts';
+import { OLD_DATA_DISASTERS } from './old-data-disasters.ts';
 import { PATIENCE_MS } from './operator.ts';
 import { SILENT_HOST_DISASTERS } from './silent-hosts.ts';
 
@@ -26,6 +27,7 @@ const SNAPSHOT_KEY = 'from the snapshot';
 
 export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   ...SILENT_HOST_DISASTERS,
+  ...OLD_DATA_DISASTERS,
   'disks-kept': {
     ends: 'resumed',
     strike: async (scene) => {

@@ -16,6 +16,7 @@ import {
   type Write,
 } from './epoch-rules.ts';
 import { createFoundingChecks, type FoundingChecks } from './founding-checks.ts';
+import { LastCopyCheck } from './last-copy-check.ts';
 import { storeAt } from './model-data.ts';
 import { createWithdrawalCheck, type WithdrawalCheck } from './withdrawal-check.ts';
 
@@ -60,8 +61,7 @@ export class EpochChecks {
   readonly #options: EpochChecksOptions;
   readonly #wallOffsetMs: number;
   readonly #oldClusters = new Map<string, OldCluster>();
-  /** The hosts on which an operator has discarded an old disk. */
-  readonly #discarded = new Set<string>();
+  readonly #lastCopies: LastCopyCheck;
   #current: { readonly clusterId: string; readonly firstData: KeyStore | null } | null = null;
   #record: ClusterRecord | null = null;
   /** The acknowledged writes that the current cluster must have. */
@@ -77,6 +77,8 @@ export class EpochChecks {
     this.#options = options;
     this.#wallOffsetMs = options.clock.wallMs() - options.clock.monotonicMs();
     this.#withdrawals = createWithdrawalCheck(options.clock, options.onViolation);
+    const dataOn = (host: string) => options.etcd().dataUnder(host, workDirectoryOf(host));
+    this.#lastCopies = new LastCopyCheck({ ...options, dataOn });
     this.founding = createFoundingChecks(options.onViolation);
   }
 
@@ -103,6 +105,7 @@ export class EpochChecks {
     }
     if (!key.startsWith(LEDGER_PREFIX)) return;
     const { revision } = data.store.changes.findLast((change) => change.key === key) ?? data.store;
+    this.#lastCopies.acknowledged(data.clusterId, key, revision);
     if (old !== undefined) old.lost.push(key);
     else {
       const followsLie = [...etcd().running].some(
@@ -131,6 +134,7 @@ export class EpochChecks {
   }
 
   started({ data: { clusterId, memberId }, host }: EtcdProcess): void {
+    this.#lastCopies.started(host);
     const old = this.#oldClusters.get(clusterId);
     if (old === undefined || old.falselyVouched.has(memberId) || this.revived.delete(memberId)) return;
     this.#options.onViolation(
@@ -141,7 +145,8 @@ export class EpochChecks {
   commandSent(command: OperatorCommand): void {
     if (command.kind === 'discard-disk') {
       const seats = this.#record === null ? [] : seatsOf(this.#record);
-      for (const { id, host } of seats) if (id === command.seat) this.#discarded.add(host);
+      for (const { id, host } of seats)
+        if (id === command.seat) this.#lastCopies.discard(host, this.clusterId);
     }
     if (command.kind !== 'recover' && command.kind !== 'restore') return;
     const { mayDropAuthentication, hostsOff } = command;
@@ -156,6 +161,7 @@ export class EpochChecks {
 
   /** Called just before a supervisor or an agent deletes a member's data. */
   deleting(host: string, data: DataDirectory): void {
+    if (this.#record?.uninstall?.confirmed !== true) this.#lastCopies.deleting(host, data);
     const isRestored = data.clusterId === this.#current?.clusterId && this.#current.firstData !== null;
     if (isRestored && (this.#options.stateOf(data.clusterId) ?? data).members.has(data.memberId)) {
       this.#options.onViolation(
@@ -163,7 +169,7 @@ export class EpochChecks {
       );
     }
     const old = this.#oldClusters.get(data.clusterId);
-    if (old === undefined || this.#discarded.has(host)) return;
+    if (old === undefined || this.#lastCopies.isDiscarded(data)) return;
     const violate = (why: string) =>
       this.#options.onViolation(`S8 violated: the old data on ${host} is deleted ${why}`);
     if (old.sources.has(data.memberId)) {
@@ -171,7 +177,8 @@ export class EpochChecks {
       if (!old.isSuccessorArchived) violate('before the new epoch is archived');
     }
     const { values } = storeAt(data, data.log.length);
-    const key = old.lost.find((lost) => values.has(lost));
+    // A later recovery may have brought a lost write back from an old disk.
+    const key = old.lost.find((lost) => values.has(lost) && !this.#current?.firstData?.values.has(lost));
     if (key !== undefined) violate(`although it holds the lost write ${key}`);
   }
 
@@ -186,6 +193,7 @@ export class EpochChecks {
 
   /** Must be called after every simulation step, with the stored record. */
   async step(record: ClusterRecord | null): Promise<void> {
+    await this.#lastCopies.step();
     if (record === null) return;
     if (record !== this.#record) await this.#recordStored(record);
     this.#record = record;
@@ -214,6 +222,7 @@ export class EpochChecks {
     this.#current = { clusterId, firstData: after };
     if (after === null) return;
     this.#options.onRestored(clusterId, after);
+    this.#lastCopies.restored(clusterId, after);
     if (previous === null) return;
     const before = this.#options.stateOf(previous.clusterId)?.store ?? previous.firstData;
     const report = record.recoveries.at(-1);
@@ -281,6 +290,5 @@ export class EpochChecks {
     if (this.#request === null) this.#automaticAtMs.push(nowMs);
     this.#request = null;
     this.hasAuthentication = after.authentication;
-    this.#discarded.clear();
   }
 }
