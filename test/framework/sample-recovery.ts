@@ -1,6 +1,6 @@
 import { NO_RECOVERY, type PublishedRecovery } from '../../src/protocol/api/recoveries.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
-import type { Recovery, RecoveryReport } from '../../src/protocol/record/recovery.ts';
+import type { Outage, Recovery, RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { RecoveryOutlook } from '../../src/protocol/recovery/outlook.ts';
 import { sampleView } from './sample-view.ts';
 
@@ -8,6 +8,19 @@ const AT_MS = Date.UTC(2026, 0, 2, 3);
 
 export const viewWith = (recovery: Partial<PublishedRecovery>): PublishedView =>
   sampleView({ recovery: { ...NO_RECOVERY, ...recovery } });
+
+export const OUTAGE: Outage = {
+  id: 'outage-1',
+  openedAtMs: AT_MS,
+  quorum: 'impossible',
+  servedUntilMs: AT_MS,
+  upToDateAtMs: {},
+  revisions: [],
+  knownRevision: '120',
+  vouched: [],
+  waitedMs: 0,
+  leaderlessMs: 0,
+};
 
 export const OUTLOOK: RecoveryOutlook = {
   outage: 'outage-1',

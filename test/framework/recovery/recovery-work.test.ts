@@ -9,9 +9,10 @@ import { silentLogger } from '../../silent-logger.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { createFakeMembers, RECOVERY_PORTS, status } from '../fake-master.ts';
 import { record, seat } from '../fixtures.ts';
+import { OUTAGE } from '../sample-recovery.ts';
 
 const SEAT = seat();
-const RECORD = record({ epoch: { ...record().epoch, clusterId: 'abc' } });
+const RECORD = record({ epoch: { ...record().epoch, clusterId: 'abc' }, outage: OUTAGE });
 
 function world(ports: Partial<RecoveryPorts>, archiving = NO_ARCHIVING) {
   const clock = createVirtualClock({ settleTurns: 3 });
@@ -105,6 +106,20 @@ test('a fence command is not retried on an outdated request, or while etcd respo
   answer = { kind: 'unknown' };
   await request({ fence: [SEAT] }, 2_000);
   expect(fence).toHaveBeenCalledOnce();
+});
+
+test('a power check is repeated while it is requested, and only a changed answer is audited', async () => {
+  const checkPower = vi.fn<NonNullable<RecoveryPorts['checkPower']>>(() => Promise.resolve('off'));
+  checkPower.mockRejectedValueOnce(new Error('no controller'));
+  const { request, audited } = world({ checkPower });
+  const checked = async (forMs: number) => (await request({ power: [SEAT] }, forMs)).power.get(SEAT.id);
+  expect(await checked(10)).toEqual({ answer: 'unknown', problem: 'no controller' });
+  expect(await checked(1_000)).toEqual({ answer: 'off' });
+  await checked(60_000);
+  expect(audited).toMatchObject([{ answer: 'unknown' }, { answer: 'off' }]);
+  checkPower.mockClear();
+  expect(await request({}, 60_000)).toEqual(NO_RESULTS);
+  expect(checkPower).not.toHaveBeenCalled();
 });
 
 test('a failed survey is retried, but archiving a file is given up', async () => {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { RECORD_SCHEMA_VERSION } from '../../../src/protocol/record/cluster-record.ts';
 import { parseRecord, serializeRecord } from '../../../src/protocol/record/stored-record.ts';
 import { record, seat } from '../../framework/fixtures.ts';
+import { OUTAGE } from '../../framework/sample-recovery.ts';
 
 const bytesOf = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 
@@ -80,27 +81,15 @@ describe('a stored record', () => {
   });
 
   it('has an outage in the previous release’s form until a member is known to have stopped for good', () => {
-    const outage = {
-      id: 'outage-1',
-      openedAtMs: 1,
-      quorum: 'impossible' as const,
-      servedUntilMs: 1,
-      upToDateAtMs: {},
-      revisions: [],
-      knownRevision: '7',
-      vouched: [],
-      waitedMs: 0,
-      leaderlessMs: 0,
-    };
     const during = (kind: 'leaderless' | 'off') =>
-      record({ outage: { ...outage, stopped: { a: { kind, atMs: 2 } } } });
+      record({ outage: { ...OUTAGE, stopped: { a: { kind, atMs: 2 } } } });
     const bytes = serializeRecord(during('leaderless'));
     expect(JSON.parse(new TextDecoder().decode(bytes))).toEqual({
       ...record(),
       schemaVersion: 5,
-      outage: { ...outage, generation: record().generation },
+      outage: { ...OUTAGE, generation: record().generation },
     });
-    expect(parseRecord(bytes)).toEqual(record({ outage }));
+    expect(parseRecord(bytes)).toEqual(record({ outage: OUTAGE }));
     expect(parseRecord(serializeRecord(during('off')))).toEqual(during('off'));
   });
 
