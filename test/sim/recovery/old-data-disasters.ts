@@ -53,13 +53,14 @@ export const OLD_DATA_DISASTERS = {
       await stallArchive(scene);
       switchOff(scene, majority);
       await attendUntilRecovered(scene, 'all');
-      switchOn(scene, majority);
+      // The old disks return before or after the second disaster.
+      void world.clock.sleep(random.between(0, 30_000)).then(() => switchOn(scene, majority));
       await world.run(random.between(0, 15_000));
       await destroy(
         scene,
         world.seatHosts().filter((host) => !majority.includes(host)),
       );
-      void world.clock.sleep(random.between(0, 60_000)).then(() => world.archive?.fillUp(false));
+      void world.clock.sleep(random.between(30_000, 60_000)).then(() => world.archive?.fillUp(false));
     },
   },
   'joiners-rebooted': {
