@@ -96,7 +96,7 @@ const HEAD = [
   '- `--reseed-timeout` must be at least 10 times `--election-timeout`. `--unreachable-timeout` must be at least `--election-timeout`.',
   '- `--zk-auth-file` needs a `zk://` address in `--zk-framework-persist` or `--master`.',
   '- Archive options need `--archive`. S3 options need an S3 archive, which requires `--archive-segment-interval` above 0.',
-  '- `--bootstrap=restore` needs `--archive`. `--initial-snapshot-key-file` needs `--initial-snapshot`.',
+  '- `--initial-snapshot-key-file` needs `--initial-snapshot`.',
   '- `--artifact-uri` needs `--artifact-sha256`, and cannot be combined with `--artifact-file` or `--etcd-binary`.',
   '',
 ];
