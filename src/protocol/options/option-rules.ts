@@ -216,12 +216,8 @@ function uninstallProblems({ destroyData, uninstall }: SchedulerOptions): readon
 }
 
 function firstStartProblems(options: SchedulerOptions): readonly OptionProblem[] {
-  const { bootstrap, archive, initialSnapshot, initialSnapshotKeyFile } = options;
+  const { initialSnapshot, initialSnapshotKeyFile } = options;
   const problems: OptionProblem[] = [];
-  if (bootstrap === 'restore' && archive === null) {
-    const hint = 'Set --archive to the archive of the lost cluster.';
-    problems.push(contradiction('--bootstrap', '--bootstrap is "restore", but --archive is not set', hint));
-  }
   if (initialSnapshotKeyFile !== null && initialSnapshot === null) {
     const name = '--initial-snapshot-key-file';
     problems.push(contradiction(name, `${name} is set without --initial-snapshot`, 'Remove this option.'));

@@ -398,7 +398,7 @@ export const OPTIONS = {
     about:
       'How the scheduler starts if it has no stored state. `auto` adopts an existing cluster with the ' +
       'same name, or creates one if none exists. `adopt` exits if there is no cluster to adopt. `restore` ' +
-      'recovers the cluster from --archive if there is none to adopt. `new` ' +
+      'also adopts a cluster that has lost its majority, and recovers it from --archive if there is none to adopt. `new` ' +
       'creates a new cluster without adopting one.',
     changes: 'restart',
   }),

@@ -762,7 +762,6 @@ describe('rules between options', () => {
     ['--disk-type', [...MASTER, '--storage=sandbox', '--disk-type=mount'], 'cannot use MOUNT disks'],
     ['--wal-disk', [...MASTER, '--storage=sandbox', '--wal-disk=512'], 'there are no volumes'],
     ['--client-port', [...MASTER, '--peer-port=2380', '--client-port=2380'], 'and --peer-port are both 2380'],
-    ['--bootstrap', [...MASTER, '--bootstrap=restore'], '--archive is not set'],
     [
       '--initial-snapshot-key-file',
       [...MASTER, '--initial-snapshot-key-file=k'],
