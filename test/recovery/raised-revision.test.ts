@@ -18,7 +18,8 @@ import {
 } from './bare-etcd.ts';
 
 /** etcd pauses after each batch, so the compaction of the raised revision outlasts the test. */
-const SLOW_COMPACTION = '--experimental-compaction-batch-limit=1';
+const slowCompaction = (minor: number): string =>
+  `--${minor >= 6 ? '' : 'experimental-'}compaction-batch-limit=1`;
 
 test.for(etcdBinaries())(
   'members of etcd $version.text agree after restarts and a second recovery during the compaction of a raised revision',
@@ -38,12 +39,12 @@ test.for(etcdBinaries())(
         const { headRevision } = await recover(host, source, members, minor);
         const [first, second] = await Promise.all([
           host.start(fast, members, ['--strict-reconfig-check=false']),
-          host.start(slow, members, [SLOW_COMPACTION]),
+          host.start(slow, members, [slowCompaction(minor)]),
         ]);
         // A cancelled restore restarts members in the same way.
         const restart = async (etcd: BareEtcd): Promise<BareEtcd> => {
           await etcd.stop('SIGKILL');
-          return await host.start(etcd, members, [SLOW_COMPACTION, checked]);
+          return await host.start(etcd, members, [slowCompaction(minor), checked]);
         };
         const restarted = await restart(second);
         const { revision } = await restarted.keys.put('key-1', token, soon());

@@ -46,7 +46,7 @@ export async function buildInMemory(
       archive: createMemoryArchiveStore({ grows: true }),
       initialSnapshot: () => expect.fail('there is no initial snapshot'),
       disk: { epoch: 1, clusterId: 'abc' },
-      etcdVersion: '3.6.17',
+      etcdVersion: '3.7.5',
       quotaBytes: 2 ** 30,
       nowMs: 1e15,
       onProgress: () => undefined,
