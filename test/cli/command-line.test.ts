@@ -133,6 +133,14 @@ describe('a command that sends a request to the scheduler', () => {
     expect([degraded.code, degraded.stdout]).toEqual([1, expect.stringContaining('degraded')]);
   });
 
+  test('status does without a token file that only the environment names', async () => {
+    answerWith(sampleView());
+    expect((await runCli(['status', '--scheduler', url], { ETCD_MESOS_TOKEN_FILE: '/nowhere' })).code).toBe(
+      0,
+    );
+    expect((await runCli(['status', '--scheduler', url, '--token-file=/nowhere'])).code).toBe(2);
+  });
+
   test('boolean flags accept =true and =false, as in etcdctl', async () => {
     answerWith(sampleView());
     const json = await runCli(['status', '--json=true', '--scheduler', url]);

@@ -41,7 +41,12 @@ export function register(command: Command): void {
     .action(async (flags: Flags) => {
       if (flags.direct === true) return await printDirectStatus(command, flags);
       if (flags.member !== undefined) command.error('error: --member needs --direct');
-      const view = await (await connect(flags)).view();
+      const client = await connect(flags).catch(async (error: unknown) => {
+        // The environment may name a token file that this user cannot read. The status does not need it.
+        if (command.getOptionValueSource('tokenFile') !== 'env') throw error;
+        return await connect({ scheduler: flags.scheduler });
+      });
+      const view = await client.view();
       const { renderStatus } = await import('./status-table.ts');
       const text =
         flags.json === true
