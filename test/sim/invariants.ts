@@ -173,6 +173,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     checkOneCluster();
     noteSize(nowMs);
     noteReachableSeats(nowMs);
+    noteSuccessor(nowMs);
     const isAnyHung = [...options.etcd().running].some(({ node }) => node?.hungSinceMs != null);
     for (const [clusterId, state] of clusters) {
       for (const id of state.members.keys()) {
@@ -433,12 +434,22 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     promotionLags.set(learner.data, index - learner.data.applied);
   };
 
+  /** Seat ID → when the supervisor of that successor was last seen running. */
+  const supervisedAtMs = new Map<string, number>();
+  const noteSuccessor = (nowMs: number) => {
+    const seat = options.record()?.intent?.add?.seat;
+    if (seat !== undefined && options.supervised(seat)) supervisedAtMs.set(seat, nowMs);
+  };
+
+  /** A successor may die while the order to remove is on its way, as may the voters that `checkChange` counts. */
   const checkSuccessor = (memberId: string) => {
     const record = options.record();
     const intent = record?.intent ?? null;
     if (intent?.remove?.memberId !== memberId || intent.add === null) return;
     const seat = record?.seats.find((other) => other.id === intent.add?.seat);
-    require(seat !== undefined && options.supervised(seat.id), 'S1', () =>
+    noteSuccessor(clock.monotonicMs());
+    const goneMs = clock.monotonicMs() - (supervisedAtMs.get(intent.add.seat) ?? -RECENT_MS);
+    require(seat !== undefined && goneMs < RECENT_MS, 'S1', () =>
       `voter ${memberId} is removed before its successor's supervisor runs (seat ${intent.add?.seat})`);
   };
 
