@@ -103,10 +103,17 @@ describe('restore', () => {
     await mkdir(data);
     const members = 'm0=http://a:2380,m1=http://b:2380,m0=http://[::1]:2380';
     const { code, stdout } = await restore(
-      ...['--data-dir', data, '--etcdutl', fileOf('none'), '--name', 'm0', '--initial-cluster', members],
-      ...['--initial-advertise-peer-urls', 'http://a:2380', '--initial-cluster-token', 't1', '--to', '30'],
+      ...['--data-dir', data, '--name', 'm0', '--initial-cluster', members],
+      ...[
+        '--initial-advertise-peer-urls',
+        'http://[::1]:2380,http://a:2380',
+        '--initial-cluster-token',
+        't1',
+        '--to',
+        '30',
+      ],
     );
-    expect([code, stdout]).toEqual([0, expect.stringContaining('--etcdutl was ignored: ')]);
+    expect([code, stdout]).toEqual([0, expect.stringContaining('restored     revision 30')]);
     const backend = await openBackend(createMemoryFile(await readFile(join(data, 'member', 'snap', 'db'))));
     expect(backend.revision).toBe(30n);
     const stored = (await backend.members()).map(({ description }) => JSON.parse(description) as unknown);
@@ -125,7 +132,19 @@ describe('restore', () => {
       7,
       'is version 3.4.40, but the backup is from etcd 3.5.30',
     ],
-    [['--data-dir', 'x', '--method', 'replay', '--etcdutl', 'none'], 7, 'none was not found'],
+    [['--data-dir', 'x', '--etcdutl', 'none'], 7, 'none was not found'],
+    [
+      [
+        '--data-dir',
+        'x',
+        '--initial-cluster',
+        'default=http://127.0.0.1:1',
+        '--initial-advertise-peer-urls',
+        'http://127.0.0.2:1',
+      ],
+      2,
+      'but --initial-cluster gives default',
+    ],
     [
       ['--data-dir', 'x', '--initial-cluster', 'default=http://a:1,b=http://a:1'],
       2,

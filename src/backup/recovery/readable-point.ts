@@ -12,20 +12,38 @@ import { isDataError } from './unusable-source.ts';
  * Reads and checks everything that a restore to `point` needs, without storing any of it. Resolves with the reason why
  * the point cannot be restored, or with `null`. Rejects if the store fails.
  * @param options.etcdVersions the versions that the members run
+ * @param options.knownRevision the highest revision that a member has reported in the point's epoch
  */
 export async function whyUnreadable(
   archive: Archive,
   { epoch, target }: ArchivePoint,
-  options: { readonly etcdVersions: readonly string[]; readonly nowMs: number; readonly signal: AbortSignal },
+  options: {
+    readonly etcdVersions: readonly string[];
+    readonly knownRevision: bigint;
+    readonly nowMs: number;
+    readonly signal: AbortSignal;
+  },
 ): Promise<string | null> {
-  const { etcdVersions, nowMs, signal } = options;
+  const { etcdVersions, knownRevision, nowMs, signal } = options;
   const notes: string[] = [];
   try {
-    const { ancestry, fulls, revision } = await planRestore(archive, parseTarget(target), {
+    const parsed = parseTarget(target);
+    const { ancestry, fulls, revision, atMs } = await planRestore(archive, parsed, {
       epoch,
       nowMs,
       signal,
     });
+    if (
+      parsed.kind === 'time' &&
+      parsed.atMs !== atMs &&
+      revision === ancestry.head &&
+      revision < knownRevision
+    ) {
+      return (
+        `that time lies in a gap: the archive ends at revision ${revision}, but the cluster reached revision ${knownRevision}, ` +
+        `perhaps before that time. Try again once the archive has caught up, or pass --to ${revision}`
+      );
+    }
     const history = new ArchivedHistory(archive, ancestry, (note) => notes.push(note), signal);
     for (const full of fulls) {
       if (!(await isReadable(history, full, etcdVersions))) continue;

@@ -5,13 +5,10 @@ import { revisionOf, scanFulls } from '../../backup/log/full.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
-import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { planRestore, restorableRanges } from '../../backup/restore/restore-plan.ts';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { withDeadline } from '../../base/deadline.ts';
-import { formatAge } from '../../base/duration.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { RestorePreview, RestoreQuery } from '../../protocol/api/recoveries.ts';
 import { untestedOf } from '../../protocol/etcd-versions.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -68,7 +65,7 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
  */
 export function surveyFor(
   {
-    record: { recovery },
+    record: { recovery, epoch, outage },
     seen,
   }: { readonly record: ClusterRecord; readonly seen: Pick<Observation, 'members'> },
   clock: Clock,
@@ -85,7 +82,13 @@ export function surveyFor(
       : `the members’ data has an unknown format, and cannot be archived first: ${untested}`;
   return async (archive, signal) => {
     if (archive !== null && point !== null) {
-      pointProblem ??= await whyUnreadable(archive, point, { etcdVersions, nowMs: clock.wallMs(), signal });
+      const knownRevision = BigInt(point.epoch === epoch.number ? (outage?.knownRevision ?? 0) : 0);
+      pointProblem ??= await whyUnreadable(archive, point, {
+        etcdVersions,
+        knownRevision,
+        nowMs: clock.wallMs(),
+        signal,
+      });
       point = null;
     }
     const end = await findArchiveEnd(archive, signal);
@@ -94,34 +97,15 @@ export function surveyFor(
 }
 
 export async function resolveRestore(
-  { archiving, clock }: { readonly archiving: Pick<Archiving, 'open' | 'view'>; readonly clock: Clock },
+  { archiving, clock }: { readonly archiving: Pick<Archiving, 'open'>; readonly clock: Clock },
   { to, epoch }: RestoreQuery,
 ): Promise<RestorePreview> {
   const target = parseTarget(to);
   return await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
-    const [status, nowMs] = [archiving.view(), clock.wallMs()];
     const archive = await requireArchive(archiving, signal);
-    const plan = await planRestore(archive, target, { epoch, nowMs, signal });
-    if (status !== null && target.kind === 'time')
-      refuseUnarchived(status, plan.revision, nowMs - target.atMs);
+    const plan = await planRestore(archive, target, { epoch, nowMs: clock.wallMs(), signal });
     // Do not replace a target time with a revision, because the time also decides which users and roles are restored.
     const point = { epoch: plan.ancestry.epoch.document.epoch, target: to };
     return { point, revision: String(plan.revision), atMs: plan.atMs };
   });
-}
-
-/** Throws if the archive's last revision was chosen only because the later ones are still waiting to be archived. */
-function refuseUnarchived(
-  { archivedRevision, lagMs }: PublishedArchive,
-  revision: bigint,
-  agoMs: number,
-): void {
-  if (revision !== BigInt(archivedRevision) || lagMs <= agoMs) return;
-  throw new RestoreError(
-    'unreachable',
-    `that time cannot be restored yet: the archive is ${formatAge(lagMs)} behind the cluster`,
-    {
-      hint: `Try again when etcd-mesos backup status shows no lag, or pass --to ${revision}, the last archived revision.`,
-    },
-  );
 }

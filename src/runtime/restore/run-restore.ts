@@ -12,9 +12,9 @@ import { onlyReadableBy, planRestore } from '../../backup/restore/restore-plan.t
 import type { RestoreReport } from '../../backup/restore/restore-report.ts';
 import type { RestoreTarget } from '../../backup/restore/restore-target.ts';
 import { restoreBySplice } from '../../backup/restore/splice-restore.ts';
-import { describeError } from '../../base/errors.ts';
 import { withRestoreErrors } from '../machine/local-work-directory.ts';
 import { writeDataDirectory } from '../recovery/write-data-directory.ts';
+import { assertAdvertised } from './advertised-urls.ts';
 import { findOutputPlace } from './output-place.ts';
 import { type OpenOutput, openOutput } from './restore-output.ts';
 import {
@@ -69,8 +69,10 @@ export async function restoreTo(
   const { archive, target, epoch, output, programs } = request;
   const name = path.resolve(output.kind === 'snapshot' ? output.file : output.directory);
   const place = await findOutputPlace(output.kind, name);
-  const notes: string[] = [];
-  const program = output.kind === 'snapshot' ? null : await findNamedProgram(programs, notes);
+  if (output.kind === 'data-directory') await assertAdvertised(output);
+  // A data directory needs no etcdutl. If one is named, the directory is written for that etcd version.
+  const isNamed = output.kind === 'data-directory' && programs.etcdutl !== undefined;
+  const program = isNamed ? await findRestoreProgram(programs.etcdutl) : null;
   const found = await planRestore(archive, target, { epoch, nowMs: Date.now(), signal });
   const plan = program === null ? found : onlyReadableBy(program, found);
   const open = await openOutput(place, request);
@@ -89,22 +91,13 @@ export async function restoreTo(
       output.kind === 'snapshot'
         ? await writeSnapshot(open, options)
         : await writeDirectory(open, options, program, output);
-    return { ...written, output: name, notes: [...notes, ...open.notes] };
+    return { ...written, output: name, notes: open.notes };
   } finally {
     await open.close();
   }
 }
 
 type WrittenOutput = Omit<RestoreOutcome, 'output' | 'notes'>;
-
-/** A data directory needs no etcdutl. If one is named, the directory is written for that etcd version. */
-async function findNamedProgram({ etcdutl }: NamedPrograms, notes: string[]): Promise<RestoreProgram | null> {
-  if (etcdutl === undefined) return null;
-  return await findRestoreProgram(etcdutl).catch((error: unknown) => {
-    notes.push(`--etcdutl was ignored: ${describeError(error)}`);
-    return null;
-  });
-}
 
 async function writeSnapshot(open: OpenOutput, options: SnapshotOptions): Promise<WrittenOutput> {
   const { file, report } = await restoreSnapshot(options, restoreBySplice);

@@ -2,8 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { whyUnreadable } from '../../../src/backup/recovery/readable-point.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
-import { findArchiveEnd, resolveRestore, surveyFor } from '../../../src/framework/recovery/archive-queries.ts';
-import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
+import { findArchiveEnd, surveyFor } from '../../../src/framework/recovery/archive-queries.ts';
 import { clock } from '../../wait.ts';
 import { ModelArchive, puts, snapshotOf } from '../recovery/model-archive.ts';
 import { never, sampleWriter } from '../sample-log.ts';
@@ -63,27 +62,27 @@ test('the revisions that a recovery skipped are no gap', async () => {
   expect(await planned(child, time(500), 2)).toBe(20n);
 });
 
-test('the cluster is not restored to a time whose writes still wait to be archived', async () => {
-  const { archive } = await archived();
-  const status = { archivedRevision: '20', lagMs: 70 } as PublishedArchive;
-  const archiving = { open: async () => archive, view: () => status };
-  const resolve = async (atMs: number) =>
-    await resolveRestore(
-      { archiving, clock: { ...clock, wallMs: () => 100 } },
-      { to: new Date(atMs).toISOString(), epoch: null },
-    );
-  expect(await resolve(25)).toMatchObject({ revision: '20' });
-  await expect(resolve(35)).rejects.toThrow('the archive is 70ms behind the cluster');
-});
-
 describe('before a restore stops the members', () => {
   const why = async ({ archive }: ModelArchive, target = 'head', etcdVersions = ['3.7.5']) =>
-    await whyUnreadable(archive, { epoch: 1, target }, { etcdVersions, nowMs: 1e12, signal: never });
+    await whyUnreadable(
+      archive,
+      { epoch: 1, target },
+      { etcdVersions, knownRevision: 25n, nowMs: 1e12, signal: never },
+    );
   const withVersion = async (version: string): Promise<ModelArchive> => {
     const model = await ModelArchive.create();
     await model.full(await snapshotOf(puts(2, 10), { meta: { storageVersion: Buffer.from(version) } }));
     return model;
   };
+
+  test('a time whose writes the members may have, but the archive lacks, is found', async () => {
+    const model = await archived();
+    const at = async (atMs: number) => await why(model, new Date(atMs).toISOString());
+    expect([await at(19), await at(20)]).toEqual([null, null]);
+    expect(await at(100)).toContain('the archive ends at revision 20, but the cluster reached revision 25');
+    await model.log(puts(21, 25));
+    expect(await at(100)).toBeNull();
+  });
 
   test('a damaged log is found', async () => {
     const model = await archived();
@@ -111,9 +110,10 @@ describe('before a restore stops the members', () => {
   test('members with an untested etcd are found, but only while they have not been stopped', async () => {
     const { archive } = await archived();
     const problemAt = async (step: string, program: string) => {
-      const record = { recovery: { step, point: { epoch: 1, target: '15' } } };
+      const record = { epoch: { number: 1 }, recovery: { step, point: { epoch: 1, target: '15' } } };
       const pass = { record, seen: { members: new Map([['seat-1', { status: { program } }]]) } };
-      return (await surveyFor(pass as unknown as Parameters<typeof surveyFor>[0], clock)(archive, never)).pointProblem;
+      return (await surveyFor(pass as unknown as Parameters<typeof surveyFor>[0], clock)(archive, never))
+        .pointProblem;
     };
     expect(await problemAt('read-logs', '3.7.5')).toBeUndefined();
     expect(await problemAt('read-logs', '3.8.0')).toContain('unknown format');
