@@ -28,7 +28,7 @@ function shiftedSeat(seat: Seat, byMs: number): Seat {
   };
 }
 
-function shiftedOutage(outage: Outage, byMs: number): Outage {
+export function shiftedOutage(outage: Outage, byMs: number): Outage {
   return {
     ...outage,
     openedAtMs: outage.openedAtMs + byMs,

@@ -35,7 +35,16 @@ export const outageSchema = z.strictObject({
   /** The highest revision that any member has reported. */
   knownRevision: uint64Text,
   /** The tasks whose hosts are switched off, according to the fence command or an operator. */
-  vouched: z.array(z.strictObject({ task: z.string().min(1), by: operatorName })).max(32),
+  vouched: z
+    .array(
+      z.strictObject({
+        task: z.string().min(1),
+        by: operatorName,
+        /** Set if Mesos had not lost the task yet. Its report that the task is running then withdraws nothing. */
+        despiteMesos: z.literal(true).optional(),
+      }),
+    )
+    .max(32),
   /** The members that are known to be part of no quorum, keyed like the epoch's voters. */
   stopped: z.record(z.string(), stopSchema).optional(),
   /** The duration of the outage. */

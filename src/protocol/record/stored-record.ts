@@ -139,6 +139,7 @@ function needsSchema6(record: ClusterRecord): boolean {
     recovery?.builder?.earlierEpoch !== undefined ||
     (epoch.voters ?? []).some((voter) => seats.every(({ id }) => id !== voter)) ||
     Object.values(outage?.stopped ?? {}).some(({ kind }) => kind !== 'leaderless') ||
+    outage?.vouched.some(({ despiteMesos }) => despiteMesos) === true ||
     recoveries.some(
       ({ result, lateDisks }) =>
         result?.estimateMs !== undefined || lateDisks.some(({ quorumAtMs }) => quorumAtMs !== undefined),

@@ -7,7 +7,7 @@ import { estimateSchema, lossSchema, SOURCE_CHOICES } from '../record/recovery.t
  * - `present`: the supervisor responds, and the member can run.
  * - `broken`: the supervisor responds, but etcd cannot run on the member's data.
  * - `silent`: Mesos reports the task as running or starting, but the supervisor does not respond.
- * - `unreachable`: Mesos has lost the task, or has no news of it. The member may still be running.
+ * - `unreachable`: Mesos has lost the task, or the host has long been out of reach. The member may still be running.
  * - `ended`: the member is not running, but its disk may return.
  * - `gone`: the member is not running, and its disk is lost or the scheduler has stopped waiting for the disk.
  */

@@ -11,7 +11,10 @@ export interface NextStep {
   readonly command: string;
 }
 
-export const MESOS_IS_SLOW = 'By default, Mesos reports a dead host only after 75 seconds.';
+export const MESOS_IS_SLOW =
+  'A dead host counts as unreachable once Mesos reports it, which takes 75 seconds by default, or after --reseed-timeout.';
+
+const NO_AUTHENTICATION = '--allow-no-authentication';
 
 /** The hosts that must be confirmed as off before a recovery. */
 export function unreachableHostsOf({ members }: RecoveryOutlook): readonly string[] {
@@ -43,15 +46,16 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   const first = view.mesos.subscribed ? '' : 'Bring a Mesos master back first. ';
   const isArchiveBroken = view.archive !== null && !outlook.archiveRead && !outlook.isReadingArchive;
   const source = isArchiveBroken ? ['--source disks'] : [];
+  const consent = outlook.message.includes(NO_AUTHENTICATION) ? [NO_AUTHENTICATION] : [];
   const hosts = unreachableHostsOf(outlook);
   const condition =
     hosts.length === 0
-      ? 'To recover now, run this.'
+      ? 'If a majority comes back with its disks, nothing is lost. Otherwise run this.'
       : 'Unreachable members may be serving clients behind a broken network. If their hosts come back, nothing is ' +
         'lost. Otherwise make sure that they are off, and run this. Their agents can still return later.';
   return {
     advice: `${first}${isArchiveBroken ? 'If you can, repair the archive first. ' : ''}${condition} It shows a preview and asks:`,
-    command: ['recover', ...source, ...hosts.map(hostOffOption)].join(' '),
+    command: ['recover', ...source, ...consent, ...hosts.map(hostOffOption)].join(' '),
   };
 }
 

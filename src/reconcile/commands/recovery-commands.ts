@@ -174,11 +174,13 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
       const hosts = [...new Set(fates.map(({ seat }) => seat.hostname))].join(', ');
       return refused(`no member is on host ${JSON.stringify(host)}`, `The members are on: ${hosts}.`);
     }
-    const off = members.filter(({ seat, status }) => status === null && !isReportedAlive(pass, seat));
+    const off = members.filter(
+      ({ seat, status, fate }) => status === null && (fate !== 'silent' || !isReportedAlive(pass, seat)),
+    );
     if (off.length === 0) {
       return refused(
         `the member on ${host} is still reported as running`,
-        'If the host has just failed, wait until Mesos reports it as unreachable.',
+        'If the host has just failed, wait until etcd-mesos status shows it as unreachable.',
       );
     }
     for (const { seat } of off) vouchFor(pass, outage, seat, by);

@@ -4,6 +4,7 @@ import type { Fate } from '../../protocol/recovery/outlook.ts';
 import { consequencesOf } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
+import { isLaunching } from '../members/timeouts.ts';
 import type { MemberView } from '../observation.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
 
@@ -58,6 +59,8 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
   if (isFailing && seat.taskEnd === null && seat.absentMs >= volumeTimeoutMs)
     return { fate: 'broken', evidence: problem };
   if (phase === 'running') {
+    if (isStuck(pass, seat))
+      return { fate: 'present', evidence: 'etcd names a leader but completes no read; its disk may hang' };
     const isLeaderless = status.probe?.leaderId === null;
     return { fate: 'present', evidence: `etcd is running${isLeaderless ? ' without a leader' : ''}` };
   }
@@ -92,13 +95,15 @@ function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
     }
     return { fate: 'ended', evidence: 'the task has terminated, and its volume may return' };
   }
-  const report = absenceReportOf(pass, seat);
-  const power = describePower(pass, seat);
-  if (report === null) return { fate: 'silent', evidence: `the supervisor is not responding${power}` };
   const { outage } = pass.record;
   const stop = outage?.stopped?.[seat.id];
-  if (outage === null || stop?.kind !== 'off')
-    return { fate: 'unreachable', evidence: `${report}, but the member may still be running${power}` };
+  if (outage === null || stop?.kind !== 'off') {
+    const report = absenceReportOf(pass, seat);
+    const power = describePower(pass, seat);
+    return report === null
+      ? { fate: 'silent', evidence: `the supervisor is not responding${power}` }
+      : { fate: 'unreachable', evidence: `${report}, but the member may still be running${power}` };
+  }
   // The host may only be rebooting.
   const offMs = Math.min(outage.waitedMs, pass.seen.wallMs - stop.atMs);
   return {
@@ -107,19 +112,34 @@ function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
   };
 }
 
-/** Returns `null` unless Mesos has lost the task. A new master says nothing about a missing agent for ten minutes. */
+/**
+ * Returns `null` while the member's host is known to be up. Mesos can be slow to say otherwise: a new master is silent
+ * about a missing agent for ten minutes, and a master may limit how many agents it gives up per hour.
+ */
 function absenceReportOf(pass: Pass, seat: DraftSeat): string | null {
+  const { seen, spec, record } = pass;
   const reported = evidenceOf(pass, seat.task);
   const state = reported?.kind === 'unreachable' ? reported.state : seat.taskEnd?.state;
   if (state !== undefined) return `Mesos reports ${state}`;
-  const isUnreported = pass.seen.mesos.unanswered.has(seat.task) && wasAsked(viewOf(pass, seat));
-  return isUnreported ? 'Mesos has no news of the task' : null;
+  const view = viewOf(pass, seat);
+  if (seen.mesos.unanswered.has(seat.task) && wasAsked(view)) return 'Mesos has no news of the task';
+  const silentMs = Math.min(view?.failingMs ?? 0, record.outage?.waitedMs ?? 0);
+  const isCutOff = seen.recovery.addresses.get(seat.id) === 'unknown' && !isLaunching(pass, seat);
+  return isCutOff && silentMs >= spec.recovery.reseedTimeoutMs
+    ? 'Mesos has not lost the task yet, and the host accepts no connection'
+    : null;
 }
 
 function describePower({ seen }: Pass, { id }: DraftSeat): string {
   const power = seen.recovery.power.get(id);
   if (power === undefined) return '';
   return `; the power check ${power.problem === undefined ? `says ${power.answer}` : `failed: ${power.problem}`}`;
+}
+
+/** Whether etcd names a leader without making progress. One whose disk hangs keeps naming its last leader. */
+export function isStuck(pass: Pass, seat: DraftSeat): boolean {
+  const view = viewOf(pass, seat);
+  return view?.serving?.isStuck === true && view.status?.probe?.leaderId != null;
 }
 
 /** Whether this scheduler has tried to reach the supervisor yet. */

@@ -2,20 +2,21 @@ import type { Outage } from '../../protocol/record/recovery.ts';
 import { abandonSeat } from '../losses.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { block, type DraftSeat, evidenceOf, type Pass, viewOf } from '../pass.ts';
-import { liveStatus, type MemberFate } from './fates.ts';
+import { isReportedAlive, liveStatus, type MemberFate, mayRunUnseen } from './fates.ts';
 
 /* Stops unresponsive members, so that the scheduler can be sure that they are not running. */
 
 export function isDueForFencing(pass: Pass, outage: Outage, { seat, fate }: MemberFate): boolean {
   const { hasFenceCommand, reseedTimeoutMs } = pass.spec.recovery;
   const address = pass.seen.recovery.addresses.get(seat.id);
-  const isReported = fate === 'unreachable' && !pass.seen.mesos.unanswered.has(seat.task);
+  const isReported =
+    fate === 'unreachable' && !pass.seen.mesos.unanswered.has(seat.task) && !isReportedAlive(pass, seat);
   if (!hasFenceCommand || !isReported || address === undefined || address === 'answers') return false;
   const silentMs = Math.max(seat.absentMs, viewOf(pass, seat)?.failingMs ?? 0);
   return Math.min(silentMs, outage.waitedMs) >= reseedTimeoutMs;
 }
 
-/** The fence command starts only if it has this long until the loss bound passes its limit. It is cancelled then. */
+/** The fence command starts only if it has this long until the loss bound passes its limit, which cancels it. */
 export const FENCING_MS = 5_000;
 
 /** Runs `--fence-command` for the members' hosts. Returns a message for operators. */
@@ -41,8 +42,9 @@ const UNSEEN_MS_MAX = 60_000;
 
 /** Kills the tasks of unresponsive supervisors. Call this only if there can be no quorum even with their members. */
 export function killSilent(pass: Pass, fates: readonly MemberFate[]): void {
-  for (const { seat } of fates.filter(({ fate }) => fate === 'silent')) {
-    if (!isLaunching(pass, seat) && mayRestart(pass, seat)) killIfSilent(pass, seat);
+  for (const { seat } of fates.filter(mayRunUnseen)) {
+    if (isReportedAlive(pass, seat) && !isLaunching(pass, seat) && mayRestart(pass, seat))
+      killIfSilent(pass, seat);
   }
 }
 

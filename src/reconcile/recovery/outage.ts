@@ -1,5 +1,6 @@
 import { highestUint64 } from '../../protocol/identifiers.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
+import { shiftedOutage } from '../clock-jump.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import type { Membership } from '../members/membership.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
@@ -7,6 +8,7 @@ import {
   fatesOf,
   hasStopped,
   isReportedAlive,
+  isStuck,
   liveStatus,
   type MemberFate,
   seatIdsOf,
@@ -38,10 +40,9 @@ export function trackOutage(pass: Pass, membership: Membership | null): void {
   }
   const fates = fatesOf(pass);
   if (record.outage === null && record.recovery === null && !isMajorityDown(pass, fates)) return;
-  record.outage ??= newOutage(pass);
+  record.outage = record.outage === null ? newOutage(pass) : continued(pass, record.outage);
   const { outage } = record;
-  if (pass.seen.mesos.subscribed) outage.waitedMs += pass.seen.elapsedMs;
-  outage.leaderlessMs = areAllLeaderless(fates) ? outage.leaderlessMs + pass.seen.elapsedMs : 0;
+  outage.leaderlessMs = areAllLeaderless(pass, fates) ? outage.leaderlessMs + pass.seen.elapsedMs : 0;
   for (const { seat } of fates) noteMember(pass, outage, seat);
   noteStops(pass, outage, fates);
   if (record.recovery === null) noteContact(pass, outage, fates);
@@ -55,11 +56,19 @@ export function trackOutage(pass: Pass, membership: Membership | null): void {
   wakeWithin(pass, 1000);
 }
 
+/** The clock of a scheduler that has taken over may be behind. It must not shorten the time that has been measured. */
+function continued({ seen }: Pass, outage: Outage): Outage {
+  const waitedMs = outage.waitedMs + (seen.mesos.subscribed ? seen.elapsedMs : 0);
+  const behindMs = outage.openedAtMs + waitedMs - seen.wallMs;
+  return { ...(behindMs < JITTER_MS ? outage : shiftedOutage(outage, -behindMs)), waitedMs };
+}
+
 /** Whether too few members respond to form a quorum. An election or a scheduler restart is not an outage. */
 function isMajorityDown(pass: Pass, fates: readonly MemberFate[]): boolean {
   const mayBeUp = ({ seat, status }: MemberFate): boolean => {
     const view = viewOf(pass, seat);
-    if (status?.probe != null) return (view?.notServingMs ?? 0) < electionLimitMs(pass);
+    if (status?.probe != null)
+      return !isStuck(pass, seat) && (view?.notServingMs ?? 0) < electionLimitMs(pass);
     if (status !== null) return status.needsUser !== null;
     return !wasAsked(view) && seat.taskEnd === null;
   };
@@ -99,10 +108,12 @@ export function newOutage({ record, seen }: Pass): Outage {
   };
 }
 
-function areAllLeaderless(fates: readonly MemberFate[]): boolean {
+function areAllLeaderless(pass: Pass, fates: readonly MemberFate[]): boolean {
   const present = fates.filter(({ fate }) => fate === 'present');
-  const isLeaderless = ({ status }: MemberFate): boolean =>
-    status?.phase === 'running' && status.etcd?.servesPeers === true && status.probe?.leaderId == null;
+  const isLeaderless = ({ seat, status }: MemberFate): boolean =>
+    status?.phase === 'running' &&
+    status.etcd?.servesPeers === true &&
+    (status.probe?.leaderId == null || isStuck(pass, seat));
   return present.every(isLeaderless) && fates.every(({ fate }) => fate !== 'silent');
 }
 
@@ -111,7 +122,8 @@ const JITTER_MS = 2_000;
 
 function noteMember(pass: Pass, outage: Outage, seat: DraftSeat): void {
   const view = viewOf(pass, seat);
-  const isBack = isReportedAlive(pass, seat) || freshStatus(pass, seat) !== null;
+  const isOverruled = outage.vouched.some(({ task, despiteMesos }) => task === seat.task && despiteMesos);
+  const isBack = (isReportedAlive(pass, seat) && !isOverruled) || freshStatus(pass, seat) !== null;
   if (isBack) outage.vouched = outage.vouched.filter(({ task }) => task !== seat.task);
   else if (pass.seen.recovery.fenced.get(seat.id)?.problem === null)
     vouchFor(pass, outage, seat, 'the fence command');
@@ -126,10 +138,14 @@ function noteMember(pass: Pass, outage: Outage, seat: DraftSeat): void {
   if (atMs > outage.servedUntilMs) outage.servedUntilMs = pass.seen.wallMs;
 }
 
-export function vouchFor({ record }: Pass, outage: Outage, { task }: DraftSeat, by: string): void {
+export function vouchFor(pass: Pass, outage: Outage, seat: DraftSeat, by: string): void {
+  const { task } = seat;
   if (outage.vouched.some((one) => one.task === task)) return;
-  const current = outage.vouched.filter((one) => record.seats.some((seat) => seat.task === one.task));
-  outage.vouched = [...current, { task, by }];
+  const current = outage.vouched.filter((one) => pass.record.seats.some((other) => other.task === one.task));
+  outage.vouched = [
+    ...current,
+    isReportedAlive(pass, seat) ? { task, by, despiteMesos: true } : { task, by },
+  ];
 }
 
 /** By default, Mesos reports a host as unreachable this long after its last contact with it. */

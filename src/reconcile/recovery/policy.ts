@@ -68,7 +68,8 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   const objection = problem ?? unstoredRevisionsOf(pass) ?? objectionToActingAlone(pass, fates, best.loss);
   if (objection !== null) return { state: 'asking', message: objection };
   if (due.length > 0) {
-    if (isTimeLeftToFence(pass, best.loss)) return waiting(fenceHosts(pass, due));
+    const hasBegun = due.every(({ seat }) => seat.lost !== null);
+    if (hasBegun || isTimeLeftToFence(pass, best.loss)) return waiting(fenceHosts(pass, due));
     return {
       state: 'asking',
       message: 'the loss bound would pass --auto-reseed-max-loss during the fencing',
@@ -97,14 +98,17 @@ function isTimeLeftToFence(pass: Pass, loss: WriteLoss): boolean {
   return excessOf({ ...loss, boundMs: loss.boundMs + FENCING_MS }, pass.spec.recovery.maxLossMs) === null;
 }
 
+/** The bound also includes the few seconds until an outage is noticed. */
+const FENCING_MARGIN_MS = FENCING_MS + 10_000;
+
 /** Returns why these options never recover from dead hosts without an operator, or `null` if they can. */
 export function whyNeverAutomatic(spec: RecoverySpec): string | null {
   const { isAutomatic, maxLossMs, reseedTimeoutMs, hasFenceCommand, hasPowerCheck } = spec;
   if (!isAutomatic) return '--auto-reseed is false';
   if (maxLossMs === 0) return '--auto-reseed-max-loss is 0';
-  if (hasPowerCheck || (hasFenceCommand && maxLossMs > reseedTimeoutMs + FENCING_MS)) return null;
+  if (hasPowerCheck || (hasFenceCommand && maxLossMs >= reseedTimeoutMs + FENCING_MARGIN_MS)) return null;
   if (!hasFenceCommand) return 'there is no --power-check-command';
-  return '--fence-command needs --power-check-command, or an --auto-reseed-max-loss above --reseed-timeout';
+  return `--fence-command needs --power-check-command, or an --auto-reseed-max-loss at least ${formatAge(FENCING_MARGIN_MS)} above --reseed-timeout`;
 }
 
 /** Returns why an operator must approve the recovery, or `null` if the scheduler may act alone. */

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { withShiftedClock } from '../../../src/reconcile/clock-jump.ts';
+import type { MemberView, Observation } from '../../../src/reconcile/observation.ts';
 import { whyNeverAutomatic } from '../../../src/reconcile/recovery/policy.ts';
 import { RECOVERY_SPEC } from '../recovery-spec.ts';
 import { RecoveryWorld } from './recovery-world.ts';
@@ -64,8 +65,29 @@ describe('hosts that fall silent', () => {
     world.cutOff(...MAJORITY);
     world.run(4.5 * MINUTE_MS);
     expect(fenced(world)).toEqual(['switch off host-2', 'switch off host-3']);
-    world.run(25_000);
+    world.run(30_000);
     expect(world.last).toMatchObject({ requests: { fence: [] }, outlook: { state: 'asking' } });
+  });
+
+  test('can be confirmed as off after --reseed-timeout if Mesos still reports them, but are not fenced', () => {
+    const world = new RecoveryWorld({ hasFenceCommand: true, maxLossMs: 60 * MINUTE_MS });
+    for (const slot of MAJORITY) world.member(slot).up = false;
+    world.silentMs = 5 * MINUTE_MS;
+    world.run(3 * MINUTE_MS);
+    expect(world.approve({ hostsOff: HOSTS }).outcome).toBe('refused');
+    world.run(2 * MINUTE_MS);
+    expect([fenced(world), world.last?.outlook?.mayRecover]).toEqual([[], true]);
+    expect(world.approve({ hostsOff: HOSTS }).outcome).toBe('done');
+    world.untilEpoch(2);
+  });
+
+  test('get no shorter bound from a new scheduler whose clock is behind', () => {
+    const world = new RecoveryWorld();
+    world.cutOff(...MAJORITY);
+    world.run(MINUTE_MS);
+    world.restartScheduler(-57_000);
+    world.step();
+    expect(world.last?.outlook?.choices).toMatchObject([{ loss: possible(MINUTE_MS) }]);
   });
 
   test('cannot be confirmed as off while their etcd responds', () => {
@@ -97,7 +119,7 @@ describe('the power check', () => {
     answer(world, 'off');
     for (const slot of MAJORITY) world.member(slot).up = false;
     world.run(75_000);
-    world.cutOff(...MAJORITY);
+    world.cutOff('etcd-1');
     answer(world, 'unknown');
     world.restartScheduler(1_000);
     world.run(160_000);
@@ -125,6 +147,18 @@ describe('the power check', () => {
     answer(world, 'on');
     world.run(10 * MINUTE_MS);
     expect([fenced(world), world.record.epoch.number]).toEqual([[], 1]);
+  });
+
+  test('makes a running recovery ask if it renews a confirmation', () => {
+    const world = new RecoveryWorld();
+    answer(world, 'off');
+    world.cutOff(...MAJORITY);
+    world.until(() => world.record.recovery?.step === 'write-drafts', 300, 1_000);
+    answer(world, 'on');
+    world.step();
+    answer(world, 'off');
+    world.run(5 * MINUTE_MS);
+    expect([world.record.epoch.number, world.last?.outlook?.state]).toEqual([1, 'asking']);
   });
 
   test('lets the scheduler fence one host if another is off and the survivor has no leader', () => {
@@ -161,4 +195,29 @@ test.for([
   world.loseAgents('etcd-2');
   world.run(5_000);
   expect(world.last?.outlook?.choices[0]?.loss.kind).toBe(kind);
+});
+
+/** The members' disks hang. They keep naming a leader, and nobody completes a read. */
+class HungWorld extends RecoveryWorld {
+  isHung = false;
+
+  override observe(elapsedMs: number): Observation {
+    const seen = super.observe(elapsedMs);
+    if (!this.isHung) return seen;
+    const serving = { isFailing: true, isBlamed: false, isStuck: true };
+    const members = [...seen.members].map(([id, { status, ...view }]): [string, MemberView] => {
+      const probe = status?.probe == null ? null : { ...status.probe, confirmedMembers: null };
+      return [id, { ...view, serving, status: status && { ...status, probe } }];
+    });
+    return { ...seen, members: new Map(members) };
+  }
+}
+
+test('if the disks hang, nothing is recovered unasked, but an operator may', () => {
+  const world = new HungWorld();
+  world.isHung = true;
+  world.run(10 * MINUTE_MS);
+  expect(world.record.recovery).toBeNull();
+  expect(world.last?.outlook?.members[1]?.evidence).toContain('its disk may hang');
+  expect(world.approve().outcome).toBe('done');
 });
