@@ -1,6 +1,6 @@
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { isLaunching } from '../members/timeouts.ts';
-import { block, type Pass } from '../pass.ts';
+import { block, type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
 import { contradictionOf, mayBeApproved } from './lost-quorum.ts';
 import { archiveEndOf, archiveProblemOf, isArchiveUnread } from './sources.ts';
@@ -16,7 +16,16 @@ export const recovering = (message: string): Situation => ({ state: 'recovering'
 export const cancelled = (message: string): StepResult => ({ state: 'cancelled', message });
 
 /** The recovery waits for a launch as it does for a silent member, but the operator must not take the host for dead. */
-const LAUNCHING = { fate: 'ended', evidence: 'a new task is starting (see --launch-timeout)' } as const;
+const LAUNCHING = {
+  fate: 'ended',
+  evidence: 'its new task has not responded yet, and may still be starting (see --launch-timeout)',
+} as const;
+
+/** A new scheduler has never heard from any member, but Mesos may have seen the member's client port open. */
+function mayBeStarting(pass: Pass, seat: DraftSeat): boolean {
+  const reported = evidenceOf(pass, seat.task);
+  return isLaunching(pass, seat) && !(reported?.kind === 'alive' && reported.healthy === true);
+}
 
 /** Shows the situation to operators. */
 export function publishSituation(
@@ -45,7 +54,7 @@ export function publishSituation(
       slot: seat.slot,
       hostname: seat.hostname,
       agentId: seat.agentId,
-      ...(fate === 'silent' && isLaunching(pass, seat) ? LAUNCHING : { fate, evidence }),
+      ...(fate === 'silent' && mayBeStarting(pass, seat) ? LAUNCHING : { fate, evidence }),
     })),
     choices: choicesOf(pass, fates),
   };
