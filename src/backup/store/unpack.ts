@@ -40,7 +40,6 @@ async function startsWith(input: ContentReader, magic: string): Promise<boolean>
 
 /** Leaves the bytes that follow the compressed data in `input`. */
 async function* inflated(input: ContentReader, inflater: Gunzip | InflateRaw, format: string): Bytes {
-  let readError: unknown = null;
   const feed = async (): Promise<void> => {
     let fedBytes = 0;
     for await (const part of input.parts()) {
@@ -52,14 +51,17 @@ async function* inflated(input: ContentReader, inflater: Gunzip | InflateRaw, fo
     }
     inflater.end();
   };
-  const feeding = feed().catch((error: unknown) => {
-    readError = error;
+  const feeding = feed();
+  // An error of the input takes precedence, because the inflater then only reports that it was closed.
+  let hasInputFailed = false;
+  feeding.catch(() => {
+    hasInputFailed = true;
     inflater.destroy();
   });
   try {
     yield* inflater as AsyncIterable<Uint8Array>;
   } catch (error) {
-    throw readError ?? damaged(format, describeError(error));
+    if (!hasInputFailed) throw damaged(format, describeError(error));
   }
   await feeding;
 }

@@ -140,6 +140,13 @@ test('names a file that does not exist', async () => {
   expect(await check(`${await fileWith('')}.gone`)).toContain('no such file');
 });
 
+test('tells a download that breaks off from a damaged file', async () => {
+  const { host } = await listening((_, response) => {
+    response.write(gzipSync(DB_FILE).subarray(0, 2000), () => response.destroy());
+  });
+  expect(await check(`http://${host}/db.gz`)).toMatch(/^(?!.*damaged).*cannot be used/);
+});
+
 test('stops unpacking at the quota', async () => {
   const zeros = gzipSync(Buffer.alloc(64 * MIB));
   const { host } = await listening((_, response) => {
