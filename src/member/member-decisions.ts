@@ -117,7 +117,7 @@ function prepare(view: MemberView, order: Order & { kind: 'prepare' }): Work {
     return refuse('already-started', 'etcd has already been started with this data directory');
   if (view.data === 'present')
     return refuse('not-empty', 'the data directory contains an unexpected etcd WAL');
-  if (view.data === 'absent') return { kind: 'create-data', identity: fresh };
+  if (view.data === 'absent' || identity.slot !== view.slot) return { kind: 'create-data', identity: fresh };
   return { kind: 'nothing', message: 'already prepared' };
 }
 

@@ -53,7 +53,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   // Do not bootstrap if a running member is missing from the cluster record. The record may be stale.
   const isRecordStale = forming && unknownMembers(pass).length > 0;
   if (forming && !isRecordStale) formOrAdopt(pass);
-  if (pass.record.epoch.phase === 'formed') noteOldData(pass, membershipOf(pass));
+  if (pass.record.epoch.phase !== 'adopting') noteOldData(pass, membershipOf(pass));
   if (!forming) {
     tendOldDisks(pass, membershipOf(pass));
     recover(pass, membershipOf(pass));

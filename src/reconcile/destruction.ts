@@ -60,7 +60,8 @@ function objectionToOldData(facts: Facts, listed: MemberList | null, seat: Seat)
 }
 
 function objectionToCurrentData(facts: Facts, listed: MemberList | null, seat: Seat): Refusal | null {
-  if (consequencesOf(seat)?.keepsVolume === true)
+  const isDiscarded = seat.oldData?.every(({ discardedBy }) => discardedBy !== null) === true;
+  if (consequencesOf(seat)?.keepsVolume === true && !isDiscarded)
     return { code: 'foreign-volume', why: `because it holds unexpected data: ${seat.lost?.message}` };
   const { phase } = facts.record.epoch;
   // No client has used the members of a bootstrap attempt that failed.

@@ -285,6 +285,8 @@ test('the identity of another cluster or slot is foreign, and a member whose vol
   expect(checkData(view({ identity: { ...formed, cluster: 'x' }, data: 'present' }))).toBe('data-foreign');
   const ofOtherSlot = view({ identity: { ...formed, slot: 'etcd-1' }, data: 'present' });
   expect(checkData(ofOtherSlot)).toBeNull();
+  const unstarted = view({ identity: { ...formed, slot: 'etcd-1', started: false }, data: 'empty' });
+  expect(workFor(unstarted, ordered(prepare()))).toMatchObject({ identity: { slot: 'etcd-0' } });
   expect(workFor(ofOtherSlot, ordered(starts('resume')))).toMatchObject({ dataProblem: 'data-foreign' });
   expect(phaseOf(situations.blank, true)).toBe('failed');
   expect(phaseOf(situations.running, true)).toBe('running');

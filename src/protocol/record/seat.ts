@@ -25,6 +25,8 @@ const oldDataSchema = z.strictObject({
   origin: z.strictObject({ epoch: z.number().int().min(1), clusterId: etcdId }).nullable(),
   /** The end of the data's log, or `null` if no log entry has been read. */
   last: logPosition.nullable(),
+  /** Set if the log is damaged, so that it may have held entries after `last`. */
+  isDamaged: z.literal(true).optional(),
   /** The epoch that is proven to have begun with all of this data, or `null` if there is no such proof. */
   containedIn: z.number().int().min(1).nullable(),
   discardedBy: operatorName.nullable(),

@@ -111,6 +111,15 @@ function startNewAttempt(pass: Pass, readings: readonly Reading[], unread: reado
     );
     return;
   }
+  const old = readings.find(({ seat }) => freshStatus(pass, seat)?.recovery?.hasOldEpochs === true)?.seat;
+  if (old !== undefined && pass.spec.beginsAnew !== true) {
+    const message =
+      `no member is left, but ${nameOf(old)} holds data from before a recovery. Move the cluster record aside. Then ` +
+      'start with --bootstrap=restore to use the archive, or with --bootstrap=new and --initial-snapshot set to a ' +
+      'copy of epoch-N/data/member/snap/db from that volume';
+    block(pass, 'adoption-contradiction', null, message);
+    return;
+  }
   const identities = readings.flatMap((reading) => ('identity' in reading ? (reading.identity ?? []) : []));
   const { record } = pass;
   const number = Math.max(record.epoch.number, ...identities.map((identity) => identity.epoch));

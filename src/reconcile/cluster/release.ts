@@ -6,7 +6,7 @@ import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { relaunchWaitMs } from '../members/timeouts.ts';
 import { block, type Draft, type DraftSeat, evidenceOf, type Pass, setAside, wakeWithin } from '../pass.ts';
-import { earlierDisksOf } from '../recovery/old-sources.ts';
+import { hasLeftThisEpoch, possibleSourcesOf } from '../recovery/old-sources.ts';
 import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
 
 /**
@@ -19,7 +19,7 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
     (leaving) => !agentsGone.has(leaving.seat.agentId) && !hasNothingReserved(pass, leaving),
   );
   for (const leaving of pass.record.leaving) release(pass, membership, leaving);
-  const sources = earlierDisksOf(pass).map(({ seat }) => seat.id);
+  const sources = possibleSourcesOf(pass);
   for (const { seat, state } of pass.record.oldDisks) {
     if (state !== 'unread' && !sources.includes(seat.id)) makeRoom(pass, seat);
   }
@@ -27,7 +27,10 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
 
 function release(pass: Pass, membership: Membership | null, { seat, reason }: Draft<Leaving>): void {
   const refusal = objectionToDestroying(pass, membership, { kind: 'volume', seat });
-  if (refusal?.code === 'old-data-kept') {
+  if (
+    refusal?.code === 'old-data-kept' ||
+    (refusal?.code === 'volume-may-be-needed' && closeAsLastCopy(pass, seat))
+  ) {
     setAside(pass, seat, null);
     return;
   }
@@ -52,6 +55,18 @@ function release(pass: Pass, membership: Membership | null, { seat, reason }: Dr
   }
 }
 
+/** If a recovery has no other source, turns the data of a replaced member into old data, which can be a source. */
+function closeAsLastCopy({ outlook, record, seen }: Pass, seat: DraftSeat): boolean {
+  const { number: epoch, clusterId } = record.epoch;
+  const isNothingLeft = outlook?.choices.length === 0 && (outlook.archiveRead || seen.archive === null);
+  if (!isNothingLeft || clusterId === null || seat.data?.epoch !== epoch || !seen.mesos.offered.has(seat.id))
+    return false;
+  const data = { origin: { epoch, clusterId }, last: null, containedIn: null, discardedBy: null };
+  seat.oldData = [...(seat.oldData ?? []), data];
+  seat.data = null;
+  return true;
+}
+
 function makeRoom(pass: Pass, seat: DraftSeat): void {
   const waiting = pass.wants.find((want) => want.kind === 'place');
   if (waiting === undefined || seat.storage === 'sandbox') return;
@@ -70,7 +85,7 @@ function takeOverOf(
   const isOldDisk = pass.record.oldDisks.some((disk) => disk.seat === seat);
   const wasAway =
     seat.lost === null || seat.lost.cause === 'unreachable' || consequencesOf(seat)?.shunsAgent === true;
-  if (!isOldDisk || !wasAway || seat.data?.started === true || relaunchWaitMs(pass, seat, true) > 0)
+  if (!isOldDisk || !wasAway || hasLeftThisEpoch(pass, seat) || relaunchWaitMs(pass, seat, true) > 0)
     return {};
   // Older supervisors refuse a volume that another slot has used.
   const current = withCurrentSupervisor(pass, { ...seat, pinned: run });

@@ -7,6 +7,7 @@ import {
   done,
   refused,
 } from '../command-answers.ts';
+import { objectionToDestroying } from '../destruction.ts';
 import { retire, seatById } from '../pass.ts';
 
 /** An operator's word that a seat's data of earlier epochs may be destroyed (invariant E4). */
@@ -21,8 +22,14 @@ export function applyDiscardCommand(
   { seat: id, by }: DiscardCommand,
   context: CommandContext,
 ): AppliedCommand {
-  return answerCommand(record, context, (pass) => {
-    if (record.leaving.some(({ seat }) => seat.id === id)) return already('the volume is being destroyed');
+  return answerCommand(record, context, (pass, membership) => {
+    const leaving = record.leaving.find(({ seat }) => seat.id === id)?.seat;
+    if (leaving !== undefined) {
+      const refusal = objectionToDestroying(pass, membership, { kind: 'volume', seat: leaving });
+      return refusal === null
+        ? already('the volume is being destroyed')
+        : refused(`the volume is kept ${refusal.why}`);
+    }
     const disk = pass.record.oldDisks.find(({ seat }) => seat.id === id);
     const seat = disk?.seat ?? seatById(pass, id);
     // The CLI asks for confirmation only for the seats that `recovery list` shows.

@@ -26,7 +26,8 @@ export function closeData(pass: Pass, recovery: Recovery, next: number): void {
   for (const seat of everySeatOf(pass)) {
     for (const data of seat.oldData ?? []) {
       const isSameEpoch = earlier !== undefined && data.origin?.epoch === earlier.origin.epoch;
-      if (isSameEpoch && data.last !== null && compareLogs(data.last, earlier.last) <= 0)
+      const isComparable = isSameEpoch && (data.isDamaged !== true || seat === earlier.seat);
+      if (isComparable && data.last !== null && compareLogs(data.last, earlier.last) <= 0)
         data.containedIn = next;
     }
     const status = liveStatus(pass, seat);
@@ -39,7 +40,8 @@ export function closeData(pass: Pass, recovery: Recovery, next: number): void {
     const isEmpty = !seat.data.started || (log?.last === null && (log.damage === null || isMissing));
     const data: OldData = {
       origin: { epoch, clusterId },
-      last: log?.damage === null && !isCorrupt(seat) ? log.last : null,
+      last: isCorrupt(seat) ? null : (log?.last ?? null),
+      ...(log?.damage == null ? {} : { isDamaged: true }),
       containedIn: isEmpty || covered.includes(seat.id) ? next : null,
       discardedBy: null,
     };

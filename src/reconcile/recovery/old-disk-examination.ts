@@ -74,12 +74,16 @@ function verdictOf(
   report: Report | null,
 ): Verdict | null {
   const jobId = status.recovery?.job?.id ?? '';
-  if (jobId.startsWith(EXAMINE_PREFIX)) return compareData(pass, seat, jobId.slice(EXAMINE_PREFIX.length));
+  if (jobId.startsWith(EXAMINE_PREFIX) && newest.last !== null)
+    return compareData(pass, seat, jobId.slice(EXAMINE_PREFIX.length));
   const outcome = runJob(pass, seat, 'read-old-log', { kind: 'read-log' });
   if (outcome.state !== 'done') return unfinished(pass, seat, outcome);
   const { last, damage } = outcome.result.log;
-  if (damage !== null) return { kept: true, message: `the log is damaged: ${damage}` };
   newest.last = last;
+  if (damage !== null) {
+    newest.isDamaged = true;
+    return { kept: true, message: `the log is damaged: ${damage}` };
+  }
   if (last === null) return { kept: false, message: 'the log is empty' };
   return report === null
     ? { kept: true, message: 'no report says what was recovered' }
@@ -87,12 +91,13 @@ function verdictOf(
 }
 
 function compareLog(pass: Pass, seat: DraftSeat, last: LogPosition, report: Report): Verdict | null {
-  const { file, sourceSeat, knownRevision } = report.result;
-  const source = rankedDisks(report.members).find((disk) => disk.seat === sourceSeat)?.last;
+  const { file, sourceSeat } = report.result;
+  const source = rankedDisks(report.members).find(
+    ({ seat: id }) => id === sourceSeat || hasArchivedDisks(report),
+  )?.last;
   if (source !== undefined && compareLogs(last, source) <= 0) {
     return { kept: false, message: 'the disk has no log entries that are newer than the recovered data' };
   }
-  if (hasArchivedDisks(report)) return compareData(pass, seat, knownRevision);
   // If the Raft terms differ, the two logs may diverge after the last revision that is known to be committed.
   return compareData(pass, seat, last.term === source?.term ? file.revision : file.committedRevision);
 }

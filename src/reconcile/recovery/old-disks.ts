@@ -16,15 +16,17 @@ import {
   type Pass,
   removeSeat,
   retire,
+  seatsOf,
   setAside,
+  slotsOf,
 } from '../pass.ts';
 import { relaunchOf } from '../versions/image-fallback.ts';
-import { hasCurrentData, liveStatus } from './fates.ts';
+import { hasCurrentData, keepsFailing, liveStatus } from './fates.ts';
 import { killIfSilent, killTask } from './fencing.ts';
 import { cancelRecovery } from './lifecycle.ts';
 import { canHoldMember, isTooOldToJoin } from './new-seats.ts';
 import { examine } from './old-disk-examination.ts';
-import { earlierDisksOf } from './old-sources.ts';
+import { hasLeftThisEpoch, isUnidentified, possibleSourcesOf } from './old-sources.ts';
 
 /*
  * Manages the old disks, which are the seats that have data of an earlier epoch and no member. If such a disk returns,
@@ -34,7 +36,7 @@ import { earlierDisksOf } from './old-sources.ts';
 export function tendOldDisks(pass: Pass, membership: Membership | null): void {
   const { source, number } = pass.record.epoch;
   if (source.kind === 'adopted' && number > 1) setAsideEarlierEpochs(pass, membership);
-  const sources = earlierDisksOf(pass).map(({ seat }) => seat.id);
+  const sources = possibleSourcesOf(pass);
   for (const disk of pass.record.oldDisks) tend(pass, membership, disk, sources.includes(disk.seat.id));
 }
 
@@ -45,8 +47,15 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
   if (pass.seen.mesos.offered.get(seat.id)?.volume === false)
     abandonSeat(seat, { cause: 'volume-gone', message: 'the volume is gone' });
   const status = liveStatus(pass, seat);
+  if (status !== null && isUnidentified(pass, seat)) disk.state = 'unread';
+  if (disk.state === 'unread' && isUnreadable(pass, seat, status)) {
+    // Try once more, but tell the operator and give up the room if a member needs it.
+    disk.state = 'kept';
+    if (status === null) runSupervisor(pass, seat);
+    return;
+  }
   if (status !== null && disk.state === 'unread') {
-    if (hasCurrentData(pass, status)) takeBack(pass, seat, status);
+    if (hasCurrentData(pass, status) && !hasLeftThisEpoch(pass, seat)) takeBack(pass, seat, status);
     if (pass.record.seats.includes(seat) || !examine(pass, seat, status)) return;
     disk.state = 'kept';
   }
@@ -60,6 +69,19 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
   } else if (needsOperator(pass.record, seat) && !isSource && seat.storage === 'persistent') {
     killTask(pass, seat, 'the member belongs to an earlier epoch');
   }
+}
+
+/** Whether an examination may never end: the disk has no room for a supervisor, or it fails while a slot is waiting. */
+function isUnreadable(pass: Pass, seat: DraftSeat, status: MemberStatus | null): boolean {
+  if (status === null && pass.seen.mesos.offered.get(seat.id)?.complete === false) return true;
+  const isFailing =
+    status === null
+      ? keepsFailing(seat) || 'objection' in relaunchOf(pass, seat, seat.pinned)
+      : status.recovery?.job?.state === 'failed';
+  return (
+    isFailing &&
+    slotsOf(pass.record.size).some((slot) => seatsOf(pass, slot).every(({ lost }) => lost !== null))
+  );
 }
 
 /**
@@ -92,11 +114,11 @@ function mayReuse(pass: Pass, { seat, recovery }: Draft<OldDisk>, status: Member
     ({ slot, agentId, lost }) =>
       (slot === seat.slot || agentId === seat.agentId) && (lost === null || record.outage === null),
   );
-  if (isTaken || isSurplus(pass, seat.slot) || seat.taskEnd !== null || seat.data?.started === true)
-    return false;
+  if (isTaken || isSurplus(pass, seat.slot) || seat.taskEnd !== null) return false;
   if (!canHoldMember(status) || isTooOldToJoin(pass, seat)) return false;
-  if (seat.id === record.recovery?.builder?.seat) return true;
+  if (seat.id === record.recovery?.builder?.seat) return seat.data?.started !== true;
   const report = record.recoveries.find(({ id }) => id === recovery);
+  if (hasLeftThisEpoch(pass, seat)) return false;
   return report !== undefined && report.result?.sourceSeat !== seat.id && !needsOperator(record, seat);
 }
 

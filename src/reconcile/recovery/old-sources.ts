@@ -16,7 +16,7 @@ export interface EarlierDisk {
 }
 
 /** Returns the old data that a recovery could start from during this outage, newest first. */
-export function earlierDisksOf(pass: Pass): readonly EarlierDisk[] {
+function earlierDisksOf(pass: Pass): readonly EarlierDisk[] {
   return unarchivedDataOf(pass)
     .flatMap(({ seat, data: { origin, last } }) =>
       origin === null || last === null ? [] : [{ seat, origin, last }],
@@ -32,6 +32,27 @@ export function bestEarlierDisk(pass: Pass): EarlierDisk | undefined {
       (evidenceOf(pass, disk.seat.task)?.kind === 'alive' ||
         pass.seen.mesos.offered.get(disk.seat.id)?.complete === true),
   );
+}
+
+/** Returns the IDs of the seats that a recovery may still start from, including those whose data was never read. */
+export function possibleSourcesOf(pass: Pass): readonly string[] {
+  const { recovery } = pass.record;
+  if (recovery?.builder != null) return [recovery.builder.seat];
+  if (recovery?.choice === 'archive') return [];
+  const known = earlierDisksOf(pass).filter((disk) => !isRejected(recovery, sourceIdOf(disk)));
+  const unknown = unarchivedDataOf(pass).filter(({ seat }) => isUnidentified(pass, seat));
+  return [...known, ...unknown].map(({ seat }) => seat.id);
+}
+
+/** Whether the newest data on an old disk is of an unknown epoch, which reading the disk would reveal. */
+export function isUnidentified({ record }: Pass, { data, oldData }: Seat): boolean {
+  return oldData?.at(-1)?.origin === null && data?.epoch !== record.epoch.number;
+}
+
+/** Whether the old disk has the data of a member that left the current epoch. */
+export function hasLeftThisEpoch({ record }: Pass, { data, oldData }: Seat): boolean {
+  const epoch = data?.started === true ? data.epoch : oldData?.at(-1)?.origin?.epoch;
+  return epoch === record.epoch.number;
 }
 
 /** Returns the earlier disk that the recovery's current attempt builds from, if any. */

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { newEpoch } from '../../../src/protocol/record/cluster-record.ts';
+import { noRecoveryFields } from '../../../src/protocol/record/cluster-record.ts';
+import { parseRecord } from '../../../src/protocol/record/stored-record.ts';
+import { adoptingEpoch } from '../../../src/reconcile/cluster/adopting.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
 const destructions = (world: RecoveryWorld): string[] =>
@@ -7,6 +9,16 @@ const destructions = (world: RecoveryWorld): string[] =>
 
 function verifyFull(world: RecoveryWorld): void {
   world.archive = { archivedRevision: '0', verifiedFull: { finishedAtMs: world.nowMs, rollout: null } };
+}
+
+function loseRecord(world: RecoveryWorld): void {
+  world.record = {
+    ...world.record,
+    ...noRecoveryFields(),
+    epoch: adoptingEpoch([1], world.nowMs),
+    seats: world.record.seats.map(({ oldData: _, ...seat }) => ({ ...seat, data: null })),
+    intent: null,
+  };
 }
 
 /** All members are at revision 150. Two hosts are cut off and vouched for, epoch 2 starts, and the hosts return. */
@@ -38,15 +50,7 @@ describe('old data that a recovery did not use', () => {
     expect(world.record.keptOldData).toEqual(['seat-1']);
     world.end('etcd-0', 'ended');
     world.offered.clear();
-    const epoch = newEpoch({ number: 1, attempt: 1, token: 'not-read-yet', openedAtMs: world.nowMs });
-    world.record = {
-      ...world.record,
-      epoch: { ...epoch, source: { kind: 'adopted' }, phase: 'adopting' },
-      seats: world.record.seats.map(({ oldData: _, ...seat }) => ({ ...seat, data: null })),
-      recoveries: [],
-      oldDisks: [],
-      keptOldData: [],
-    };
+    loseRecord(world);
     world.until(() => world.record.epoch.phase === 'formed', 20, 1_000);
     world.story.length = 0;
     return world;
@@ -143,6 +147,15 @@ describe('old disks that were about to join when the only member was lost', () =
     world.refuse.add('member-add');
   };
 
+  test('are not used for an empty cluster if the record is lost too', () => {
+    const world = recoveredWorld(false, withoutRoom);
+    world.loseAgents('etcd-0');
+    loseRecord(world);
+    world.run(20_000);
+    expect(world.record.epoch.phase).toBe('adopting');
+    expect(world.last?.blocked[0]?.message).toContain('holds data from before a recovery');
+  });
+
   test.for([0, 15_000])('are not taken for empty if their hosts are away for %i ms', (awayMs) => {
     const world = recoveredWorld(false, withoutRoom);
     expect(world.record.seats.map(({ id }) => id).toSorted()).toEqual(['seat-1', 'seat-2', 'seat-3']);
@@ -163,7 +176,73 @@ describe('old disks that were about to join when the only member was lost', () =
   });
 });
 
-test('the volume of a replaced member is not destroyed while the cluster has no quorum', () => {
+describe('disks with writes that were not recovered', () => {
+  const ahead = (world: RecoveryWorld): void => {
+    for (const slot of ['etcd-1', 'etcd-2']) world.member(slot).applied = 160n;
+  };
+  function loseEpoch(world: RecoveryWorld): void {
+    world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
+    world.run(8_000);
+  }
+
+  test('give up their room if the operator chooses the archive', () => {
+    const world = recoveredWorld(true, ahead);
+    world.offersFit = false;
+    loseEpoch(world);
+    expect(world.story).not.toContain('vacate seat-2');
+    world.approve({ source: 'archive' });
+    world.run(5_000);
+    expect(world.story).toContain('vacate seat-2');
+  });
+
+  test('give up their room if their examination keeps failing', () => {
+    const world = recoveredWorld(true, (early) => {
+      ahead(early);
+      early.offersFit = false;
+      early.faults.set('examine etcd-1', 'failed');
+    });
+    expect(world.story).toContain('vacate seat-2');
+    expect(world.record.oldDisks.map(({ state }) => state)).toEqual(['kept', 'kept']);
+  });
+
+  test('are kept after a restore that archived a disk with fewer writes', () => {
+    const world = new RecoveryWorld({ hasArchive: true });
+    ahead(world);
+    world.run(3_000);
+    const reconnect = world.cutOff('etcd-1', 'etcd-2');
+    world.run(3_000);
+    const approval = { by: 'an operator', hostsOff: ['host-2', 'host-3'], mayDropAuthentication: false };
+    world.record = {
+      ...world.record,
+      outage: world.record.outage && { ...world.record.outage, knownRevision: '160' },
+    };
+    world.tell({ kind: 'restore', point: { epoch: 1, target: '90' }, replaces: 1, ...approval });
+    world.untilEpoch(2);
+    verifyFull(world);
+    reconnect();
+    world.run(10_000);
+    expect(world.record.oldDisks.map(({ state }) => state)).toEqual(['kept', 'kept']);
+  });
+
+  test.for(['in schema 5', 'with damaged logs'])('are offered if they were kept %s', (how) => {
+    const world = recoveredWorld(false, (early) => {
+      ahead(early);
+      if (how !== 'in schema 5') early.logDamage.set('etcd-1', 'torn').set('etcd-2', 'torn');
+    });
+    if (how === 'in schema 5') {
+      const old = JSON.stringify({ ...world.record, schemaVersion: 5 }, (key, value) =>
+        key === 'oldData' ? undefined : value,
+      );
+      world.record = parseRecord(Buffer.from(old));
+    }
+    loseEpoch(world);
+    world.approve();
+    world.untilEpoch(3);
+    expect(world.report?.result?.file.revision).toBe('160');
+  });
+});
+
+test('the volume of a replaced member is kept without a quorum, and is offered if nothing else is left', () => {
   const world = new RecoveryWorld();
   world.killsAreLost = true;
   world.tell({ kind: 'pod', verb: 'replace', slot: 'etcd-0', by: 'an operator', force: false });
@@ -172,7 +251,9 @@ test('the volume of a replaced member is not destroyed while the cluster has no 
   world.killsAreLost = false;
   world.run(10_000);
   expect(destructions(world)).toEqual([]);
-  expect(world.last?.blocked).toContainEqual(expect.objectContaining({ code: 'volume-may-be-needed' }));
+  expect(world.approve().message).toContain('the disk of etcd-0 on host-1');
+  world.untilEpoch(2);
+  expect(world.report?.result?.sourceSeat).toBe('seat-1');
 });
 
 test('an old disk gives up its room when a slot waits, and keeps its data', () => {

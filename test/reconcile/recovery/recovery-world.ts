@@ -144,11 +144,14 @@ export class RecoveryWorld extends SmallWorld {
   }
 
   protected override act(action: Action): void {
+    const before = action.kind === 'order' ? this.members.get(action.seat.id)?.identity : undefined;
     super.act(action);
     const member = action.kind === 'order' ? this.members.get(action.seat.id) : undefined;
     if (action.kind !== 'order' || member?.up !== true) return;
     const { body } = action;
-    if (body.kind === 'start-draft') this.#startDraft(member);
+    if (body.kind === 'prepare' && before != null && before.epoch < action.epoch)
+      this.#change(member, { hasOldEpochs: true });
+    else if (body.kind === 'start-draft') this.#startDraft(member);
     else if (body.kind === 'discard') {
       this.story.push(`${body.args.what} deleted`);
       this.#change(
