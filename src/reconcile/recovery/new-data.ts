@@ -189,6 +189,9 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
   const message = `${founders.length} of ${seats.length} members have written their data directory`;
   if (founders.length < seats.length)
     return recovering(problem === null ? message : `${message}; ${problem}`);
+  // The loss bound may have grown since the file was fetched (invariant E2).
+  const excess = objectionToFile(pass, recovery, file);
+  if (excess !== null) return { state: 'asking', message: excess };
   const objection = objectionToNewEpoch(pass, recovery, fates);
   if (objection !== null)
     return countStall(pass, recovery) && recovery.members.length > 0
