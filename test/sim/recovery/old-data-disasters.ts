@@ -35,6 +35,8 @@ export const OLD_DATA_DISASTERS = {
       await attendUntilRecovered(scene, 'archive');
       world.archive?.fillUp(false);
       await waitFor(world, () => world.record()?.recoveries.at(-1)?.state === 'finished', PATIENCE_MS);
+      // A complication may have left no cluster to adopt, and the simulated operator never passes --bootstrap=restore.
+      if (world.record()?.outage !== null) return;
       say('the record is lost while the survivor’s task is not running');
       world.killScheduler('together with its record', 3_000, 'all');
       for (const host of survivors) world.killSupervisor(host, { orphan: false });
