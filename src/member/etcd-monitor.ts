@@ -15,7 +15,10 @@ export interface PollResult {
 export interface EtcdMonitorOptions {
   readonly clock: Clock;
   readonly client: EtcdClient;
-  /** Called after every successful poll. The next poll waits for this callback. */
+  /**
+   * Called after a successful poll, unless the last call is still running. The polls and reads do not wait for it,
+   * because it writes to the member's disk, which may be slow.
+   */
   readonly onPoll: (look: PollResult) => Promise<void>;
   /** Called when etcd rejects a poll because authentication is enabled. In that case etcd is still serving. */
   readonly onRefused: () => void;
@@ -87,6 +90,7 @@ export class EtcdMonitor {
   #readAtMs: number | null = null;
   /** The quorum check in progress, if any. */
   #confirmation: { isOutdated: boolean } | null = null;
+  #isHandlingPoll = false;
   #clusterVersion: string | null = null;
   #known = NO_ALARMS;
 
@@ -160,7 +164,7 @@ export class EtcdMonitor {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    const { clock, client, onPoll, onRefused, onChange } = this.#options;
+    const { clock, client, onRefused, onChange } = this.#options;
     const atMs = clock.monotonicMs();
     const confirmed = this.#confirmed !== null;
     try {
@@ -169,7 +173,7 @@ export class EtcdMonitor {
         return { status, members: status.isLearner ? [] : await client.members(within) };
       });
       this.#note({ kind: 'answered', failures: 0, atMs, ...answer });
-      await onPoll({ ...answer, confirmed });
+      this.#handlePoll({ ...answer, confirmed });
     } catch (error) {
       if (signal.aborted) return;
       if (isRefusal(error)) {
@@ -178,6 +182,16 @@ export class EtcdMonitor {
       } else if (!this.#noteFailure()) return;
     }
     onChange();
+  }
+
+  #handlePoll(result: PollResult): void {
+    if (this.#isHandlingPoll) return;
+    this.#isHandlingPoll = true;
+    const done = (): void => {
+      this.#isHandlingPoll = false;
+      this.#options.onChange();
+    };
+    this.#options.onPoll(result).then(done, done);
   }
 
   /** Records a failed poll. Returns `true` if this failure caused etcd to be marked as unresponsive. */

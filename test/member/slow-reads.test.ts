@@ -4,9 +4,10 @@ import { EtcdMonitor } from '../../src/member/etcd-monitor.ts';
 import { probe } from '../framework/fake-master.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 
-test('a slow read confirms no member list, but shows that etcd serves; a hung one does not', async () => {
+/** @param writeMs how long the supervisor's own write after each poll takes */
+function monitored(takeMs: number, writeMs = 0) {
   const clock = createVirtualClock();
-  const reads = { takeMs: 3_000, open: 0 };
+  const reads = { takeMs, open: 0 };
   const client: Partial<EtcdClient> = {
     status: async () => probe(),
     members: async () => [],
@@ -21,12 +22,17 @@ test('a slow read confirms no member list, but shows that etcd serves; a hung on
   };
   const ignore = (): void => undefined;
   const monitor = new EtcdMonitor({
-    ...{ clock, client: client as EtcdClient, onPoll: async () => undefined },
+    ...{ clock, client: client as EtcdClient, onPoll: () => clock.sleep(writeMs) },
     ...{ onRefused: ignore, onChange: ignore, onQuorum: ignore },
   });
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
   void monitor.run(stop.signal);
+  return { clock, monitor, reads };
+}
+
+test('a slow read confirms no member list, but shows that etcd serves; a hung one does not', async () => {
+  const { clock, monitor, reads } = monitored(3_000);
   await clock.advance(20_000);
   expect(monitor.probe()?.confirmedMembers).toBeNull();
   expect(monitor.probe()?.readAgeMs).toBeLessThan(2_000);
@@ -34,4 +40,11 @@ test('a slow read confirms no member list, but shows that etcd serves; a hung on
   await clock.advance(60_000);
   expect(monitor.probe()?.readAgeMs).toBeGreaterThan(55_000);
   expect(reads.open).toBeLessThanOrEqual(5);
+});
+
+test('the supervisor’s own slow writes delay neither its polls nor its reads', async () => {
+  const { clock, monitor } = monitored(1, 60_000);
+  await clock.advance(20_000);
+  expect(monitor.probe()?.ageMs).toBeLessThan(1_000);
+  expect(monitor.probe()?.readAgeMs).toBeLessThan(1_000);
 });
