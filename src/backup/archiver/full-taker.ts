@@ -253,7 +253,7 @@ export class FullTaker {
       const full = { ...taken, verifiedAtMs: isVerified ? clock.wallMs() : null };
       [this.#lastFull, this.#countedFromMs] = [full, Number.POSITIVE_INFINITY];
       this.#logBytes -= bytesBefore;
-      this.#problem = failure?.message ?? null;
+      this.#problem = failure === null ? null : `${failure.message}; to try again, run etcd-mesos backup now`;
       const { revision, sizeBytes } = full.document;
       logger.info('a full backup was taken', {
         name: full.name,

@@ -56,7 +56,7 @@ export function isClosedGap(
   { lastFull }: PublishedArchive,
   { to }: PublishedArchive['gaps'][number],
 ): boolean {
-  return lastFull !== null && BigInt(lastFull.revision) >= BigInt(to);
+  return lastFull !== null && lastFull.hasUnknownFormat !== true && BigInt(lastFull.revision) >= BigInt(to);
 }
 
 function lastFullOf({ lastFull, state, fullWanted }: PublishedArchive, atMs: number): string | Highlight {
