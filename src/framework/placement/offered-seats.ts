@@ -19,7 +19,8 @@ export function offeredSeats(
   const offered = new Map<string, OfferedSeat>();
   for (const seat of seatsOf(record)) {
     const offer = offers.find((one) => one.agent.id === seat.agentId);
-    if (offer === undefined || (record.seats.includes(seat) && isNameShareAlone(offer, seat))) continue;
+    const isLeaving = record.leaving.some((entry) => entry.seat === seat);
+    if (offer === undefined || (!isLeaving && isNameShareAlone(offer, seat))) continue;
     const found = offeredSeat(offer, seat, role);
     if (found !== null) offered.set(seat.id, found.found);
   }

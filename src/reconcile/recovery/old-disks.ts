@@ -73,7 +73,7 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
 
 /** Whether an examination may never end: the disk has no room for a supervisor, or it fails while a slot is waiting. */
 function isUnreadable(pass: Pass, seat: DraftSeat, status: MemberStatus | null): boolean {
-  if (status === null && pass.seen.mesos.offered.get(seat.id)?.complete === false) return true;
+  if (seat.taskEnd !== null && pass.seen.mesos.offered.get(seat.id)?.complete === false) return true;
   const isFailing =
     status === null
       ? keepsFailing(seat) || 'objection' in relaunchOf(pass, seat, seat.pinned)

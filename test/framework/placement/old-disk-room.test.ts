@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { reservationsIn } from '../../../src/framework/adoption/found-seats.ts';
+import { agentOffersOf } from '../../../src/framework/placement/agent-offers.ts';
+import { offeredSeats } from '../../../src/framework/placement/offered-seats.ts';
 import type { Offer, Resource } from '../../../src/mesos/wire.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import type { Want } from '../../../src/reconcile/decision.ts';
-import { CONFIG, offer, RUN, record } from '../fixtures.ts';
+import { CONFIG, offer, ROLE, RUN, record } from '../fixtures.ts';
 import { amount, launchedOn, match, membersWanted, operationsOf, reservedBy } from './matching.ts';
 
 const placed = match(membersWanted(1), [offer()]);
@@ -26,6 +28,15 @@ describe('an old disk', () => {
       { type: 'UNRESERVE', unreserve: { resources: room } },
     ]);
     expect(operationsOf(match([place, vacate], [fullAgent(volume)], input))).toEqual([]);
+  });
+
+  it('does not count as incomplete if only its name task’s share is offered', () => {
+    const share = reserved
+      .filter(({ name }) => name === 'cpus')
+      .map((one) => ({ ...one, scalar: { value: seat.nameShare?.cpus ?? 0 } }));
+    const offered = (more: readonly Resource[]) =>
+      offeredSeats(agentOffersOf([fullAgent(more)], ROLE), input.record, ROLE).get(seat.id);
+    expect([offered(share), offered(volume)]).toEqual([undefined, { volume: true, complete: false }]);
   });
 
   it('keeps its room if the member fits next to it', () => {
