@@ -88,7 +88,7 @@ test.for([
         expect(await trial.command('update', 'start')).toContain('a full backup is taken first');
         // etcd 3.5 needs no preparation.
         await until('etcd to prepare the downgrade', PHASE_MS_MAX, async () =>
-          (await clusterVersionsOf(trial)).some((version) => from === 5 || version.endsWith('to 3.5.0')),
+          (await clusterVersionsOf(trial)).some((version) => from === 5 || version.endsWith(`to 3.${to}.0`)),
         );
         await trial.scheduler().kill();
         trial.start(...olderOptions);

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { NEWEST_MINOR } from '../etcd-versions.ts';
 import { etcdId, logPosition, slotName, uint64Text } from '../identifiers.ts';
 
 /*
@@ -170,4 +171,5 @@ export const NO_RECOVERY_WORK: RecoveryStatus = {
   hasWorkFiles: false,
   hasOldEpochs: false,
   quorumAgeMs: null,
+  newestMinor: NEWEST_MINOR,
 };
