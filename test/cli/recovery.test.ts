@@ -96,7 +96,7 @@ describe('recover', () => {
   test('does not approve a loss that has grown while the question was open', async () => {
     let boundMs = 0;
     const result = await run('recover --host-off agent-1', 'y\n', () => {
-      boundMs += 60_000;
+      boundMs += 120_000;
       const choice = { source: 'all', keeps: 'a disk', loss: { kind: 'possible', boundMs } } as const;
       return viewWith({ outlook: { ...OUTLOOK, choices: [choice] } });
     });

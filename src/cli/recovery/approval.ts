@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
+import { recoveryReceiptSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { reportSchema } from '../../protocol/record/recovery.ts';
 import { hostOffOption, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
@@ -104,7 +104,7 @@ export async function approve(
   });
   if (!hasReport) return;
   const report = await acrossRestart(() =>
-    client.read(`/v1/recoveries/${encodeURIComponent(id)}`, reportSchema),
+    client.read(`/v1/recoveries/${encodeURIComponent(id)}${WHOLE_REPORTS}`, reportSchema),
   );
   if (!isQuiet) printLine('');
   printReport(report, flags);

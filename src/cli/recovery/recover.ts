@@ -100,15 +100,19 @@ async function viewWithArchive(client: SchedulerClient, stream: NodeJS.WriteStre
 
 /** The choices in a view may be this much older than the view. */
 const CHOICE_AGE_MS_MAX = 5_000;
+/** A bound that is still growing is rounded up to whole minutes. */
+const ROUNDING_MS = 60_000;
 
 /**
  * Throws if the recovery choice that was shown has become worse while the prompt was open. For example, another disk
  * may have failed. The loss bound may grow only by the time that has passed.
  */
-function assertUnchanged(shown: RecoveryChoice, { choices }: RecoveryOutlook, passedMs: number): void {
+function assertUnchanged(shown: RecoveryChoice, outlook: RecoveryOutlook, passedMs: number): void {
+  const { choices } = outlook;
+  const slackMs = CHOICE_AGE_MS_MAX + (unreachableHostsOf(outlook).length > 0 ? ROUNDING_MS : 0);
   const boundOf = ({ loss }: RecoveryChoice): number =>
     loss.kind === 'possible' ? (loss.boundMs ?? Infinity) : -Infinity;
-  const limitMs = boundOf(shown) + Math.max(0, passedMs) + CHOICE_AGE_MS_MAX;
+  const limitMs = boundOf(shown) + Math.max(0, passedMs) + slackMs;
   if (choices.some((choice) => choice.keeps === shown.keeps && boundOf(choice) <= limitMs)) return;
   throw new RecoveryCommandError('no-source', 'the choices have changed since they were shown', {
     hint: 'Nothing was changed. Run etcd-mesos recover again.',

@@ -1,7 +1,11 @@
 import type { Command } from 'commander';
 import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
-import { recoveriesAnswerSchema, recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
+import {
+  recoveriesAnswerSchema,
+  recoveryReceiptSchema,
+  WHOLE_REPORTS,
+} from '../../protocol/api/recoveries.ts';
 import { type RecoveryReport, reportSchema } from '../../protocol/record/recovery.ts';
 import { type ArchiveFlags, addArchiveOptions } from '../backup/archive-flags.ts';
 import { paintFor } from '../common/colours.ts';
@@ -61,7 +65,7 @@ const usesArchive = (command: Command): boolean => command.getOptionValueSource(
 
 async function readRecoveries(flags: ReadFlags, command: Command): Promise<Recoveries> {
   if (!usesArchive(command))
-    return await (await connect(flags)).read('/v1/recoveries', recoveriesAnswerSchema);
+    return await (await connect(flags)).read(`/v1/recoveries${WHOLE_REPORTS}`, recoveriesAnswerSchema);
   const { openArchiveToRead, readReports } = await import('../../runtime/archive/archive-place.ts');
   const never = new AbortController().signal;
   const { reports, damaged } = await readReports(await openArchiveToRead(flags, never), never);
@@ -86,7 +90,10 @@ function findReport(reports: readonly RecoveryReport[], id: string | undefined):
 async function withKeyNames(report: RecoveryReport, flags: QueryFlags): Promise<RecoveryReport> {
   if (report.lateDisks.every(({ found }) => found === null || found.changes === 0)) return report;
   try {
-    return await (await connect(flags)).read(`/v1/recoveries/${encodeURIComponent(report.id)}`, reportSchema);
+    return await (await connect(flags)).read(
+      `/v1/recoveries/${encodeURIComponent(report.id)}${WHOLE_REPORTS}`,
+      reportSchema,
+    );
   } catch (error) {
     process.stderr.write(`Key names are not shown: ${printable(describeError(error))}\n`);
     return report;

@@ -4,6 +4,7 @@ import {
   estimateSchema,
   lossSchema,
   oldDiskSchema,
+  type RecoveryReport,
   reportSchema,
   SOURCE_CHOICES,
 } from '../record/recovery.ts';
@@ -76,6 +77,17 @@ export const recoveriesAnswerSchema = recoveryViewSchema
   .omit({ last: true })
   .extend({ reports: z.array(reportSchema) });
 export type RecoveriesAnswer = z.infer<typeof recoveriesAnswerSchema>;
+
+/** The query that asks `/v1/recoveries` for the fields which {@link inFirstFormat} leaves out. */
+export const WHOLE_REPORTS = '?format=2';
+
+/** The previous release's commands reject a report that has a field they do not know. */
+export function inFirstFormat(report: RecoveryReport): RecoveryReport {
+  const lateDisks = report.lateDisks.map(({ quorumAtMs: _, ...disk }) => disk);
+  if (report.result === null) return { ...report, lateDisks };
+  const { estimateMs: _, ...result } = report.result;
+  return { ...report, result, lateDisks };
+}
 
 const approval = {
   hostsOff: z.array(z.string().min(1).max(255)).max(32).default([]),

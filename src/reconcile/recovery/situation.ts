@@ -1,9 +1,10 @@
-import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { block, type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
 import { contradictionOf, mayBeApproved } from './lost-quorum.ts';
 import { archiveEndOf, archiveProblemOf, isArchiveUnread } from './sources.ts';
+import { stoppedAtMsOf } from './stops.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
 /** What the scheduler is doing about a lost quorum, or why it is doing nothing. */
@@ -25,6 +26,18 @@ const LAUNCHING = {
 function mayBeStarting(pass: Pass, seat: DraftSeat): boolean {
   const reported = evidenceOf(pass, seat.task);
   return isLaunching(pass, seat) && !(reported?.kind === 'alive' && reported.healthy === true);
+}
+
+const MINUTE_MS = 60_000;
+
+/**
+ * Rounds a long bound that is still growing up to whole minutes. The previous release's `recover` gives up if the bound
+ * changes while it asks.
+ */
+function steadied(pass: Pass, choice: RecoveryChoice): RecoveryChoice {
+  const boundMs = choice.loss.kind === 'possible' ? (choice.loss.boundMs ?? 0) : 0;
+  if (boundMs <= MINUTE_MS || stoppedAtMsOf(pass) !== null) return choice;
+  return { ...choice, loss: { kind: 'possible', boundMs: Math.ceil(boundMs / MINUTE_MS) * MINUTE_MS } };
 }
 
 /** Shows the situation to operators. */
@@ -56,6 +69,6 @@ export function publishSituation(
       agentId: seat.agentId,
       ...(fate === 'silent' && mayBeStarting(pass, seat) ? LAUNCHING : { fate, evidence }),
     })),
-    choices: choicesOf(pass, fates),
+    choices: choicesOf(pass, fates).map((choice) => steadied(pass, choice)),
   };
 }

@@ -25,7 +25,7 @@ describe('hosts that fall silent', () => {
     world.cutOff(...MAJORITY);
     world.run(9 * MINUTE_MS);
     expect(world.last?.outlook?.choices).toMatchObject([
-      { loss: possible(9 * MINUTE_MS), estimateMs: about(0) },
+      { loss: { boundMs: 10 * MINUTE_MS }, estimateMs: about(0) },
     ]);
     const confirmedAtMs = world.nowMs;
     world.approve({ hostsOff: HOSTS });
@@ -86,6 +86,8 @@ describe('hosts that fall silent', () => {
     world.cutOff(...MAJORITY);
     world.run(MINUTE_MS);
     world.restartScheduler(-57_000);
+    answer(world, 'off');
+    world.step();
     world.step();
     expect(world.last?.outlook?.choices).toMatchObject([{ loss: possible(MINUTE_MS) }]);
   });
