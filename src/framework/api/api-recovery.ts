@@ -3,6 +3,7 @@ import { jsonOf } from '../../base/body.ts';
 import { CodedError, hintOf } from '../../base/errors.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import {
+  inFirstFormat,
   type RecoveriesAnswer,
   type RestorePreview,
   type RestoreQuery,
@@ -22,13 +23,20 @@ export interface RecoverySource extends CommandSource {
 }
 
 export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
-  const { view, reports } = source;
+  const { view } = source;
+  const reports = async (context: ApiContext): Promise<readonly RecoveryReport[]> => {
+    const whole = await source.reports();
+    return context.req.query('format') === '2' ? whole : whole.map(inFirstFormat);
+  };
   return [
     status(
       '/v1/recoveries',
       'the recovery choices (during an outage), the recovery in progress, old disks and recent reports',
       withView(view, async (context, { recovery: { last: _, ...current } }) =>
-        json(context, { ...current, reports: (await reports()).map(withoutKeys) } satisfies RecoveriesAnswer),
+        json(context, {
+          ...current,
+          reports: (await reports(context)).map(withoutKeys),
+        } satisfies RecoveriesAnswer),
       ),
     ),
     {
@@ -38,7 +46,7 @@ export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
       about: 'one recovery report, including the names of keys that were found on old disks',
       handler: withView(view, async (context) => {
         const id = context.req.param('id') ?? '';
-        const report = (await reports()).find((one) => one.id === id);
+        const report = (await reports(context)).find((one) => one.id === id);
         return report === undefined
           ? problem(
               context,
