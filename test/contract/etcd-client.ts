@@ -123,11 +123,11 @@ export function etcdClientContract(
         await at(0).client.memberRemove(memberId, within(9000));
         return true;
       });
-      // etcd exits with code 0, or with code 2 if it fails during shutdown.
-      expect((await joined.process.exit).code).toBeOneOf([0, 2]);
+      // etcd exits with code 0, or with code 1 or 2 if it fails during shutdown. Only its log shows the removal.
+      expect((await joined.process.exit).code).toBeOneOf([0, 1, 2]);
       expect(joined.lines.join('\n')).toContain('the member has been permanently removed from the cluster');
       const again = await cluster.restart(joined);
-      expect((await again.process.exit).code).toBeOneOf([0, 2]);
+      expect((await again.process.exit).code).toBeOneOf([0, 1, 2]);
       expect(again.lines.join('\n')).toContain('the member has been permanently removed from the cluster');
       expect(await codeOf(at(0).client.memberRemove(memberId, within(3000)))).toBe('member-not-found');
       // In older etcd versions, a follower waits for the leader's response until the call times out.
@@ -235,7 +235,7 @@ export function etcdClientContract(
       expect(outcomes.length).toBeGreaterThan(10);
       await until('all members report the alarm', 5000, async () => {
         const all = await Promise.all([0, 1, 2].map(statusOf));
-        return all.every(({ errors }) => errors.some((error) => /memberID:\d+ alarm:NOSPACE/.test(error)));
+        return all.every(({ errors }) => errors.some((error) => /memberID:\d+ +alarm:NOSPACE/.test(error)));
       });
       expect(await codeOf(at(1).keys.put('other', 'small', within(5000)))).toBe('no-space');
       const alarms = await at(2).client.alarms(within(2000));
