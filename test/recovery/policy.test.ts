@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { QUICK_END_MS } from '../../src/reconcile/members/failing-launches.ts';
 import { PROGRAM } from '../built-program.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
@@ -125,6 +126,9 @@ test('nothing happens until somebody vouches for the hosts, and a majority that 
     follower.hostname,
   );
   await trial.awaitStep('fetch');
+  // The end of a younger task counts as a failed launch, and its member may then be replaced.
+  const launchedAtMs = Math.max(leader.launchedAtMs, follower.launchedAtMs);
+  await until('the tasks to come of age', PHASE_MS_MAX, () => Date.now() - launchedAtMs > QUICK_END_MS);
   await trial.hosts.powerOn(leader, follower);
   const after = await trial.settled('the old members', ({ recovery }) => recovery === null);
   expectSameMembers(before, after);
