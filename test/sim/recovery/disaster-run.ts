@@ -161,14 +161,15 @@ function isServing(world: World): boolean {
 
 /** Whether an agent that Mesos can still use has data of the current cluster. */
 function hasDisk(world: World): boolean {
-  return (world.record()?.seats ?? []).some(
-    ({ host, agentId }) =>
-      !world.isMarkedGone(host) &&
-      world.agentIdOf(host) === agentId &&
-      world.etcd
-        .dataUnder(host, workDirectoryOf(host))
-        .some(({ clusterId }) => clusterId === world.epochs.clusterId),
+  const seats = world.record()?.seats ?? [];
+  const usable = seats.filter(
+    ({ host, agentId }) => !world.isMarkedGone(host) && world.agentIdOf(host) === agentId,
   );
+  // A wiped agent's files stay on the host, but the agent that follows it has no such volume to offer.
+  const stranded = seats.filter((seat) => !usable.includes(seat)).map(({ data }) => data?.memberId);
+  return usable
+    .flatMap(({ host }) => world.etcd.dataUnder(host, workDirectoryOf(host)))
+    .some(({ clusterId, memberId }) => clusterId === world.epochs.clusterId && !stranded.includes(memberId));
 }
 
 /** Repairs network and archive, switches all hosts on, and reinstalls those that were destroyed or marked gone. */
