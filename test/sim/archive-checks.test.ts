@@ -21,7 +21,8 @@ let checks: ArchiveChecks;
 
 const known = (id: string, made = true) => ({ id, place: 'the archive', made });
 const rollout = (id: string) => ({ id }) as ClusterRecord['rollout'];
-const published = (changes: Partial<PublishedArchive>) => ({ id: 'a', ...changes }) as PublishedArchive;
+const published = (changes: Partial<PublishedArchive>) =>
+  ({ id: 'a', archivedRevision: '0', lastFull: null, ...changes }) as PublishedArchive;
 
 beforeEach(() => {
   storage = createMemoryArchiveStore();
@@ -141,6 +142,15 @@ describe('a member that is upgraded to the next etcd minor version in a rollout'
     start('3.7.0');
     expect(violations).toHaveLength(2);
   });
+});
+
+test('detects a full backup that is called verified although it is damaged', () => {
+  const lastFull = { name: 'f', revision: '1', startedAtMs: 1, sizeBytes: 1, verifiedAtMs: 2 };
+  checks.published(published({ lastFull }));
+  expect(violations).toEqual([]);
+  checks.damaged('epochs/00000001/fulls/f/data');
+  checks.published(published({ lastFull }));
+  expect(violations).toEqual(['full backup f is called verified, but no recovery can use it']);
 });
 
 test('detects the compaction of unarchived revisions', () => {
