@@ -70,7 +70,9 @@ async function hostCommandOf<Answer extends string>(
     const problem = failure ?? (isAnswered ? null : `printed none of ${answers.join(', ')}`);
     outputs.note({ option, hostname }, problem === null ? null : output);
     if (problem === null) return answer;
-    throw new Error(`${program} ${problem}${output === '' ? '' : '; its output is in the scheduler’s log'}`);
+    throw new Error(
+      `${program} ${problem}${output === '' ? '' : '; to see its output, run status with the API token'}`,
+    );
   };
 }
 

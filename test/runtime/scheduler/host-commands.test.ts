@@ -14,7 +14,9 @@ describe('--fence-command', () => {
   test('gets its arguments unchanged, and its output is kept out of the error', async () => {
     await (await fenceCommandOf(await script('exit 0'), outputs))(host, never);
     const fence = await fenceCommandOf(await script('echo "[$1][$2]" >&2; exit 3'), outputs);
-    await expect(fence(host, never)).rejects.toThrow(/code 3; its output is in the scheduler’s log$/);
+    await expect(fence(host, never)).rejects.toThrow(
+      /code 3; to see its output, run status with the API token$/,
+    );
     expect(outputs.note).toHaveBeenLastCalledWith(
       { option: '--fence-command', hostname: host.hostname },
       '[a b;$HOME][S1]',
