@@ -21,6 +21,7 @@ export async function packDcosCli(zipFile: string): Promise<void> {
     entryOf('LICENSE', 'LICENSE', 0o644),
     entryOf('bin/dcos-etcd', 'src/cli/dcos/launcher.sh', 0o755),
     entryOf('lib/node', `dist/${NODE}`, 0o755),
+    entryOf('lib/seccomp-shim', 'dist/seccomp-shim-x86_64', 0o755),
     ...programFiles.sort().map((file) => entryOf(`lib/${file}`, `dist/${file}`, 0o644)),
   ]);
   await mkdir(path.dirname(zipFile), { recursive: true });

@@ -9,8 +9,9 @@ import { COMMANDS } from '../../src/cli/commands.ts';
 import { type AdminRouter, LOGIN, startAdminRouter } from '../cli/admin-router.ts';
 import { type CliResult, runCli } from '../cli/run-cli.ts';
 import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
-import { findProgram, lacks } from '../needs.ts';
+import { findProgram, lacks, skipUnless } from '../needs.ts';
 import { PHASE_MS_MAX, startTrial, type Trial } from '../production/trial.ts';
+import { HAS_SECCOMP, UNDER_SECCOMP } from '../seccomp.ts';
 import { until } from '../wait.ts';
 
 /* An operator manages a real cluster with the unpacked zip of `dcos etcd`, through a stand-in Admin Router. */
@@ -53,7 +54,7 @@ beforeAll(async () => {
   execFileSync('unzip', ['-q', at('cli.zip'), '-d', at('the plugin')]);
   // PATH has no Node.js, only what the launcher needs.
   await mkdir(at('path'));
-  for (const tool of ['chmod', 'dirname', 'readlink'])
+  for (const tool of ['chmod', 'dirname', 'env', 'readlink', 'test'])
     await symlink(findProgram(tool) ?? tool, at(`path/${tool}`));
   await mkdir(at('archive'));
   trial = await startTrial('dcos-cli', 3, {
@@ -96,8 +97,15 @@ describe.skipIf(isSkipped)('the zip', () => {
     }
   });
 
+  test('starts in a container with the seccomp profile of DC/OS', (context) => {
+    skipUnless(context, ...HAS_SECCOMP);
+    const [perl, ...filter] = UNDER_SECCOMP;
+    const args = [...filter, at('the plugin/bin/dcos-etcd'), 'etcd', '--help'];
+    expect(execFileSync(perl, args, { encoding: 'utf8' })).toContain('Usage: dcos etcd');
+  });
+
   test('works under the CLI of DC/OS 1.11, which drops file permissions and passes no settings', async () => {
-    await chmod(at('the plugin/lib/node'), 0o644);
+    for (const program of ['node', 'seccomp-shim']) await chmod(at(`the plugin/lib/${program}`), 0o644);
     const dcos = `#!/bin/sh
       case "$*" in
         'config show core.dcos_url') echo '${router.url}/' ;;

@@ -17,6 +17,7 @@ const ENTRY_HEADER_BYTES = 30;
 const DESCRIPTOR_BYTES = { short: 16, long: 24 } as const;
 const FLAG = { encrypted: 0x01, hasDescriptor: 0x08 } as const;
 const METHOD = { stored: 0, deflated: 8 } as const;
+const EMPTY_DEFLATE_BYTES = 2;
 const DIRECTORIES_MAX = 64;
 
 /**
@@ -101,9 +102,12 @@ async function nextFile(input: ContentReader): Promise<Entry | null> {
     if (header.length < ENTRY_HEADER_BYTES) throw damaged('zip', 'unexpected end of file');
     const name = Buffer.from(await input.read(header.readUInt16LE(26))).toString();
     await input.read(header.readUInt16LE(28));
-    if (name.endsWith('/')) continue;
     const [flags, method] = [header.readUInt16LE(6), header.readUInt16LE(8)];
-    return { name, flags, method, checksum: header.readUInt32LE(14), packedBytes: header.readUInt32LE(18) };
+    if (!name.endsWith('/'))
+      return { name, flags, method, checksum: header.readUInt32LE(14), packedBytes: header.readUInt32LE(18) };
+    // Some programs compress even the empty content of a directory.
+    if (method === METHOD.deflated) await input.read(EMPTY_DEFLATE_BYTES);
+    if ((flags & FLAG.hasDescriptor) !== 0) await checksumInDescriptor(input);
   }
   return null;
 }

@@ -88,7 +88,7 @@ const wellFormedBody: MiddlewareHandler<ApiEnvironment> = async (context, next) 
 
 function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareHandler<ApiEnvironment> {
   return async (context, next) => {
-    if (mayReadData(context, token)) return await next();
+    if (isLocal(context) || hasToken(context, token)) return await next();
     if (token === null) {
       return problem(
         context,
@@ -107,9 +107,12 @@ function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareH
   };
 }
 
-/** Whether the caller has sent the token, or needs none because it runs on this machine. */
-export function mayReadData(context: ApiContext, token: string | null): boolean {
-  if (isLocal(context)) return true;
+/** Passwords for other systems are also kept from the other tasks on this machine, once there is a token. */
+export function mayReadSecrets(context: ApiContext, token: string | null): boolean {
+  return token === null ? isLocal(context) : hasToken(context, token);
+}
+
+function hasToken(context: ApiContext, token: string | null): boolean {
   const given = givenToken(context);
   return token !== null && given !== undefined && timingSafeEqual(digestOf(given), digestOf(token));
 }

@@ -8,7 +8,7 @@ import type {
 } from '../../protocol/api/offer-report.ts';
 import type { ProgramOutput } from '../../protocol/api/view.ts';
 import type { Metrics } from '../view/metrics.ts';
-import { mayReadData, mountRoutes } from './api-access.ts';
+import { mayReadSecrets, mountRoutes } from './api-access.ts';
 import { artifactRoute, type ServedArtifact } from './api-artifact.ts';
 import { type BackupSource, backupRoutes } from './api-backup.ts';
 import { endpointRoutes } from './api-endpoints.ts';
@@ -102,7 +102,7 @@ function viewRoutes({ view, offers, metrics, token, programOutputs }: ApiOptions
       '/v1/view',
       'everything that etcd-mesos status shows',
       withView(view, (context, current) => {
-        const outputs = mayReadData(context, token) ? (programOutputs?.() ?? []) : [];
+        const outputs = mayReadSecrets(context, token) ? (programOutputs?.() ?? []) : [];
         return json(context, outputs.length === 0 ? current : { ...current, programOutputs: outputs });
       }),
     ),

@@ -1,11 +1,10 @@
 import { remember } from '../../base/newest-entries.ts';
-import type { Logger } from '../../base/ports.ts';
 import type { ProgramOutput } from '../../protocol/api/view.ts';
 
 /**
  * Keeps what an operator's programs have printed. The output may contain passwords, so it never becomes part of an
- * error, which would reach the public status and the cluster record. It goes only to the scheduler's log and to API
- * callers who have the token.
+ * error, which would reach the public status and the cluster record, or of the log, which Mesos serves with the sandbox.
+ * It goes only to API callers who have the token.
  */
 export interface ProgramOutputs {
   /** @param output the end of a failed run's output, or `null` after a successful run */
@@ -14,16 +13,13 @@ export interface ProgramOutputs {
   list(): readonly ProgramOutput[];
 }
 
-export function createProgramOutputs(log: Logger): ProgramOutputs {
+export function createProgramOutputs(): ProgramOutputs {
   const latest = new Map<string, ProgramOutput>();
   return {
     note: ({ option, hostname }, output) => {
       const key = `${option} ${hostname}`;
       if (output === null || output === '') latest.delete(key);
-      else if (latest.get(key)?.output !== output) {
-        remember(latest, key, { option, hostname, output });
-        log.warn('output of a failed program', { option, hostname, output });
-      }
+      else remember(latest, key, { option, hostname, output });
     },
     list: () => [...latest.values()],
   };

@@ -104,7 +104,7 @@ async function runWith(
   const access = await openMasterAccess(options, sandbox);
   const clock = createSystemClock();
   const archive = await archiveAccessOf(options, clock);
-  const outputs = createProgramOutputs(log);
+  const outputs = createProgramOutputs();
   const { fenceCommand, powerCheckCommand } = options;
   const hostCommands = {
     fence: fenceCommand === null ? null : await fenceCommandOf(fenceCommand, outputs),

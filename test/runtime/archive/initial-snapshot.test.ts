@@ -90,6 +90,11 @@ test.for<[string, Buffer, Buffer]>([
   }
 });
 
+test('skips a directory that is compressed like a file', async () => {
+  const directory = zipOfGo(Buffer.alloc(0)).subarray(0, -70).fill('/', 31, 32);
+  expect(await check(await fileWith(Buffer.concat([directory, zipOfGo(SNAPSHOT)])))).toBe('usable');
+});
+
 test('unpacks a zip wherever the download is split', async () => {
   const content = Buffer.from('etcd'.repeat(50_000));
   const zip = zipOfGo(content);

@@ -2,21 +2,19 @@ import { expect, test } from 'vitest';
 import { createProgramOutputs } from '../../../src/runtime/scheduler/program-outputs.ts';
 import { apiOf, FAR, NEAR } from '../../framework/api/api-fixture.ts';
 import { sampleView } from '../../framework/sample-view.ts';
-import { silentLogger } from '../../silent-logger.ts';
 
 const RUN = { option: '--fence-command', hostname: 'agent-1' };
 
-test('an output is kept until the next run for the same host, and a repeated output is logged once', () => {
-  const logged: unknown[] = [];
-  const outputs = createProgramOutputs({ ...silentLogger, warn: (_, fields) => void logged.push(fields) });
+test('an output is kept until the next run for the same host', () => {
+  const outputs = createProgramOutputs();
   const other = { ...RUN, hostname: 'agent-2' };
   for (const run of [RUN, RUN, other]) outputs.note(run, 'no answer');
-  expect(logged).toEqual([RUN, other].map((run) => ({ ...run, output: 'no answer' })));
+  expect(outputs.list()).toHaveLength(2);
   outputs.note(RUN, null);
   expect(outputs.list()).toEqual([{ ...other, output: 'no answer' }]);
 });
 
-test('only a caller with the token, or on the scheduler’s host, sees an output', async () => {
+test('only a caller with the token sees an output, or one on the scheduler’s host if there is no token', async () => {
   const programOutputs = () => [{ ...RUN, output: 'wrong password hunter2' }];
   const sees = async (token: string | null, from: typeof FAR, headers: Record<string, string> = {}) => {
     const response = await apiOf(sampleView(), { token, programOutputs }).request(
@@ -30,8 +28,9 @@ test('only a caller with the token, or on the scheduler’s host, sees an output
   expect(await sees('right', FAR, { authorization: 'Bearer right' })).toBe(true);
   expect(await sees(null, NEAR)).toBe(true);
   expect(await sees('right', FAR)).toBe(false);
+  expect(await sees('right', NEAR)).toBe(false);
   expect(await sees('right', FAR, { authorization: 'Bearer wrong' })).toBe(false);
   expect(await sees(null, FAR, { authorization: 'Bearer null' })).toBe(false);
-  expect(await sees('right', NEAR, { 'x-forwarded-for': '10.9.9.9' })).toBe(false);
-  expect(await sees('right', NEAR, { origin: 'http://page.example' })).toBe(false);
+  expect(await sees(null, NEAR, { 'x-forwarded-for': '10.9.9.9' })).toBe(false);
+  expect(await sees(null, NEAR, { origin: 'http://page.example' })).toBe(false);
 });
