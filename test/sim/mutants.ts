@@ -197,6 +197,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'old-data-taken-for-empty',
     about: 'during an outage, a volume counts as empty if the current epoch has no data on it (E4)',
     scenario: 'lost-before-backup',
+    isQuick: true,
     replace: {
       'src/reconcile/destruction.ts': {
         objectionToOldData: (original) => (facts, listed, seat) =>
