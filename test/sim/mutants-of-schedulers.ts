@@ -6,6 +6,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   {
     name: 'leader-means-healthy',
     about: 'a member counts as healthy if it names a leader, even though it completes no read',
+    isQuick: true,
     replace: {
       'src/framework/observe.ts': {
         observe: (original) => (input) => {
