@@ -1,18 +1,25 @@
 import type { Mutant } from '../mutant.ts';
 
+/** The loss limit is a second safeguard against recovering beside members that may be running. */
+const NO_LOSS_LIMIT = { 'src/reconcile/recovery/write-loss.ts': { excessOf: () => () => null } };
+
 /** Bugs in the recovery from a lost quorum. */
 export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'recover-beside-live-majority',
     about: 'a new epoch begins although the old members still respond at their addresses',
     scenario: 'orphans-serve',
-    replace: { 'src/reconcile/recovery/lost-quorum.ts': { whoMayStillRun: () => () => null } },
+    replace: {
+      ...NO_LOSS_LIMIT,
+      'src/reconcile/recovery/lost-quorum.ts': { whoMayStillRun: () => () => null },
+    },
   },
   {
     name: 'recover-after-assumed-end',
     about: 'a recovery treats a member as stopped because Mesos says that its task or agent is gone',
     scenario: 'agents-wiped',
     replace: {
+      ...NO_LOSS_LIMIT,
       'src/reconcile/recovery/fates.ts': {
         hasEnded:
           () =>
@@ -28,6 +35,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     scenario: 'partition-heals',
     isQuick: true,
     replace: {
+      ...NO_LOSS_LIMIT,
       'src/reconcile/recovery/fates.ts': {
         voucherOf: (original) => (pass, seat) =>
           seat.absentMs >= pass.spec.recovery.reseedTimeoutMs
@@ -57,7 +65,8 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: 'fenced-beyond-limit',
     about: 'the fence command runs however much the recovery would lose afterwards (E2)',
     scenario: 'partition-not-fenced',
-    replace: { 'src/reconcile/recovery/write-loss.ts': { excessOf: () => () => null } },
+    isQuick: true,
+    replace: NO_LOSS_LIMIT,
   },
   {
     name: 'shorter-log-chosen',
