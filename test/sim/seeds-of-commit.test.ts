@@ -1,15 +1,22 @@
 import { describe, expect, test } from 'vitest';
 import { commitOf, commitSeeds, NO_COMMIT } from './commit.ts';
-import { explain } from './report.ts';
-import { runSeed } from './run-seed.ts';
+import { testSeed } from './seeds.ts';
 
-const { commit, seeds } = commitSeeds(commitOf(import.meta.dirname), 10);
+const SEEDS = 10;
+const SEEDS_PER_TEST = 5;
 
-describe.for(['faults', 'disasters'] as const)(`%s with the seeds of ${commit}`, (scenario) => {
-  test.for(seeds)('seed %i', async (seed) => {
-    const report = await runSeed({ seed, scenario, storage: 'persistent', mutant: null });
-    expect(report.failure, explain(report)).toBeNull();
-  });
+const { commit, seeds } = commitSeeds(commitOf(import.meta.dirname), SEEDS);
+
+describe(`seeds of ${commit}`, () => {
+  const firsts = Array.from({ length: SEEDS / SEEDS_PER_TEST }, (_, batch) => batch * SEEDS_PER_TEST);
+
+  test.each(firsts.map((first) => seeds.slice(first, first + SEEDS_PER_TEST)))(
+    '%i and four more',
+    async (...batch) => {
+      process.stdout.write(`seeds of ${commit}: ${batch.join(', ')}\n`);
+      for (const seed of batch) await testSeed(seed);
+    },
+  );
 });
 
 test('a commit always has the same seeds, and another commit has different ones', () => {
