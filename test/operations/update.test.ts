@@ -101,7 +101,11 @@ test.for([
     expect(await versions()).toEqual(SLOTS.map(() => old.version.text));
 
     await restartWith(trial, '--etcd-binary', next.path);
-    const waiting = await planOf('update');
+    // The plan is published before the scheduler's first pass, which adds what it knows of the archive.
+    const waiting = await until('the update to wait for a confirmation', PHASE_MS_MAX, async () => {
+      const plan = await planOf('update');
+      return plan.phases[0]?.steps[0]?.message.includes('no full backup') === true && plan;
+    });
     expect(waiting.status).toBe('WAITING');
     expect(waiting.phases[0]?.steps[0]?.message).toMatch(
       /becomes etcd 3.*no full backup will be taken because no archive is configured; to start, run etcd-mesos update start/,
