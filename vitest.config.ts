@@ -34,6 +34,8 @@ const APART = [
   'real-mesos',
   'compatibility',
   'manual',
+  'tls',
+  'drills/cluster',
 ];
 const below = (folder: string): string => `test/${folder}/**/*.test.ts`;
 
@@ -96,6 +98,8 @@ const PROJECTS: Readonly<Record<string, Project>> = {
     timeoutMs: 600_000,
     env: { ETCD_MESOS_TEST_ON: 'posix' },
   },
+  tls: { include: [below('tls')], timeoutMs: 900_000 },
+  drills: { include: [below('drills/cluster')], timeoutMs: 900_000 },
   k8s: { include: [below('kubernetes')], timeoutMs: 900_000 },
   'k8s-real-mesos': {
     include: [below('kubernetes')],
