@@ -59,7 +59,7 @@ export function createRecordKeeper(store: StateStore, clock: Clock): RecordKeepe
       current = parseRecord(stored.bytes);
       version = stored.version;
       storedText = JSON.stringify(current);
-      storedMajor = majorText(current);
+      storedMajor = majorPart(storedText);
       return current;
     },
     async keep(next) {
@@ -68,7 +68,7 @@ export function createRecordKeeper(store: StateStore, clock: Clock): RecordKeepe
         current = next;
         return 'unchanged';
       }
-      const major = majorText(next);
+      const major = majorPart(text);
       if (major === storedMajor && clock.monotonicMs() - savedAtMs < MINOR_SAVE_MS) {
         current = next;
         return 'deferred';
@@ -84,20 +84,9 @@ export function createRecordKeeper(store: StateStore, clock: Clock): RecordKeepe
   };
 }
 
-/** Serializes the record without its elapsed-time counters. */
-function majorText(record: ClusterRecord): string {
-  return JSON.stringify(record, (key, value: unknown) => (MINOR_KEYS.has(key) ? undefined : value));
-}
-const MINOR_KEYS: ReadonlySet<string> = new Set([
-  'absentMs',
-  'handoverMs',
-  'leaderlessMs',
-  'stalledMs',
-  'standInMs',
-  'steadyMs',
-  'waitedMs',
-  'withoutSeatMs',
-]);
+/** Removes the elapsed-time counters from a serialized record. */
+const majorPart = (text: string): string => text.replace(COUNTERS, '');
+const COUNTERS = /"(?:absent|handover|leaderless|stalled|standIn|steady|waited|withoutSeat)Ms":[^,}]*/g;
 
 function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.byteLength === b.byteLength && a.every((byte, index) => byte === b[index]);

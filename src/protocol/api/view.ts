@@ -280,7 +280,7 @@ export const publishedViewSchema = z.object({
   recovery: recoveryViewSchema.default(NO_RECOVERY),
   blocked: z.array(blockedViewSchema),
   warnings: z.array(viewWarningSchema),
-  /** Present only if a program has failed and the caller may read data. */
+  /** Present only if a program has failed and the caller may read secrets. */
   programOutputs: z.array(programOutputSchema).readonly().optional(),
   plans: z.array(publishedPlanSchema),
   /** `null` if the service is not being uninstalled. */

@@ -1,3 +1,5 @@
+import { TASK_EXIT } from '../../protocol/task-exit.ts';
+
 /*
  * Writes the seccomp shim, a static Linux program of a few hundred bytes. It lets Node.js start under a seccomp profile
  * that answers unknown system calls with EPERM. See `docs/contributing/decisions/0012-the-seccomp-shim.md`.
@@ -100,8 +102,6 @@ const FILTER = [
 ];
 
 const FAILURE = Buffer.from('seccomp-shim: the program is missing or cannot be executed\n');
-/** The exit code of a shell that cannot execute a program. */
-const CANNOT_EXECUTE = 126;
 
 const LOAD_ADDRESS = 0x40_0000;
 const ELF_HEADER_BYTES = 64;
@@ -130,7 +130,7 @@ function shimFor({ elfId, calls, call, ifRefused, loadCommand }: Machine): Buffe
       loadCommand,
       call(calls.execve),
       call(calls.write, 2, failureAddress, FAILURE.length),
-      call(calls.exit, CANNOT_EXECUTE),
+      call(calls.exit, TASK_EXIT.cannotExecute),
     );
   // The length of the code does not depend on the address.
   return executable(elfId, codeAddress, join(filter, code(codeAddress + code(0).length), FAILURE));
