@@ -13,6 +13,7 @@ import {
   type ApiContext,
   type ApiRoute,
   change,
+  destructive,
   json,
   problem,
   status,
@@ -47,7 +48,7 @@ export function planRoutes(source: CommandSource): readonly ApiRoute[] {
         ...(verb === 'start' ? ['force'] : []),
       ]),
     ),
-    change(
+    destructive(
       '/v1/uninstall',
       'uninstall the service; the body {"destroyData": true} confirms that the data may be destroyed',
       uninstall(source),

@@ -13,7 +13,15 @@ import {
 } from '../../protocol/api/recoveries.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import { type CommandSource, operatorOf, submitAndRespond } from './api-commands.ts';
-import { type ApiContext, type ApiRoute, change, json, problem, status, withView } from './api-routes.ts';
+import {
+  type ApiContext,
+  type ApiRoute,
+  destructive,
+  json,
+  problem,
+  status,
+  withView,
+} from './api-routes.ts';
 
 export interface RecoverySource extends CommandSource {
   /** The stored reports, oldest first. */
@@ -42,7 +50,7 @@ export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
     {
       method: 'get',
       path: '/v1/recoveries/:id',
-      access: 'data',
+      access: 'read',
       about: 'one recovery report, including the names of keys that were found on old disks',
       handler: withView(view, async (context) => {
         const id = context.req.param('id') ?? '';
@@ -57,20 +65,22 @@ export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
           : json(context, report);
       }),
     },
-    change('/v1/recover', 'approve a recovery from a lost quorum', (context) => recover(context, source)),
+    destructive('/v1/recover', 'approve a recovery from a lost quorum', (context) =>
+      recover(context, source),
+    ),
     {
       method: 'get',
       path: '/v1/restore',
-      access: 'data',
+      access: 'read',
       about: 'the revision that a restore would go back to; ?to=…, optional &epoch=…',
       handler: withView(view, (context) => previewRestore(context, source)),
     },
-    change(
+    destructive(
       '/v1/restore',
       'take the cluster back to a point in the archive; body {"to": …, "replaces": <current epoch>}',
       withView(view, (context) => restore(context, source)),
     ),
-    change('/v1/old-disks/:seat/discard', 'destroy a volume of an earlier epoch', (context) => {
+    destructive('/v1/old-disks/:seat/discard', 'destroy a volume of an earlier epoch', (context) => {
       const seat = context.req.param('seat') ?? '';
       return submitAndRespond(context, source, { kind: 'discard-disk', seat, by: operatorOf(context) });
     }),

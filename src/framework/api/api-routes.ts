@@ -11,13 +11,20 @@ export type ApiEnvironment = { Bindings: ApiBindings };
 export type ApiContext = Context<ApiEnvironment>;
 
 /**
- * Routes with `status` access are public. Routes with `data` access require a bearer token unless the request arrives
- * over loopback. Methods other than GET are always treated as `data` access.
+ * Who may call a route.
+ * - `status`: everyone. Only for GET.
+ * - `read`: shows the names of keys.
+ * - `operate`: changes the cluster, but cannot lose an acknowledged write.
+ * - `destroy`: can lose or roll back data.
+ * - `certificate`: issues a certificate. Needs the role `destroy`, because the certificate opens all data.
+ * - `proxy`: issues a proxy's certificate. Needs the role `proxy` or `destroy`.
  */
+export type Access = 'status' | 'read' | 'operate' | 'destroy' | 'certificate' | 'proxy';
+
 export interface ApiRoute {
   readonly method: 'get' | 'post' | 'put' | 'delete';
   readonly path: string;
-  readonly access: 'status' | 'data';
+  readonly access: Access;
   readonly about: string;
   /**
    * The query parameters that a non-GET route accepts. Defaults to none. Any other parameter is rejected, so that a
@@ -32,14 +39,19 @@ export function status(path: string, about: string, handler: ApiRoute['handler']
   return { method: 'get', path, access: 'status', about, handler };
 }
 
-/** Defines a POST route, which requires authentication. */
+/** Defines a POST route that needs the role `operate`. */
 export function change(
   path: string,
   about: string,
   handler: ApiRoute['handler'],
   query: readonly string[] = [],
 ): ApiRoute {
-  return { method: 'post', path, access: 'data', about, query, handler };
+  return { method: 'post', path, access: 'operate', about, query, handler };
+}
+
+/** Defines a POST route that needs the role `destroy`. */
+export function destructive(...route: Parameters<typeof change>): ApiRoute {
+  return { ...change(...route), access: 'destroy' };
 }
 
 export const NOT_READY = 'the scheduler has just started and is not ready yet';

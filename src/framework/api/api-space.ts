@@ -19,7 +19,7 @@ export function spaceRoutes(source: SpaceSource): readonly ApiRoute[] {
       method: 'get',
       path: '/v1/space',
       // This route is not public, because the response reveals the names of etcd keys.
-      access: 'data',
+      access: 'read',
       about:
         'the size of each member’s database, how much of its quota is used, and the largest key prefixes',
       handler: withView(view, async (context, current) =>

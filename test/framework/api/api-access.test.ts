@@ -7,7 +7,7 @@ import { FAR, NEAR } from './api-fixture.ts';
 describe('access', () => {
   const routes: readonly ApiRoute[] = [
     status('/status', '', (context) => context.text('status')),
-    { method: 'get', path: '/data', access: 'data', about: '', handler: (context) => context.text('data') },
+    { method: 'get', path: '/data', access: 'read', about: '', handler: (context) => context.text('data') },
     // This route declares `status` access but is not a GET.
     {
       method: 'post',
@@ -19,7 +19,7 @@ describe('access', () => {
     {
       method: 'put',
       path: '/body',
-      access: 'data',
+      access: 'read',
       about: '',
       handler: async (context) => context.text(String((await context.req.text()).length)),
     },

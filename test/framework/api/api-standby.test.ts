@@ -112,7 +112,7 @@ describe('a standby', () => {
   test('never makes a forwarded request count as local, even on the same machine', async () => {
     const leader = new Hono<ApiEnvironment>();
     const handler = (context: ApiContext) => context.text('changed');
-    mountRoutes(leader, [{ method: 'post', path: '/v1/x', access: 'data', about: '', handler }], 'secret');
+    mountRoutes(leader, [{ method: 'post', path: '/v1/x', access: 'operate', about: '', handler }], 'secret');
     const local = 'http://127.0.0.1:23400';
     const { ask } = standby({
       leader: local,
@@ -138,7 +138,7 @@ describe('a standby', () => {
   ])('returns the address of the leader with a rejected change: %s', async (_what, token, status, advice) => {
     const leader = new Hono<ApiEnvironment>();
     const handler = (context: ApiContext) => context.text('changed');
-    const routes = [{ method: 'post', path: '/v1/x', access: 'data', about: '', handler }] as const;
+    const routes = [{ method: 'post', path: '/v1/x', access: 'operate', about: '', handler }] as const;
     mountRoutes(leader, routes, token, () => LEADER);
     const { ask } = standby({
       relay: async ({ url, method, headers }) => {
