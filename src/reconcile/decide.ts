@@ -124,6 +124,7 @@ function decisionOf(
     record: pass.record,
     wants: pass.seen.mesos.subscribed ? pass.wants.filter((want) => isReconciled(pass, want)) : [],
     actions,
+    deliveries: pass.deliveries,
     blocked: pass.blocked,
     health: healthOf(pass, membership, members),
     members,

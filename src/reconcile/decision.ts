@@ -3,6 +3,7 @@ import type { OrderBody } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
+import type { MemberTls } from '../protocol/tls/member-tls.ts';
 import type { VoterSet } from './quorum.ts';
 import type { RecoveryRequests } from './recovery/requests.ts';
 
@@ -57,6 +58,13 @@ export type Action =
       readonly reason: string;
     };
 
+/** A TLS state that a supervisor lacks. The scheduler signs the certificates that it describes, and sends both. */
+export interface Delivery {
+  readonly seat: Seat;
+  readonly state: MemberTls;
+  readonly reason: string;
+}
+
 /** Explains to operators why work is blocked. The scheduler never acts on this information. */
 export interface Blocked {
   /** A stable kebab-case identifier, such as `waits-for-offers` or `no-quorum`. */
@@ -74,6 +82,7 @@ export interface Decision {
    * cluster.
    */
   readonly actions: readonly Action[];
+  readonly deliveries: readonly Delivery[];
   readonly blocked: readonly Blocked[];
   readonly health: ClusterHealth;
   /** One member state for each seat in {@link record}. */

@@ -2,6 +2,7 @@ import type { EtcdOptions } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
 import type { Serving } from '../protocol/serving.ts';
+import type { TrustedAuthority } from '../protocol/tls/member-tls.ts';
 import type { RecoveryObservation } from './recovery/requests.ts';
 
 /** The configuration that the reconciler needs. It does not change while the scheduler is running. */
@@ -41,6 +42,15 @@ export interface Spec {
   /** How long to wait for an updated member to become healthy again. Default 10 min. */
   readonly updateStepTimeoutMs: number;
   readonly recovery: RecoverySpec;
+  /** Default: off, with a lifetime of a year. */
+  readonly tls?: TlsSpec;
+}
+
+export interface TlsSpec {
+  /** Whether `--tls` is `required`. */
+  readonly isRequired: boolean;
+  /** How long a member's certificates are valid (`--tls-lifetime`). */
+  readonly lifetimeMs: number;
 }
 
 export interface RecoverySpec {
@@ -148,6 +158,8 @@ export interface Observation {
   /** The time since each member last completed a linearizable read, keyed by seat ID. */
   readonly upToDateAgesMs: ReadonlyMap<string, number>;
   readonly recovery: RecoveryObservation;
+  /** The certificate authorities whose keys the scheduler has, oldest first. Absent until they have been read. */
+  readonly authorities?: readonly TrustedAuthority[] | undefined;
 }
 
 export interface ObservedArchive {

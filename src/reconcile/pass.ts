@@ -3,7 +3,7 @@ import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.t
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { OLD_DISKS_MAX } from '../protocol/record/recovery.ts';
 import type { Seat } from '../protocol/record/seat.ts';
-import type { Action, Blocked, Decision, Want } from './decision.ts';
+import type { Action, Blocked, Decision, Delivery, Want } from './decision.ts';
 import { FRESH_MS, type MemberView, type Observation, type Spec, type TaskEvidence } from './observation.ts';
 import type { Objection } from './quorum.ts';
 import { NO_REQUESTS } from './recovery/requests.ts';
@@ -15,6 +15,7 @@ export interface Pass {
   readonly record: Draft<ClusterRecord>;
   readonly wants: Want[];
   readonly actions: Action[];
+  readonly deliveries: Delivery[];
   readonly blocked: Blocked[];
   fullWanted: Decision['fullWanted'];
   requests: Decision['requests'];
@@ -51,6 +52,7 @@ export function startPass(spec: Spec, record: ClusterRecord, seen: Observation):
     record: copyJson(record) as Draft<ClusterRecord>,
     wants: [],
     actions: [],
+    deliveries: [],
     blocked: [],
     fullWanted: null,
     requests: NO_REQUESTS,

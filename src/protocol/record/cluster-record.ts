@@ -10,6 +10,7 @@ import {
   reportSchema,
 } from './recovery.ts';
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
+import { tlsRecordSchema } from './tls-record.ts';
 
 export const RECORD_SCHEMA_VERSION = 6 as const;
 
@@ -165,6 +166,8 @@ export const recordSchema = z.strictObject({
   cancelledUninstall: z.strictObject({ by: operatorName, atMs: wallMs }).nullable(),
   /** Whether etcd authentication was enabled when the cluster last had a quorum. */
   authentication: z.boolean(),
+  /** Absent if the cluster neither uses TLS nor is being switched. */
+  tls: tlsRecordSchema.optional(),
   outage: outageSchema.nullable(),
   recovery: recoverySchema.nullable(),
   /** The reports of the most recent recoveries, oldest first. */

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { etcdId, logPosition, operatorName, slotName, wallMs } from '../identifiers.ts';
 import { etcdOptions, storedScheme } from '../launch.ts';
+import { seatTlsSchema } from './tls-record.ts';
 
 const taskEndSchema = z.strictObject({
   /**
@@ -84,6 +85,8 @@ export const seatSchema = z.strictObject({
   quickEnds: z.number().int().min(0),
   /** The tarball and etcd options that this seat's member runs with. They change only during a rollout. */
   pinned: z.strictObject({ artifact: z.string(), etcd: etcdOptions }),
+  /** Absent in a cluster without TLS. */
+  tls: seatTlsSchema.optional(),
   /** Describes the etcd data on the volume. `null` until the supervisor is first ordered to prepare the volume. */
   data: z
     .strictObject({

@@ -135,6 +135,7 @@ function needsSchema6(record: ClusterRecord): boolean {
   // Parsing puts the properties in the schema's order, so the JSON strings can be compared.
   const readBack = recordSchema.parse(seatsFromSchema5(seatsToSchema5(record)));
   return (
+    record.tls !== undefined ||
     JSON.stringify(readBack) !== JSON.stringify(record) ||
     recovery?.builder?.earlierEpoch !== undefined ||
     (epoch.voters ?? []).some((voter) => seats.every(({ id }) => id !== voter)) ||

@@ -1,0 +1,26 @@
+import { choiceKind, durationKind } from './option-kinds.ts';
+import { option } from './option-spec.ts';
+
+const SECOND_MS = 1000;
+const YEAR_MS = 365 * 24 * 3600 * SECOND_MS;
+
+export const TLS_OPTIONS = {
+  tls: option({
+    name: 'tls',
+    kind: choiceKind(['off', 'required']),
+    initial: 'off',
+    about:
+      'Whether clients and peers need a certificate from the framework’s own certificate authority. A running ' +
+      'cluster serves plain clients too until `etcd-mesos tls close`, and keeps TLS until `etcd-mesos tls disable`.',
+    changes: 'restart',
+  }),
+  tlsLifetimeMs: option({
+    name: 'tls-lifetime',
+    kind: durationKind(5 * SECOND_MS, 5 * YEAR_MS),
+    initial: YEAR_MS,
+    about:
+      'How long the certificates of members, schedulers and proxies are valid. They are renewed after a third ' +
+      'of this time, without a restart.',
+    changes: 'restart',
+  }),
+};

@@ -1,0 +1,39 @@
+import * as z from 'zod';
+import { operatorName, wallMs } from '../identifiers.ts';
+import { authorityId, grantSchema, tlsSetupSchema, trustedAuthoritySchema } from '../tls/member-tls.ts';
+
+/** What a seat's member runs with, or is being restarted with. */
+export const seatTlsSchema = z.strictObject({
+  ...tlsSetupSchema.shape,
+  /** The member's public key, and the task that showed it first. Only a new task may bring another key. */
+  key: z.strictObject({ publicKey: grantSchema.shape.publicKey, task: z.string().min(1) }).nullable(),
+  /** The certificates that the member has, or is about to get. */
+  grant: grantSchema.nullable(),
+});
+export type SeatTls = z.infer<typeof seatTlsSchema>;
+
+/** The TLS state of the cluster. It holds nothing secret. */
+export const tlsRecordSchema = z.strictObject({
+  /** The state that the cluster has, or is being switched to. */
+  wanted: z.enum(['required', 'off']),
+  /** Whether the client ports still serve the scheme from before the switch. Only an operator ends that. */
+  keepsOldScheme: z.boolean(),
+  /** The trusted authorities, oldest first. There are several while the authority is being replaced. */
+  authorities: z.array(trustedAuthoritySchema).max(8),
+  /** The authority that signs, and since when. `null` until the first authority exists. */
+  signer: z.strictObject({ id: authorityId, sinceMs: wallMs }).nullable(),
+  /** Set while a new authority is needed. Only an authority that was made after `afterMs` will do. */
+  wantsAuthority: z.strictObject({ afterMs: wallMs }).nullable(),
+  /** The serial numbers that the members had as revoked when a lost record was rebuilt. */
+  inheritedRevocations: z.array(z.string().min(1)).max(1024),
+  /** The switch or the replacement of the authority that is in progress. */
+  change: z
+    .strictObject({
+      by: operatorName,
+      openedAtMs: wallMs,
+      /** Whether an operator allowed restarts that interrupt the quorum, and locking out clients of an old authority. */
+      forced: z.boolean(),
+    })
+    .nullable(),
+});
+export type TlsRecord = z.infer<typeof tlsRecordSchema>;
