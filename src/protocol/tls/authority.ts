@@ -1,0 +1,131 @@
+import { createHash, X509Certificate } from 'node:crypto';
+import * as z from 'zod';
+import { CodedError } from '../../base/errors.ts';
+import { wallMs } from '../identifiers.ts';
+
+/** Common names that start like this belong to the framework. No client gets one. */
+export const RESERVED_PREFIX = 'etcd-mesos';
+/** The only common name that the peer port accepts. */
+export const PEER_NAME: string = `${RESERVED_PREFIX}-peer`;
+/** The common name of server certificates. It must not be an etcd user. */
+export const MEMBER_NAME: string = `${RESERVED_PREFIX}-server`;
+/** The etcd user that has all rights. */
+export const ROOT_USER = 'root';
+
+/** Certificates are valid from this long before they were signed, because clocks differ. */
+export const BACKDATE_MS = 3_600_000;
+
+/** The start of the SHA-256 hash of a CA's public key. */
+export const authorityId = z.string().regex(/^[0-9a-f]{16}$/, 'must be the ID of a CA');
+export const serialNumber = z.string().regex(/^[0-9a-f]{32}$/, 'must be a serial number');
+
+/** The public part of a certificate authority (CA). */
+export const authoritySchema = z.strictObject({
+  id: authorityId,
+  /** Self-signed, in PEM format. */
+  certificate: z.string().min(1).max(4096),
+  notBeforeMs: wallMs,
+  notAfterMs: wallMs,
+});
+export type Authority = z.infer<typeof authoritySchema>;
+
+export interface CertificateRequest {
+  /** The ID of the CA that signs. */
+  readonly authority: string;
+  /** A `client` certificate cannot serve. The others can also act as clients, as etcd requires. */
+  readonly use: 'server' | 'peer' | 'client';
+  readonly commonName: string;
+  /** DNS names and IP addresses. */
+  readonly hosts: readonly string[];
+  /** Base64-encoded SPKI DER of a P-256 key. */
+  readonly publicKey: string;
+  readonly serial: string;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+}
+
+/**
+ * The CAs whose private keys this scheduler holds. The cluster record says which of them count. Methods reject with an
+ * {@link AuthorityError}.
+ */
+export interface Authorities {
+  /** The CAs that were created or loaded, oldest first. */
+  held(): readonly Authority[];
+  /**
+   * Reads a CA's key, and restores any lost copy of it. Rejects with `ca-key-missing` if no intact copy exists.
+   */
+  load(id: string): Promise<void>;
+  /**
+   * Creates a CA and stores its key durably. If `previous` is held, it signs the new CA too. Clients that trust only
+   * `previous` then accept the new CA's servers.
+   */
+  create(previous: string | null): Promise<Authority>;
+  /** Deletes the keys of all other CAs. */
+  keepOnly(ids: readonly string[]): Promise<void>;
+  /** Returns the certificate in PEM format, followed by its chain. */
+  sign(request: CertificateRequest): Promise<string>;
+  /** Returns a revocation list as base64-encoded DER. etcd applies it to the certificates of every CA. */
+  revocationList(authority: string, serials: readonly string[]): Promise<string>;
+}
+
+export class AuthorityError extends CodedError<
+  /** No intact copy of a CA's key exists. */
+  | 'ca-key-missing'
+  /** The place of the keys cannot be read or written at the moment. */
+  | 'ca-store-unavailable'
+> {}
+
+export function missingKeyError(id: string, detail: string): AuthorityError {
+  return new AuthorityError('ca-key-missing', `the key of the CA ${id} is lost: ${detail}`, {
+    hint:
+      `Put a copy of ca-${id}.pem into --state-dir. If there is none, run etcd-mesos tls rotate-ca, ` +
+      'and give every client the new ca.pem and a new certificate.',
+  });
+}
+
+/** Throws if `certificate` is not a certificate in PEM format. */
+export function authorityOf(certificate: string): Authority {
+  const { publicKey, validFromDate, validToDate } = new X509Certificate(certificate);
+  return {
+    id: authorityIdOf(publicKey.export({ type: 'spki', format: 'der' })),
+    certificate,
+    notBeforeMs: validFromDate.getTime(),
+    notAfterMs: validToDate.getTime(),
+  };
+}
+
+export function authorityIdOf(spki: Uint8Array): string {
+  return createHash('sha256').update(spki).digest('hex').slice(0, 16);
+}
+
+/** The content of `ca.pem`. */
+export function bundleOf(authorities: readonly Authority[]): string {
+  return authorities.map(({ certificate }) => certificate).join('');
+}
+
+/** The first digit is fixed, so that the number is positive and keeps its length in DER. */
+export function serialOf(uuid: string): string {
+  return `4${uuid.replaceAll('-', '').slice(1)}`;
+}
+
+export interface Validity {
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+}
+
+/** The dates of a certificate that is signed now. Certificates count in whole seconds. */
+export function validityOf(nowMs: number, lifetimeMs: number): Validity {
+  const wholeMs = Math.floor(nowMs / 1000) * 1000;
+  return { notBeforeMs: wholeMs - BACKDATE_MS, notAfterMs: wholeMs + Math.ceil(lifetimeMs / 1000) * 1000 };
+}
+
+/** The time at which `share` of a certificate's lifetime has passed. */
+export function lifetimeAtMs({ notBeforeMs, notAfterMs }: Validity, share: number): number {
+  const signedMs = notBeforeMs + BACKDATE_MS;
+  return signedMs + Math.round((notAfterMs - signedMs) * share);
+}
+
+/** A certificate is renewed after a third of its lifetime. */
+export function renewalAtMs(validity: Validity): number {
+  return lifetimeAtMs(validity, 1 / 3);
+}

@@ -1,0 +1,58 @@
+import * as z from 'zod';
+import { operatorName, wallMs } from '../identifiers.ts';
+import { authorityId, RESERVED_PREFIX, serialNumber } from './authority.ts';
+
+export const ISSUED_MAX = 256;
+
+/** A client certificate that the cluster has handed out. */
+const issuedSchema = z.strictObject({
+  /** The common name, which etcd takes as the user. */
+  name: z.string().min(1).max(64),
+  /**
+   * All proxies that use one token share one entry and one serial number, also across renewals. etcd revokes by serial
+   * number, so one line in the revocation list ends them all, however often proxies come and go.
+   */
+  kind: z.enum(['client', 'proxy']),
+  serial: serialNumber,
+  /** The CA and the dates are those of the newest certificate. */
+  authority: authorityId,
+  notBeforeMs: wallMs,
+  notAfterMs: wallMs,
+  by: operatorName,
+  revokedAtMs: wallMs.nullable(),
+});
+export type Issued = z.infer<typeof issuedSchema>;
+
+/** Oldest first. */
+export const issuedListSchema = z.array(issuedSchema).max(ISSUED_MAX);
+
+/** The content of the revocation list, sorted. */
+export function revokedSerials(issued: readonly Issued[]): string[] {
+  return issued
+    .filter(({ revokedAtMs }) => revokedAtMs !== null)
+    .map(({ serial }) => serial)
+    .sort();
+}
+
+/** The newest certificate of each name that is not revoked. */
+export function newestIssued(issued: readonly Issued[]): readonly Issued[] {
+  const inForce = issued.filter(({ revokedAtMs }) => revokedAtMs === null);
+  return [...new Map(inForce.map((entry) => [entry.name, entry])).values()];
+}
+
+/** The names that would be locked out if the members stopped trusting a CA now. */
+export function holdersOf(issued: readonly Issued[], authority: string, nowMs: number): readonly string[] {
+  return newestIssued(issued)
+    .filter((entry) => entry.authority === authority && entry.notAfterMs > nowMs)
+    .map(({ name }) => name);
+}
+
+/** Says why no client can have this name, or returns `null`. */
+export function clientNameProblem(name: string): string | null {
+  if (!/^[A-Za-z0-9][\w.@:-]{0,63}$/.test(name)) {
+    return 'a name has 1 to 64 letters, digits and the signs . _ - @ : and starts with a letter or digit';
+  }
+  return name.toLowerCase().startsWith(RESERVED_PREFIX)
+    ? `names that start with ${RESERVED_PREFIX} are reserved for the members`
+    : null;
+}

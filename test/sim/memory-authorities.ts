@@ -1,0 +1,50 @@
+import type { Clock } from '../../src/base/ports.ts';
+import {
+  type Authorities,
+  type Authority,
+  type CertificateRequest,
+  missingKeyError,
+  validityOf,
+} from '../../src/protocol/tls/authority.ts';
+
+/** CAs without cryptography. Certificates and revocation lists are JSON. The keys outlive a simulated scheduler. */
+export interface MemoryAuthorities extends Authorities {
+  loseKeys(): void;
+}
+
+const TEN_YEARS_MS = 3650 * 86_400_000;
+
+export function createMemoryAuthorities(clock: Pick<Clock, 'wallMs'>): MemoryAuthorities {
+  let held: readonly Authority[] = [];
+  let count = 0;
+  const withKey = <T>(id: string, value: T): Promise<T> =>
+    held.some((authority) => authority.id === id)
+      ? Promise.resolve(value)
+      : Promise.reject(missingKeyError(id, 'the simulation has lost it'));
+  return {
+    held: () => held,
+    load: (id) => withKey(id, undefined),
+    create: () => {
+      count += 1;
+      const facts = { id: count.toString(16).padStart(16, '0'), ...validityOf(clock.wallMs(), TEN_YEARS_MS) };
+      const authority = { ...facts, certificate: `${JSON.stringify(facts)}\n` };
+      held = [...held, authority];
+      return Promise.resolve(authority);
+    },
+    keepOnly: (ids) => {
+      held = held.filter(({ id }) => ids.includes(id));
+      return Promise.resolve();
+    },
+    sign: (request) => withKey(request.authority, `${JSON.stringify(request)}\n`),
+    revocationList: (authority, serials) =>
+      withKey(authority, Buffer.from(JSON.stringify(serials)).toString('base64')),
+    loseKeys: () => {
+      held = [];
+    },
+  };
+}
+
+/** Reads a certificate that {@link createMemoryAuthorities} has signed. */
+export function readMemoryCertificate(certificate: string): CertificateRequest {
+  return JSON.parse(certificate) as CertificateRequest;
+}
